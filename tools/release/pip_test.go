@@ -11,68 +11,62 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/BurntSushi/toml"
 )
 
-// pip makes the wheel of a release, from a clone, a git URL and a source distribution.
+// The build backend makes the wheel of a release from every kind of source.
 func TestPipBuildsTheReleasesWheel(t *testing.T) {
-	needPip(t)
-	root := packageRepository(t)
-	compare := func(what string, build ...string) {
+	root, python := packageRepository(t), pythonWithBackend(t)
+	compare := func(source, version string) {
 		t.Helper()
 		released, built := t.TempDir(), t.TempDir()
-		id, err := identify(root, "")
+		id, err := identify(root, version)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if err := writeWheel(root, released, id); err != nil {
 			t.Fatal(err)
 		}
-		succeed(t, root, "python3", append(build, built)...)
+		succeed(t, root, "python3", "-m", "pip", "--python", python, "wheel", "--no-index",
+			"--no-cache-dir", "--no-build-isolation", "-w", built, source)
 		got, want := wheelIn(t, built), wheelIn(t, released)
 		if !maps.Equal(got, want) {
-			t.Errorf("%s: %q differ from the release's %q", what,
+			t.Errorf("%s: %q differ from the release's %q", source,
 				slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)))
 		}
 	}
-	pip := func(source string) []string {
-		return []string{"-m", "pip", "wheel", "--no-index", "--no-cache-dir", source, "-w"}
-	}
-	compare("a clone", pip(".")...)
-	const call = "import sys; sys.path.insert(0, 'python'); import backend; backend."
-	backend := []string{"-c", call + "build_wheel(sys.argv[1])"}
-	for _, tag := range []string{"v1.2.3-odd", "v1.2.3-beta.2", "v1.2.3-rc1", "v1.2.3"} {
-		succeed(t, root, "git", "tag", tag)
-		compare(tag, backend...)
-		commit(t, root)
-		compare("after "+tag, backend...)
-	}
-	succeed(t, root, "git", "tag", "v1.3.0")
-	compare("a git URL", pip("choir @ git+file://localhost"+root+"@v1.3.0")...)
-	source := t.TempDir()
-	succeed(t, root, "python3", "-c", call+"build_sdist(sys.argv[1])", source)
-	compare("a source distribution", pip(filepath.Join(source, "choir-1.3.0.tar.gz"))...)
-	writeText(t, filepath.Join(root, "python/choir/py.typed"), "\n")
-	compare("a changed clone", backend...)
+	succeed(t, root, "git", "tag", "v1.2.3-beta.2")
+	compare(".", "")
+	commit(t, root)
+	succeed(t, root, "git", "tag", "v1.2.3-rc1")
+	compare("choir @ git+file://localhost"+root+"@v1.2.3-rc1", "")
+	commit(t, root)
+	succeed(t, root, "git", "tag", "v1.2.3")
+	writeText(t, filepath.Join(root, "python/choir/untracked.key"), "secret")
+	sdist := t.TempDir()
+	succeed(t, root, python, "-m", "hatchling", "build", "-t", "sdist", "-d", sdist)
+	compare(filepath.Join(sdist, "choir-1.2.3.tar.gz"), "v1.2.3")
 }
 
 // A folder plays PyPI, where another project has the same name and a higher version. The lines
 // that the docs give for a requirements file install ours, and an upgrade keeps it.
 func TestPipKeepsOurPackage(t *testing.T) {
-	needPip(t)
 	root, pypi, earlier, release := packageRepository(t), t.TempDir(), t.TempDir(), t.TempDir()
 	plainWheel(t, pypi, "2099.1")
 	id := identity{version: "v0.1.0", time: time.Unix(2e9, 0)}
 	if err := writeWheel(root, release, id); err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
-	succeed(t, dir, "python3", "-m", "venv", "--without-pip", ".")
-	python := filepath.Join(dir, "bin", "python")
+	dir, python := t.TempDir(), pythonWithBackend(t)
+	archive := filepath.Join(dir, "source.tar.gz")
+	succeed(t, root, "git", "archive", "--prefix", "source/", "-o", archive, "HEAD")
+	succeed(t, root, "git", "tag", "v1.2.3-odd") // not a version in PEP 440
 	install := []string{"-m", "pip", "--python", python, "install", "--no-index", "--no-compile",
-		"--find-links", pypi}
+		"--no-build-isolation", "--find-links", pypi}
 	succeed(t, dir, "python3", append(install, plainWheel(t, earlier, "0.0.1"))...)
 	for _, line := range []string{
-		filepath.Join(release, "choir-0.1.0-py3-none-any.whl"), root,
+		filepath.Join(release, "choir-0.1.0-py3-none-any.whl"), root, archive,
 		"choir @ git+file://localhost" + root, "--editable " + root,
 	} {
 		writeText(t, filepath.Join(dir, "requirements.txt"), line+"\n")
@@ -81,15 +75,23 @@ func TestPipKeepsOurPackage(t *testing.T) {
 	}
 }
 
-func needPip(t *testing.T) {
+// pythonWithBackend returns the Python of a new environment with the build backend from PyPI.
+// pip would otherwise install the backend again for every build.
+func pythonWithBackend(t *testing.T) string {
 	t.Helper()
-	err := exec.Command("python3", "-m", "pip", "--version").Run()
-	if err != nil && os.Getenv("CHOIR_PYTHON_REQUIRED") != "" {
-		t.Fatalf("python3 has no pip: %v", err)
+	var tables struct {
+		Build struct{ Requires []string } `toml:"build-system"`
 	}
-	if err != nil {
-		t.Skip("there is no python3 with pip here")
+	if _, err := toml.DecodeFile("../../pyproject.toml", &tables); err != nil {
+		t.Fatal(err)
 	}
+	dir := t.TempDir()
+	python := filepath.Join(dir, "bin", "python")
+	succeed(t, dir, "python3", "-m", "venv", "--without-pip", ".")
+	// Hatchling asks for editables only in an editable build.
+	install := []string{"-m", "pip", "--python", python, "install", "editables"}
+	succeed(t, dir, "python3", append(install, tables.Build.Requires...)...)
+	return python
 }
 
 // packageRepository returns a new repository with the files that the wheel is made of.
@@ -134,7 +136,8 @@ func succeed(t *testing.T, dir, program string, args ...string) {
 	}
 }
 
-// wheelIn returns the files of a folder's only wheel, by the wheel's name and their paths.
+// wheelIn returns the files of a folder's only wheel, by the wheel's name and their paths. It
+// omits the contents of WHEEL, which names the builder, and of RECORD, which has WHEEL's digest.
 func wheelIn(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	wheels, _ := filepath.Glob(filepath.Join(dir, "*.whl"))
@@ -152,6 +155,9 @@ func wheelIn(t *testing.T, dir string) map[string]string {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if name := filepath.Base(f.Name); name == "WHEEL" || name == "RECORD" {
+			body = nil
+		}
 		files[filepath.Base(wheels[0])+"/"+f.Name] = string(body)
 	}
 	return files
@@ -163,7 +169,7 @@ func plainWheel(t *testing.T, dir, version string) string {
 	info := "choir-" + version + ".dist-info/"
 	files := []file{
 		{"choir/__init__.py", nil},
-		{info + "WHEEL", []byte("Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")},
+		{info + "WHEEL", []byte(wheelFormat)},
 		{info + "METADATA", []byte("Metadata-Version: 2.1\nName: choir\nVersion: " + version + "\n")},
 	}
 	files = append(files, record(info+"RECORD", files))

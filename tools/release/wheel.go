@@ -2,7 +2,6 @@ package main
 
 import (
 	"archive/zip"
-	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -13,12 +12,25 @@ import (
 	"strings"
 	"time"
 
+	"github.com/BurntSushi/toml"
 	"golang.org/x/mod/semver"
 )
 
-// writeWheel writes python/choir as choir-VERSION-py3-none-any.whl. python/backend.py makes the
-// same files for pip. The wheel requires no other: choir uses what a script has imported.
+// wheelFormat is the WHEEL file of a package in pure Python.
+const wheelFormat = `Wheel-Version: 1.0
+Generator: choir-release
+Root-Is-Purelib: true
+Tag: py3-none-any
+`
+
+// writeWheel writes python/choir as choir-VERSION-py3-none-any.whl, with the files and metadata
+// that pip builds. It does not call the build backend, so that a release needs no network and its
+// bytes do not depend on the machine's Python and zlib.
 func writeWheel(root, out string, id identity) error {
+	p, err := readProject(root)
+	if err != nil {
+		return err
+	}
 	files, err := checkedIn(root, "python/choir")
 	if err != nil {
 		return err
@@ -27,22 +39,66 @@ func writeWheel(root, out string, id identity) error {
 		files[i].path = strings.TrimPrefix(files[i].path, "python/")
 	}
 	version := pythonVersion(id)
-	info := "choir-" + version + ".dist-info/"
-	for _, about := range []struct{ source, name string }{
-		{"LICENSE", "licenses/LICENSE"}, {"python/WHEEL", "WHEEL"}, {"python/METADATA", "METADATA"},
-	} {
-		body, err := os.ReadFile(filepath.Join(root, about.source))
+	name := p.Name + "-" + version
+	info := name + ".dist-info/"
+	for _, path := range p.LicenseFiles {
+		body, err := os.ReadFile(filepath.Join(root, path))
 		if err != nil {
 			return err
 		}
-		if about.name == "METADATA" {
-			body = bytes.ReplaceAll(body, []byte("VERSION"), []byte(version))
-		}
-		files = append(files, file{info + about.name, body})
+		files = append(files, file{info + "licenses/" + path, body})
 	}
+	files = append(files, file{info + "WHEEL", []byte(wheelFormat)},
+		file{info + "METADATA", p.metadata(version)})
 	files = append(files, record(info+"RECORD", files))
-	return create(filepath.Join(out, "choir-"+version+"-py3-none-any.whl"),
+	return create(filepath.Join(out, name+"-py3-none-any.whl"),
 		func(w io.Writer) error { return writeZip(w, files, id.time) })
+}
+
+// project is the [project] table of pyproject.toml. It has no dependencies: choir uses what a
+// script has imported.
+type project struct {
+	Name           string
+	Description    string
+	License        string
+	LicenseFiles   []string `toml:"license-files"`
+	Classifiers    []string
+	RequiresPython string `toml:"requires-python"`
+	Dynamic        []string
+}
+
+// readProject rejects unknown keys, which the wheel would otherwise silently lack.
+func readProject(root string) (project, error) {
+	var tables struct{ Project project }
+	keys, err := toml.DecodeFile(filepath.Join(root, "pyproject.toml"), &tables)
+	if err != nil {
+		return project{}, fmt.Errorf("read pyproject.toml: %w", err)
+	}
+	for _, key := range keys.Undecoded() {
+		if key[0] == "project" {
+			return project{}, fmt.Errorf("pyproject.toml: tools/release does not support %s", key)
+		}
+	}
+	return tables.Project, nil
+}
+
+// metadata returns the METADATA file of a wheel.
+func (p project) metadata(version string) []byte {
+	var text []byte
+	field := func(name string, values ...string) {
+		for _, value := range values {
+			text = fmt.Appendf(text, "%s: %s\n", name, value)
+		}
+	}
+	field("Metadata-Version", "2.4")
+	field("Name", p.Name)
+	field("Version", version)
+	field("Summary", p.Description)
+	field("License-Expression", p.License)
+	field("License-File", p.LicenseFiles...)
+	field("Classifier", p.Classifiers...)
+	field("Requires-Python", p.RequiresPython)
+	return text
 }
 
 // record lists the files of a wheel with their digests and sizes, and itself without.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -19,6 +20,15 @@ func TestPythonVersion(t *testing.T) {
 		if got := pythonVersion(id); got != want {
 			t.Errorf("%s: %s, want %s", version, got, want)
 		}
+	}
+}
+
+func TestWheelRejectsUnknownMetadata(t *testing.T) {
+	root := t.TempDir()
+	writeText(t, filepath.Join(root, "pyproject.toml"), "[project]\ndependencies = ['numpy']\n")
+	_, err := readProject(root)
+	if err == nil || !strings.Contains(err.Error(), "project.dependencies") {
+		t.Errorf("got %v, want an error that names the key", err)
 	}
 }
 
@@ -45,7 +55,6 @@ func TestWheel(t *testing.T) {
 	if err := writeSums(dirs[0]); err != nil || !bytes.Contains(read(dirs[0], "SHA256SUMS"), []byte(name)) {
 		t.Errorf("it has no checksum: %v", err)
 	}
-	needPip(t)
 	site := t.TempDir()
 	script, err := git("../..", "show", "eccf927:examples/trainer/plain.py")
 	if err != nil {
