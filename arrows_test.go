@@ -132,13 +132,14 @@ var contained = map[string][]string{
 
 type goPackage struct {
 	ImportPath string
+	GoFiles    []string // none in a folder that only has tests
 	Imports    []string
 	Deps       []string // direct or not
 }
 
 // listed is what go list says of all packages.
 var listed = sync.OnceValues(func() ([]byte, error) {
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,Deps", "./...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,GoFiles,Imports,Deps", "./...")
 	cmd.Stderr = os.Stderr
 	return cmd.Output()
 })
@@ -167,7 +168,7 @@ func listPackages(t *testing.T) []goPackage {
 func TestArrows(t *testing.T) {
 	for _, p := range listPackages(t) {
 		path, ours := strings.CutPrefix(p.ImportPath, module)
-		if !ours {
+		if !ours || len(p.GoFiles) == 0 {
 			continue
 		}
 		layer, known := layerOf(path)

@@ -17,7 +17,8 @@ func TestProgramsCannotSeedTheirSecrets(t *testing.T) {
 		}
 	}
 	for _, p := range listPackages(t) {
-		if !strings.Contains(p.ImportPath, "/internal/") && slices.Contains(p.Deps, "testing") {
+		public := !strings.Contains(p.ImportPath, "/internal/")
+		if public && slices.Contains(p.Deps, module+"internal/testutil/tier") {
 			t.Errorf("%s links test code", p.ImportPath)
 		}
 	}

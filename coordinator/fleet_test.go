@@ -356,8 +356,7 @@ func (f *fleet) check(seed uint64) {
 		len(f.attempts), last.Round(time.Minute),
 		paused.Round(time.Millisecond), waited.Round(time.Millisecond), least)
 	if f.t.Failed() {
-		f.t.Logf("replay it with -run 'TestFleets$' -fleets 1 -fleet-from %d -fleet-rounds %d", seed,
-			fleetRounds())
+		f.t.Logf("replay it with CHOIR_TEST_SIZE=%d and -run '%s$'", fleetSeeds(), f.t.Name())
 	}
 }
 

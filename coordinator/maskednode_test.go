@@ -295,7 +295,7 @@ func (s *maskedSession) run(ctx context.Context) error {
 	}
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Work: jobspec.WorkDigest(s.task),
 		Weight: held.Weight(), Evaluated: s.validates, Job: encoding.Terms(job.Masks()),
-		Owner: s.demand}, testseed.Reader(s.t, "keys"))
+		Owner: s.demand}, testseed.Reader(s.f.t, s.name))
 	if err != nil {
 		return err
 	}

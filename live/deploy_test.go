@@ -64,7 +64,14 @@ func verifyUnit(t *testing.T, tool, unit, text string) {
 
 // The binary for the container is static, because scratch has no loader and no libraries.
 func TestBinaryIsStatic(t *testing.T) {
-	binary, err := elf.Open(choir)
+	tier.Long.Require(t)
+	trackSources(t)
+	t.Setenv("CGO_ENABLED", "0")
+	path := filepath.Join(t.TempDir(), "choir")
+	if err := build(path); err != nil {
+		t.Fatal(err)
+	}
+	binary, err := elf.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ install_program() {
   cortex-m)
     have arm-none-eabi-gcc qemu-system-arm || apt_install gcc-arm-none-eabi qemu-system-arm
     ;;
+  wine) have wine x86_64-w64-mingw32-gcc || apt_install wine wine64 gcc-mingw-w64-x86-64-win32 ;;
   promtool) have promtool || unpack_promtool ;;
   linters) install_linters ;;
   *) echo "no rule installs $1" && return 1 ;;

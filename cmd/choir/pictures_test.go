@@ -23,7 +23,7 @@ import (
 
 // TestPictures checks that the manual's pictures can be made. To replace those in docs/pictures:
 //
-//	go test ./cmd/choir -run TestPictures -rewrite
+//	CHOIR_TIER=full CHOIR_TEST_REWRITE=1 go test ./cmd/choir -run TestPictures
 func TestPictures(t *testing.T) {
 	tier.Soak.Require(t)
 	dir := t.TempDir()

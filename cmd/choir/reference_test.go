@@ -24,7 +24,7 @@ import (
 	"choir.example/model"
 )
 
-const referenceCommand = "go test ./cmd/choir -run TestReference -rewrite"
+const referenceCommand = "CHOIR_TEST_REWRITE=1 go test ./cmd/choir -run TestReference"
 
 const referenceHead = "# Configuration reference\n\n<!-- Generated from the code by: " +
 	referenceCommand + ` -->

@@ -14,7 +14,7 @@ import (
 
 // A snapshot that an earlier version took opens, as the state that its log gives, and is written
 // again to the byte: while a federation is upgraded, replicas of both versions send each other
-// snapshots. The files are never written again; -record makes those of new logs.
+// snapshots. The files are never written again; CHOIR_TEST_REWRITE=1 makes those of new logs.
 func TestAnOldSnapshotOpens(t *testing.T) {
 	for log := range recorded {
 		file := strings.TrimSuffix(log, ".log") + ".snapshot"

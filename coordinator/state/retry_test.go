@@ -67,13 +67,9 @@ func TestARunMayFailAnywhere(t *testing.T) {
 		func(d *recurring) { d.wake(); d.train(everybody); d.failRound() },
 		(*recurring).failBetweenRounds, // while it rests
 	}
-	seconds := failures[:1]
-	if tier.Long.Enabled() {
-		seconds = failures
-	}
 	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {anew, ""}, {anew, planned}} {
 		for _, first := range failures {
-			for _, second := range seconds {
+			for _, second := range failures {
 				d := newRecurring(t, 4, "")
 				for range 2 { // before the first release, and after it
 					d.plan = plans[0]

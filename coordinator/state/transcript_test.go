@@ -183,7 +183,7 @@ func TestTranscriptsTellWhatApplyDoes(t *testing.T) {
 			}
 			for i := range max(len(told), len(tr.lines)) {
 				if got, want := at(told, i), at(tr.lines, i); got != want {
-					t.Fatalf("testdata/%s.txt:%d:\n got %q\nwant %q\nIf the change is meant: go test -run Transcripts -rewrite, and read the diff.", tr.name, i+1, got, want)
+					t.Fatalf("testdata/%s.txt:%d:\n got %q\nwant %q\nIf the change is meant: CHOIR_TEST_REWRITE=1 go test -run Transcripts, and read the diff.", tr.name, i+1, got, want)
 				}
 			}
 		})

@@ -176,7 +176,7 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 			must(s.t, err)
 		}
 	}
-	for n, c := range []struct{ keyed, running, earlier bool }{
+	for _, c := range []struct{ keyed, running, earlier bool }{
 		{false, false, false}, {false, false, true}, {false, true, false}, {false, true, true},
 		{true, false, false}, {true, false, true}, {true, true, false}, {true, true, true},
 	} {
@@ -188,13 +188,10 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 			}
 			s := newSheetTable(t, fourSheets, keys...)
 			s.running = c.running
-			for i, first := range choices {
-				for j, second := range choices {
-					for k, third := range choices {
-						// But for proofs, each case takes all pairs, and the cases share the triples.
-						if tier.Long.Enabled() || (i+j+n)%len(choices) == k {
-							run(s, c.earlier, first, second, third)
-						}
+			for _, first := range choices {
+				for _, second := range choices {
+					for _, third := range choices {
+						run(s, c.earlier, first, second, third)
 					}
 				}
 			}

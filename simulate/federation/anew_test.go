@@ -230,12 +230,12 @@ func changingJobs() []changingJob {
 
 func TestJobBeginsAnewAfterAChange(t *testing.T) {
 	tier.Long.Require(t)
-	for i, c := range changingJobs() {
+	for _, c := range changingJobs() {
 		t.Run(c.name, func(t *testing.T) {
 			withShops(t, 1, 1, 3, func(s *shops) {
 				c.begin(s)
 				c.follows(s)
-				if c.masked && tier.Long.Enabled() {
+				if c.masked {
 					c.outvotes(s)
 				}
 				s.stopJob()

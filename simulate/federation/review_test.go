@@ -24,16 +24,15 @@ func TestEveryKindOfJobIsReviewed(t *testing.T) {
 	for name, c := range map[string]struct {
 		rows     func(*shops, *FederationConfig)
 		settings fedavg.Settings
-		always   bool
 	}{
-		"network": {withBooleans, fedavg.Settings{Architecture: mlp}, false},
-		"trees":   {withBooleans, fedavg.Settings{Architecture: trees}, false},
+		"network": {withBooleans, fedavg.Settings{Architecture: mlp}},
+		"trees":   {withBooleans, fedavg.Settings{Architecture: trees}},
 		"quantiles": {withNumbers, fedavg.Settings{Architecture: trees,
-			Head: model.Head{Quantiles: []float64{.1, .9}}}, true},
+			Head: model.Head{Quantiles: []float64{.1, .9}}}},
 		"counts": {withPurchases, fedavg.Settings{Architecture: items,
-			Head: model.Head{Recommend: "counts"}}, false},
+			Head: model.Head{Recommend: "counts"}}},
 		"recommender": {withPurchases, fedavg.Settings{Architecture: items,
-			Head: model.Head{Recommend: model.RecommendBoth}}, false},
+			Head: model.Head{Recommend: model.RecommendBoth}}},
 	} {
 		for _, updates := range []string{"plain", "masked"} {
 			t.Run(name+", "+updates, func(t *testing.T) {

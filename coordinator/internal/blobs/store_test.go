@@ -22,7 +22,6 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/tasks"
 	"choir.example/internal/canon/blob"
-	"choir.example/internal/testutil/slow"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 

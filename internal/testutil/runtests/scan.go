@@ -94,7 +94,14 @@ func (s *scanner) file(name string) error {
 	return nil
 }
 
+// emulated matches the test files for other systems that the stages arm and windows run.
+var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64|` +
+	`(internal/platform/power|node/store|privacy/seal)/\w+_windows)_test\.go$`)
+
 func (s *scanner) builtInCI(name string) (bool, error) {
+	if emulated.MatchString(name) {
+		return true, nil
+	}
 	ci := build.Default
 	ci.GOOS, ci.GOARCH, ci.CgoEnabled, ci.JoinPath = "linux", "amd64", false, path.Join
 	ci.OpenFile = func(name string) (io.ReadCloser, error) { return s.tree.Open(name) }

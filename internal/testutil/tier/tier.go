@@ -54,7 +54,7 @@ type Suite string
 
 // The suites of the tier CI.
 const (
-	Long     Suite = "long"     // takes a second or more, and needs only Go
+	Long     Suite = "long"     // takes half a second or more, and needs only Go
 	Programs Suite = "programs" // needs bash, curl, git, Chromium, Node.js or a plain Python
 	Python   Suite = "python"   // needs the libraries of .ci/requirements.txt
 	Flower   Suite = "flower"   // needs Flower

@@ -81,7 +81,7 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 	table := []int{f.items, f.kept}
 	f.tensors = flat.Layout{{Name: "weight", Shape: table, Table: true},
 		{Name: "neighbours", Shape: table}, {Name: "popularity", Shape: []int{f.items}}}
-	c.addLast(s, []int{f.items}, int64(2*len(f.votes)*f.kept+4*f.items), f.tensors...)
+	c.AddLast(s, []int{f.items}, int64(2*len(f.votes)*f.kept+4*f.items), f.tensors...)
 	if size := c.Tensors.Size(); size > nn.MaxParameters {
 		return nil, s.LayerError(last, fmt.Errorf("%d parameters up to here, at most 2^28", size))
 	}
@@ -91,7 +91,7 @@ func compileCounts(s nn.Spec) (*Compiled, error) {
 // newCounts checks the last layer.
 func newCounts(s nn.Spec) (*counts, error) {
 	last := len(s.Layers) - 1
-	l, placed := s.Layers[last], checkAlone(s) == nil
+	l, placed := s.Layers[last], CheckAlone(s) == nil
 	if l.Kind == MixedKind {
 		placed = last > 0 && slices.Equal(l.From, []string{"input", s.LayerName(last - 1)})
 	}

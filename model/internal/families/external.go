@@ -29,12 +29,12 @@ var externalPart = capability.Part{Role: capability.Family, Key: "architecture",
 func compileExternal(s nn.Spec) (*Compiled, error) {
 	last := len(s.Layers) - 1
 	l := s.Layers[last]
-	if err := cmp.Or(checkAlone(s), nn.CheckRange("units", l.Units, 1, nn.MaxWidth),
+	if err := cmp.Or(CheckAlone(s), nn.CheckRange("units", l.Units, 1, nn.MaxWidth),
 		nn.CheckRange("dim", l.Dim, 1, nn.MaxParameters)); err != nil {
 		return nil, s.LayerError(last, err)
 	}
 	c := &Compiled{Family: external{}, elsewhere: ErrExternal}
-	c.addLast(s, []int{l.Units}, 0, flat.Tensor{Name: "all", Shape: []int{l.Dim}})
+	c.AddLast(s, []int{l.Units}, 0, flat.Tensor{Name: "all", Shape: []int{l.Dim}})
 	c.Trained = c
 	return c, nil
 }

@@ -41,6 +41,12 @@ var table = []row{
 	{ExternalKind, "units dim", externalPart, compileExternal},
 }
 
+// AddForTest adds a row to the table. Call it before any architecture is compiled. A test inside
+// this package could do without it, but Go would then compile most of choir again for that test.
+func AddForTest(kind string, part capability.Part, compile func(nn.Spec) (*Compiled, error)) {
+	table = append(table, row{kind: kind, part: part, compile: compile})
+}
+
 var networkRow = row{part: networkPart, compile: compileNetwork}
 
 // rowOf returns the family of an architecture, and the layer that names it; -1 for a network.
@@ -128,8 +134,8 @@ func (r row) build(s nn.Spec) (*Compiled, error) {
 	return c, err
 }
 
-// addLast describes the layer that names the family, and puts its tensors behind the others.
-func (c *Compiled) addLast(s nn.Spec, output []int, flops int64, tensors ...flat.Tensor) {
+// AddLast describes the layer that names the family, and puts its tensors behind the others.
+func (c *Compiled) AddLast(s nn.Spec, output []int, flops int64, tensors ...flat.Tensor) {
 	i := len(s.Layers) - 1
 	name, before := s.LayerName(i), c.Tensors.Size()
 	for _, t := range tensors {
@@ -145,8 +151,8 @@ func (c *Compiled) addLast(s nn.Spec, output []int, flops int64, tensors ...flat
 		FLOPs: flops})
 }
 
-// checkAlone refuses layers before the one that names the family.
-func checkAlone(s nn.Spec) error {
+// CheckAlone refuses layers before the one that names the family.
+func CheckAlone(s nn.Spec) error {
 	if l := s.Layers[len(s.Layers)-1]; len(s.Layers) > 1 ||
 		l.From != nil && !slices.Equal(l.From, []string{"input"}) {
 		return fmt.Errorf("%s reads the input, and has no other layers", l.Kind)

@@ -46,7 +46,7 @@ func compileForest(s nn.Spec) (*Compiled, error) {
 		return nil, s.LayerError(last, errors.New("a forest comes from choir model push, and reads "+
 			"a table; to grow trees, write architecture: {name: trees}"))
 	}
-	if err := checkAlone(s); err != nil {
+	if err := CheckAlone(s); err != nil {
 		return nil, s.LayerError(last, err)
 	}
 	shape := ForestShape(s)
@@ -54,7 +54,7 @@ func compileForest(s nn.Spec) (*Compiled, error) {
 		return nil, s.LayerError(last, err)
 	}
 	c := &Compiled{Family: fixed{shape}}
-	c.addLast(s, []int{shape.Outputs}, int64(shape.Trees*(1+shape.Width)), shape.Tensors()...)
+	c.AddLast(s, []int{shape.Outputs}, int64(shape.Trees*(1+shape.Width)), shape.Tensors()...)
 	return c, nil
 }
 

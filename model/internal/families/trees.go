@@ -92,7 +92,7 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 	f := boosted{exact, s.Layers[last], exact.Coarse()}
 	state, splits, leaves, sets := f.Sizes()
 	c, outputs := &Compiled{Family: f}, shape.Objective.Outputs()
-	c.addLast(s, []int{outputs}, int64(shape.Trees*(shape.Depth+outputs)),
+	c.AddLast(s, []int{outputs}, int64(shape.Trees*(shape.Depth+outputs)),
 		flat.Tensor{Name: "state", Shape: []int{state}},
 		flat.Tensor{Name: "splits", Shape: []int{splits}, Grows: true},
 		flat.Tensor{Name: "leaves", Shape: []int{leaves}, Grows: true},
@@ -103,7 +103,7 @@ func compileTrees(s nn.Spec) (*Compiled, error) {
 func treesShape(s nn.Spec, l nn.LayerSpec) (shape trees.Shape, err error) {
 	shape = trees.Shape{Trees: l.Trees, Depth: l.Depth, Bins: l.Bins, Rate: l.Rate,
 		LeafRows: l.LeafRows}
-	if err := cmp.Or(checkAlone(s), CheckTrees(l)); err != nil {
+	if err := cmp.Or(CheckAlone(s), CheckTrees(l)); err != nil {
 		return shape, err
 	}
 	if l.Trees == 0 || l.Depth == 0 || l.Bins == 0 || l.Rate == 0 ||

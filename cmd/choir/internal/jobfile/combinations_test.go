@@ -71,7 +71,7 @@ Some settings also rule each other out, whatever the model:
 - In experiments, Byzantine nodes (` + "`fleet.liars`" + `) need what robust rules need, and
   ` + "`evaluation.personal.epochs`" + ` what fedper needs.
 
-` + "`go test ./cmd/choir/internal/jobfile -run Combinations -rewrite`" + ` writes this page from the answers of the code.
+` + "`CHOIR_TIER=ci CHOIR_TEST_REWRITE=1 go test ./cmd/choir/internal/jobfile -run Combinations`" + ` writes this page from the answers of the code.
 `
 
 // TestCombinations submits each pair, and holds docs/reference/combinations.md to the answers.

@@ -1,0 +1,31 @@
+package internal_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/commands/traincmd"
+	"choir.example/internal/testutil/tier"
+)
+
+// Ctrl-C ends a training before its next step and leaves no file.
+func TestInterruptedTraining(t *testing.T) {
+	tier.Long.Require(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	c := &traincmd.Command{Data: "shoppers", Model: "logistic", Epochs: 1, Batch: 32,
+		Out: filepath.Join(t.TempDir(), "m.safetensors")}
+	err := c.Run(ctx, &cli.Terminal{Out: io.Discard, Err: io.Discard})
+	if err == nil || err.Error() != "interrupted; nothing was written" {
+		t.Error(err)
+	}
+	if _, err := os.Stat(c.Out); !errors.Is(err, fs.ErrNotExist) {
+		t.Error("there is a file")
+	}
+}

@@ -1,0 +1,18 @@
+package internal_test
+
+import (
+	"encoding/json"
+	"testing"
+
+	"choir.example/internal/format/jsontext"
+)
+
+func TestTextsComeBack(t *testing.T) {
+	for _, text := range []string{"", "a<b", `"`, `\`, "\n", "退款"} {
+		var got string
+		b := jsontext.Append([]byte("x"), text)
+		if err := json.Unmarshal(b[1:], &got); err != nil || got != text || b[0] != 'x' {
+			t.Errorf("%q became %s (%v)", text, b, err)
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package internal_test
+
+import (
+	"math"
+	"testing"
+
+	"choir.example/internal/meanratio"
+	"choir.example/model/data"
+)
+
+// The labels are 0, 0, 0 and 1. The answers are the second one's and the last one's, twice each.
+func TestRatioOfEachKindOfLabel(t *testing.T) {
+	for column, want := range map[string]float64{
+		`"kind":"boolean"`:                         2 * (.5 + 1/(1+math.Exp(-1))), // as logits
+		`"kind":"numeric","max":9`:                 2,
+		`"kind":"numeric","min":-9,"max":9`:        0,
+		`"kind":"category","categories":["a","b"]`: 0,
+	} {
+		s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+			{"name":"x","kind":"boolean"},{"name":"y",` + column + `}]}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows := []data.Row{{0, 0}, {0, 0}, {0, 0}, {0, 1}}
+		stats, err := data.NewStatistics(s, data.Collect(s, rows))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, y := stats.Matrix(rows)
+		got, ok := meanratio.Of(stats, []float32{y[1], y[1], y[3], y[3]}, y)
+		if ok != (want > 0) || ok && math.Abs(got-want) > 1e-4 {
+			t.Errorf("%s: %v, %v; want %v", column, got, ok, want)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package internal_test
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textvalue"
+	"choir.example/model/data"
+)
+
+// pair returns a schema with two texts, of which each has its own encoder.
+func pair(t *testing.T) (*data.Schema, vectors.Set) {
+	s := &data.Schema{Name: "s", Unit: "row", Label: "y",
+		Columns: []data.Column{{Name: "y", Kind: data.Boolean}}}
+	set := vectors.Set{}
+	for seed, name := range []string{"title", "body"} {
+		e, file := encodertest.New(t, uint64(seed))
+		set[vectors.Digest(file)] = e
+		s.Columns = append(s.Columns,
+			data.Column{Name: name, Kind: data.Text, Encoder: "tiny", Digest: vectors.Digest(file), Dim: e.Width()})
+	}
+	if err := s.Validate(); err != nil {
+		t.Fatal(err)
+	}
+	return s, set
+}
+
+func rowOf(s *data.Schema, title, body string) data.Row {
+	row := make(data.Row, s.Values())
+	row[0] = 1
+	textvalue.PutText(row[1:][:textvalue.Values], title)
+	textvalue.PutText(row[1+textvalue.Values:], body)
+	return row
+}
+
+func TestPutGivesEachColumnItsEncodersVector(t *testing.T) {
+	s, set := pair(t)
+	long := strings.Repeat("late ", encodertest.Length)
+	rows := []data.Row{rowOf(s, "my parcel", "my parcel"), rowOf(s, "", long)}
+	want, seen := rowOf(s, "", ""), textvalue.Rounded(nil)
+	for c := range vectors.Columns(s) {
+		from, to := s.Place(c.Name)
+		vector, _ := set[c.Digest].Round("my parcel")
+		if bytes.Equal(vector, seen) {
+			t.Fatal("both encoders give the same vector")
+		}
+		seen = vector
+		textvalue.PutVector(want[from:to], vector)
+	}
+	for _, wantCut := range []int{1, 0} { // the second call finds only vectors
+		cut, err := set.Put(s, rows)
+		if err != nil || cut != wantCut || !slices.Equal(rows[0], want) || s.Check(rows[1]) != nil ||
+			textvalue.FormOf(rows[1][1:]) != textvalue.Missing {
+			t.Errorf("%d texts are cut, want %d; %v; the row begins %v", cut, wantCut, err, rows[0][:4])
+		}
+	}
+}
+
+func TestPutRefusesWhatItCannotEncode(t *testing.T) {
+	for want, change := range map[string]func(*data.Column, data.Row){
+		"column title has hashes":       func(_ *data.Column, values data.Row) { values[0] = 7 },
+		"tiny, which is not here":       func(c *data.Column, _ data.Row) { c.Digest = "other" },
+		"vectors do not have 3 numbers": func(c *data.Column, _ data.Row) { c.Dim = 3 },
+	} {
+		s, set := pair(t)
+		row := rowOf(s, "late", "")
+		change(&s.Columns[1], row[1:])
+		if _, err := set.Put(s, []data.Row{row}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,147 @@
+//go:build unix
+
+package internal_test
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+
+	"choir.example/internal/raw"
+	"choir.example/internal/testutil/python"
+	"choir.example/internal/testutil/tier"
+	"choir.example/model"
+	"choir.example/model/data"
+)
+
+const rivalRows, rivalTrees, rivalDepth = 1_000_000, 100, 6
+
+func rivalBins() int { return tier.Size(32) }
+
+const (
+	rivalColumns = 28
+	rivalHeld    = 50_000
+	rivalRate    = .12
+)
+
+// timing is in CPU seconds.
+type timing struct{ training, predicting, loss float64 }
+
+// BenchmarkBesideXGBoost trains and predicts from raw numbers on one thread, and lets XGBoost do
+// the same. Both times include putting the numbers into bins.
+func BenchmarkBesideXGBoost(b *testing.B) {
+	program := python.With(b, "xgboost")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	schema, rows := madeUp(rivalRows + rivalHeld)
+	for b.Loop() {
+		own, rival := timeChoir(b, schema, rows), timeXGBoost(b, program, rows)
+		for name, t := range map[string]timing{"choir": own, "XGBoost": rival} {
+			b.Logf("%-7s trains in %.1f s, predicts in %.2f µs a row; log loss %.4f", name, t.training,
+				t.predicting*1e6/rivalHeld, t.loss)
+		}
+		b.ReportMetric(own.training/rival.training, "training/XGBoost")
+		b.ReportMetric(own.predicting/rival.predicting, "predicting/XGBoost")
+		if own.training > 1.5*rival.training || own.predicting > rival.predicting {
+			b.Error("want at most 1.5 times XGBoost's time to train, and at most its time to predict")
+		}
+	}
+}
+
+// madeUp returns rows of normal numbers, of which half matter for the label, alone and in pairs.
+func madeUp(n int) (*data.Schema, []data.Row) {
+	schema := &data.Schema{Name: "made-up", Unit: "row", Label: "y"}
+	for i := range rivalColumns {
+		schema.Columns = append(schema.Columns,
+			data.Column{Name: fmt.Sprint("x", i), Kind: data.Numeric, Min: -10, Max: 10})
+	}
+	schema.Columns = append(schema.Columns, data.Column{Name: "y", Kind: data.Boolean})
+	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]data.Row, n)
+	for i := range rows {
+		row, logit := make(data.Row, rivalColumns+1), 0.0
+		for k := range rivalColumns {
+			row[k] = float64(float32(rng.NormFloat64()))
+		}
+		for k := 0; k < rivalColumns/2; k += 2 {
+			logit += (math.Sin(2*row[k]) + row[k]*row[k+1]) * 4 / float64(4+k)
+		}
+		rows[i] = row
+		if rng.Float64() < 1/(1+math.Exp(-logit)) {
+			row[rivalColumns] = 1
+		}
+	}
+	return schema, rows
+}
+
+func timeChoir(b *testing.B, schema *data.Schema, rows []data.Row) (t timing) {
+	train, held := rows[:len(rows)-rivalHeld], rows[len(rows)-rivalHeld:]
+	runtime.GC()
+	start := cpuSeconds()
+	m := trained(b, schema, train, model.Head{}, model.Architecture{Trees: rivalTrees,
+		Depth: rivalDepth, Bins: rivalBins(), Rate: rivalRate}, rivalTrees)
+	t = timing{training: cpuSeconds() - start, predicting: math.Inf(1)}
+	runtime.GC()
+	for range 3 {
+		start = cpuSeconds()
+		x, y := m.Statistics.Matrix(held)
+		out := make([]float32, len(y))
+		m.Predictor().Predict(x, out)
+		t.predicting = min(t.predicting, cpuSeconds()-start)
+		t.loss = m.Network.LossOf(out, y)
+	}
+	return t
+}
+
+func timeXGBoost(b *testing.B, program string, rows []data.Row) (t timing) {
+	file, values := filepath.Join(b.TempDir(), "rows"), make([]float32, 0, len(rows)*len(rows[0]))
+	for _, row := range rows {
+		for _, v := range row {
+			values = append(values, float32(v))
+		}
+	}
+	if err := os.WriteFile(file, raw.Bytes(values), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	settings := fmt.Sprint(rivalColumns, rivalHeld, rivalTrees, rivalDepth, rivalBins(), rivalRate)
+	cmd := exec.Command(program,
+		append([]string{"trees/testdata/rival.py", file}, strings.Fields(settings)...)...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), "OMP_NUM_THREADS=1"), os.Stderr
+	out, err := cmd.Output()
+	var version string
+	if err == nil {
+		_, err = fmt.Sscan(string(out), &t.training, &t.predicting, &t.loss, &version)
+	}
+	if err != nil {
+		b.Fatalf("XGBoost: %v", err)
+	}
+	b.Log("XGBoost", version)
+	return t
+}
+
+func cpuSeconds() float64 {
+	var r syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r) // it fails only for wrong arguments
+	return float64(r.Utime.Nano()+r.Stime.Nano()) / 1e9
+}
+
+// trained returns trees after some rounds on rows in one place.
+func trained(t testing.TB, s *data.Schema, rows []data.Row, h model.Head, a model.Architecture,
+	rounds int) *model.Model {
+	t.Helper()
+	s, a.Name = must[*data.Schema](t)(s.WithInputs(data.InputsBins)), model.TreesName
+	stats := must[*data.Statistics](t)(data.NewStatistics(s, data.Collect(s, rows)))
+	spec := must[model.Spec](t)(h.Spec(a.For(s), s.Input(), s.Classes()))
+	network := must[*model.Network](t)(spec.Compile())
+	params := network.Initial(1)
+	x, y := stats.Matrix(rows)
+	must[model.Training](t)(must[*model.Trainer](t)(model.NewTrainer(network, 1)).Train(t.Context(),
+		params, x, y, model.TrainConfig{Epochs: rounds}))
+	return &model.Model{Name: s.Name, Variant: model.VariantFloat32, Network: network, Schema: s,
+		Statistics: stats, Params: params}
+}

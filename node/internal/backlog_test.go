@@ -1,0 +1,116 @@
+package internal_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/schedule"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/texttest"
+	"choir.example/node/store"
+)
+
+func wantLines(t *testing.T, table *store.Store, want string) {
+	t.Helper()
+	var lines []string
+	for _, s := range backlog.Statuses([]*store.Store{table}) {
+		lines = append(lines, s.Lines()...)
+	}
+	if got := strings.Join(lines, "\n"); got != want {
+		t.Errorf("the status is %q, want %q", got, want)
+	}
+}
+
+// The background keeps to the schedule, goes on after a restart, and encodes no text twice.
+func TestRunEncodesEachTextOnce(t *testing.T) {
+	e, dir := texttest.NewEncoders(t), t.TempDir()
+	synctest.Test(t, func(t *testing.T) { // it begins at midnight
+		var log bytes.Buffer
+		when := &schedule.Schedule{Hours: "1-2 UTC", Now: time.Now, Fork: func() string { return "" }}
+		start := func() (_ *store.Store, stop func()) {
+			tables := storetest.Tables(t, dir)
+			table := texttest.Table(t, tables)
+			ctx, cancel := context.WithCancel(t.Context())
+			go backlog.New(tables, e, slog.New(slog.NewTextHandler(&log, nil))).Run(ctx, when)
+			return table, func() {
+				cancel()
+				synctest.Wait()
+				_ = tables.Close()
+			}
+		}
+		after := func(d time.Duration, texts int64) {
+			t.Helper()
+			time.Sleep(d)
+			synctest.Wait()
+			if got := e.Texts.Load(); got != texts {
+				t.Fatalf("%d texts were encoded, want %d", got, texts)
+			}
+		}
+		e.Each = func() { // a block has 31 rows
+			if e.Texts.Load() == 62 {
+				when.Hours = "3-4 UTC"
+			}
+		}
+		table, stop := start()
+		storetest.Import(t, table, store.Train, texttest.CSV(0, 100))
+		storetest.Import(t, table, store.Held, texttest.CSV(100, 110))
+		if _, err := backlog.Want(t.Context(), table, e.Schema); err != nil {
+			t.Fatal(err)
+		}
+		after(59*time.Minute, 0)
+		const status = "column text of table texts: %d of %d rows encoded with tiny"
+		wantLines(t, table, fmt.Sprintf(status, 0, 100))
+
+		after(10*time.Minute, 62)
+		wantLines(t, table, fmt.Sprintf(status, 62, 100))
+		stop()
+
+		when.Hours = ""
+		when.Set(schedule.Paused)
+		table, stop = start()
+		defer stop()
+		after(time.Minute, 62)
+		when.Set(schedule.ByConfig)
+		after(time.Minute, 100)
+		storetest.Import(t, table, store.Validation,
+			texttest.CSV(200, 205)+"1,"+strings.Repeat("card ", 600)+",1\n")
+		after(time.Minute, 106)
+		wantLines(t, table, fmt.Sprintf(status, 106, 106)+"; it read only the beginning of 1 long text")
+
+		e.Gone.Store(true)
+		after(time.Minute, 106)
+		wantLines(t, table, "")
+		if backlog.Left(table, e.Schema) != 106 || log.Len() > 0 {
+			t.Errorf("%d rows lack vectors, want all; log: %s", backlog.Left(table, e.Schema), &log)
+		}
+	})
+}
+
+func TestStatusCountsHashedRows(t *testing.T) {
+	tables := storetest.Tables(t, t.TempDir())
+	hashed := texttest.Schema(t, texttest.Hashes)
+	if err := tables.Main().SetSchema(hashed); err != nil {
+		t.Fatal(err)
+	}
+	storetest.Import(t, tables.Main(), store.Train, texttest.CSV(0, 40))
+	table := texttest.Table(t, tables)
+	wantLines(t, table, "table texts has only hashes of text in 40 rows, which jobs with an encoder "+
+		"leave out; import their files again, which gives them their texts")
+	e := texttest.NewEncoders(t)
+	err := backlog.New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := backlog.Statuses([]*store.Store{table})[0].Encoded[0].Rows; got != 0 {
+		t.Errorf("%d hashed rows count as encoded", got)
+	}
+	storetest.Import(t, table, store.Train, texttest.CSV(0, 40))
+	wantLines(t, table, "column text of table texts: 0 of 40 rows encoded with tiny")
+}
