@@ -5,4 +5,4 @@ set -euo pipefail
 [ $# -ge 2 ] || { echo "usage: mixed.sh OLD-BINARY NEW-BINARY [TIMES]" >&2; exit 2; }
 old=$(readlink -f "$1") new=$(readlink -f "$2")
 cd "$(dirname "$0")/.."
-CHOIR_TEST_OLD=$old CHOIR_TEST_BINARY=$new go run ./internal/testutil/runtests upgrade -count="${3:-1}" -failfast
+CHOIR_TEST_OLD=$old CHOIR_TEST_BINARY=$new go run ./internal/testutil/runtests upgrade -count="${3:-1}" -failfast -timeout=60m

@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
@@ -137,14 +136,14 @@ func TestJobsThatCannotStart(t *testing.T) {
 	s.submit("many", map[string]string{"minimum_cohort": "50"})
 	s.submit("visits", map[string]string{"schema": "visits.yaml", "duration": "3s",
 		"max_attempts": "1"})
-	eventually(t, 10*time.Second, "all nodes are counted", func() error {
+	eventually(t, tier.Timeout, "all nodes are counted", func() error {
 		j, err := s.job("many")
 		if want := "waits for nodes: 3 of the 3 that may take part are present, the minimum cohort is 50"; err == nil && (j.State != "queued" || j.Reason != want) {
 			err = fmt.Errorf("%s: %s", j.State, j.Reason)
 		}
 		return err
 	})
-	eventually(t, 30*time.Second, "the job fails", func() error {
+	eventually(t, tier.Timeout, "the job fails", func() error {
 		j, err := s.job("visits")
 		if want := "n1, n2, n3 declined: its data are of another schema: its name is shop, the job wants visits"; err == nil && (j.State != "failed" || !strings.Contains(j.Reason, want)) {
 			err = fmt.Errorf("%s: %s", j.State, j.Reason)

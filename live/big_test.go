@@ -56,7 +56,7 @@ func TestBigFile(t *testing.T) {
 
 	t.Log("by a running node:")
 	n1 := s.again("n1")
-	eventually(t, 30*time.Second, "n1 runs", func() error { // it is not ready: no coordinator answers
+	eventually(t, tier.Timeout, "n1 runs", func() error { // it is not ready: no coordinator answers
 		code, body, err := s.health("n1", "/healthz")
 		if err == nil && code != http.StatusOK {
 			err = fmt.Errorf("%d %s", code, body)

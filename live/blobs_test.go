@@ -19,7 +19,7 @@ func released(t *testing.T) *site {
 	t.Helper()
 	s := federation(t)
 	s.submit("purchase", small(1))
-	s.ended("purchase", 60*time.Second)
+	s.ended("purchase", tier.Timeout)
 	return s
 }
 
@@ -43,7 +43,7 @@ func TestModelsSurviveEmptiedDisks(t *testing.T) {
 		s.again(c)
 	}
 	for _, c := range []string{"c1", "c2"} {
-		eventually(t, 20*time.Second, c+" says what it lacks", func() error {
+		eventually(t, tier.Timeout, c+" says what it lacks", func() error {
 			code, body, err := s.health(c, "/readyz")
 			if code == http.StatusOK {
 				return fmt.Errorf("%w: it is ready without the release", errEnded)
@@ -92,7 +92,7 @@ func TestFlippedByte(t *testing.T) {
 	damaged := string(b)
 	write(t, file, damaged)
 	s.again("c2")
-	eventually(t, 20*time.Second, "c2 repairs the file", func() error {
+	eventually(t, tier.Timeout, "c2 repairs the file", func() error {
 		if now, err := os.ReadFile(file); err != nil || string(now) == damaged {
 			return fmt.Errorf("it is as it was, or gone: %v", err)
 		}

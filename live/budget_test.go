@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -46,7 +45,7 @@ func (s *site) overspend() {
 		"student_rows: 100\nprivacy: {protect: example, epsilon: 3, sample_rate: .2}\n")
 	s.killLeaderAfter("two", 2)
 	for _, name := range jobs {
-		reasons += s.ended(name, time.Minute).Reason
+		reasons += s.ended(name, tier.Timeout).Reason
 		s.prints("job show "+name, "published as release 1")
 	}
 	if !strings.Contains(reasons, "the privacy budget is spent") {
@@ -78,7 +77,7 @@ func (s *site) submitTogether(jobs []string, keys string) {
 // killLeaderAfter kills the leader once a job has trained some rounds.
 func (s *site) killLeaderAfter(job string, rounds uint64) {
 	leader := s.leader()
-	eventually(s.t, time.Minute, "job "+job+" trains", func() error {
+	eventually(s.t, tier.Timeout, "job "+job+" trains", func() error {
 		j, err := s.job(job)
 		if err == nil && j.Round < rounds {
 			err = fmt.Errorf("round %d", j.Round)

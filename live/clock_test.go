@@ -126,7 +126,7 @@ func (s *site) rightAgain(joined string) {
 	s.start(joined, "node", "--join-file", joined+".token", "--config", joined+".yaml")
 	s.ready(joined)
 	s.submit("second", small(2))
-	s.ended("second", 60*time.Second)
+	s.ended("second", tier.Timeout)
 	s.exact("second")
 }
 
@@ -158,7 +158,7 @@ func TestClockBehind(t *testing.T) {
 		t.Errorf("n1 does not say that its clock is wrong:\n%s", p.log)
 	}
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.counted("n1", "first")
 	s.exact("first")
 	s.rightAgain("n8")
@@ -186,7 +186,7 @@ func TestClockAhead(t *testing.T) {
 	s.with(ahead, "n1", "node", "--config", "n1.yaml")
 	s.ready("n1")
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.counted("n1", "first")
 	s.exact("first")
 	s.rightAgain("n8")

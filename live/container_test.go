@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -146,7 +145,7 @@ func TestContainerRuns(t *testing.T) {
 			"--operator", "ada", "--root-key", "/var/lib/choir/root.key", "--passphrase-file",
 			"/etc/choir/pass")...)
 	s.procs["c1"] = p
-	eventually(t, 60*time.Second, "the coordinator in the container is ready", func() error {
+	eventually(t, tier.Timeout, "the coordinator in the container is ready", func() error {
 		if !p.running() {
 			return errEnded
 		}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -84,7 +83,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 	s.smallDisk("c3", 24)
 	s.startAll()
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	fill(t, s.path("c3", "ballast"))
 	s.first("c3") // and it is the one that everybody asks first
 	s.submit("second", small(5))
@@ -96,7 +95,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 		t.Errorf("the job that finished is %s, %v", j.State, err)
 	}
 	s.choir("audit", "export", "while-full.bundle")
-	eventually(t, 10*time.Second, "c3 says that it is not ready", func() error {
+	eventually(t, tier.Timeout, "c3 says that it is not ready", func() error {
 		code, body, err := s.health("c3", "/readyz")
 		if err != nil || code == http.StatusServiceUnavailable &&
 			strings.Contains(body, "no space left on device") {
@@ -121,7 +120,7 @@ func TestCoordinatorDiskFull(t *testing.T) {
 	// It is complete, so it can be part of a majority.
 	s.procs["c1"].kill()
 	s.submit("third", small(2))
-	s.ended("third", 60*time.Second)
+	s.ended("third", tier.Timeout)
 	s.again("c1")
 	s.ready("c1")
 	s.exact("third")
@@ -136,9 +135,9 @@ func TestCoordinatorStartsOnAFullDisk(t *testing.T) {
 	fill(t, s.path("c2", "ballast"))
 	s.procs["c2"].kill()
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	p := s.again("c2")
-	eventually(t, 20*time.Second, "c2 names its disk", func() error {
+	eventually(t, tier.Timeout, "c2 names its disk", func() error {
 		if strings.Contains(p.log.String(), "no space left on device") {
 			return nil
 		}
@@ -170,7 +169,7 @@ func TestNodeDiskFull(t *testing.T) {
 		t.Errorf("after the import that failed n1 holds %d examples, want %d", got, before)
 	}
 	s.submit("first", small(3))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	if err := os.Remove(s.path("n1", "ballast")); err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +179,7 @@ func TestNodeDiskFull(t *testing.T) {
 		return
 	}
 	s.submit("second", small(2))
-	s.ended("second", 60*time.Second)
+	s.ended("second", tier.Timeout)
 	found := false
 	for _, u := range s.sent("n1") {
 		found = found || u.Job == "second" && u.Outcome == "counted"
@@ -203,7 +202,7 @@ func TestEveryDiskFull(t *testing.T) {
 	for _, c := range coordinators {
 		fill(t, s.path(c, "ballast"))
 	}
-	eventually(t, time.Minute, "the status names a disk", func() error {
+	eventually(t, tier.Timeout, "the status names a disk", func() error {
 		out, errs, _ := s.try("cluster", "status")
 		if !strings.Contains(out, "no space left on device; make room in") ||
 			strings.Contains(out, "start the others") {

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -29,8 +28,8 @@ func TestShopExamples(t *testing.T) {
 			s := newSite(t)
 			s.example(name)
 			s.choir("job", "submit", "job.yaml")
-			s.ended(name, 60*time.Second)
-			eventually(t, 30*time.Second, "n1 serves the release", func() error {
+			s.ended(name, tier.Timeout)
+			eventually(t, tier.Timeout, "n1 serves the release", func() error {
 				if _, errs, code := s.try("predict", "--config", "n1.yaml", name); code != 0 &&
 					strings.Contains(errs, "no model") {
 					return fmt.Errorf("%s", errs)

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -112,7 +111,7 @@ func (s *site) join(name string) {
 // approve waits for a coordinator's request and approves it.
 func (s *site) approve(name string) {
 	s.t.Helper()
-	eventually(s.t, 20*time.Second, name+" asks to join", func() error {
+	eventually(s.t, tier.Timeout, name+" asks to join", func() error {
 		if out, errs, code := s.try("cluster", "joins"); code != 0 || !strings.Contains(out, name) {
 			return errors.New(errs)
 		}
@@ -203,7 +202,7 @@ var client = &http.Client{Timeout: tier.Timeout,
 // ready waits until a process says that it is.
 func (s *site) ready(name string) {
 	s.t.Helper()
-	eventually(s.t, 2*time.Minute, name+" is ready", func() error {
+	eventually(s.t, tier.Timeout, name+" is ready", func() error {
 		if !s.procs[name].running() {
 			return errEnded
 		}
@@ -228,7 +227,7 @@ func (s *site) status() (status, error) {
 func (s *site) leader() string {
 	s.t.Helper()
 	var name string
-	eventually(s.t, 15*time.Second, "a leader", func() error {
+	eventually(s.t, tier.Timeout, "a leader", func() error {
 		st, err := s.status()
 		if err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strconv"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -22,7 +21,7 @@ func TestFirstExperiment(t *testing.T) {
 	}
 	env := append(s.env(), "TMPDIR="+t.TempDir())
 	p := spawn(t, "experiment", s.dir, env, "bash", "-c", script)
-	if code := p.wait(t, 3*time.Minute); code != 0 {
+	if code := p.wait(t, tier.Timeout); code != 0 {
 		t.Fatalf("the commands ended with exit code %d", code)
 	}
 	said := p.log.String()

@@ -82,7 +82,7 @@ func (s *site) trainAll(name string, rounds int) {
 	s.watchJob(name)
 	s.t.Logf("%s: %v; c1 had at most %d MB", name, time.Since(began).Round(time.Second),
 		s.procs["c1"].status(s.t, "VmHWM:")/1e6)
-	for _, r := range s.ended(name, time.Minute).Rounds {
+	for _, r := range s.ended(name, tier.Timeout).Rounds {
 		s.t.Logf("%+v", r)
 		if r.State != "closed" || r.Accepted < fleetSize()*99/100 {
 			s.t.Fail()

@@ -38,7 +38,7 @@ func (s *site) freeze(victim string, leads bool) {
 	watch := s.only(other)
 	round := func() uint64 {
 		var j job
-		eventually(s.t, 20*time.Second, "the job is shown", func() (err error) {
+		eventually(s.t, tier.Timeout, "the job is shown", func() (err error) {
 			out, errs, code := s.try("job", "list", "-o", "json", "--context", watch)
 			if code != 0 {
 				return fmt.Errorf("%s", errs)
@@ -54,7 +54,7 @@ func (s *site) freeze(victim string, leads bool) {
 	}
 	pace := func() float64 {
 		from, start := round(), time.Now()
-		eventually(s.t, time.Minute, "five seconds pass", func() error {
+		eventually(s.t, tier.Timeout, "five seconds pass", func() error {
 			if time.Since(start) < 5*time.Second {
 				return fmt.Errorf("not yet")
 			}
@@ -70,7 +70,7 @@ func (s *site) freeze(victim string, leads bool) {
 		_ = syscall.Kill(pid, syscall.SIGCONT)
 		s.ready(victim)
 	}()
-	eventually(s.t, time.Minute, "a round closes", func() error {
+	eventually(s.t, tier.Timeout, "a round closes", func() error {
 		if now := round(); now < before+3 { // a current round may still close
 			return fmt.Errorf("round %d, it was %d", now, before)
 		}

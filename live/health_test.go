@@ -44,12 +44,14 @@ func TestHealth(t *testing.T) {
 	// Without a majority a coordinator is alive, but not ready.
 	s.procs["c2"].kill()
 	s.procs["c3"].kill()
-	eventually(t, 10*time.Second, "c1 is not ready", func() error {
+	killed := time.Now()
+	eventually(t, tier.Timeout, "c1 is not ready", func() error {
 		if code, body, err := s.health("c1", "/readyz"); err != nil || code == http.StatusOK {
 			return fmt.Errorf("%d %s %v", code, body, err)
 		}
 		return nil
 	})
+	tier.Limits.Within(t, "noticing the lost majority", time.Since(killed), 10*time.Second)
 	if code, _, err := s.health("c1", "/healthz"); err != nil || code != http.StatusOK {
 		t.Errorf("c1 does not live without a majority: %d %v", code, err)
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
@@ -176,7 +175,7 @@ func (s *site) imageFederation(p *pictures) {
 		s.ready(name)
 		p.importAt(s, name, i, learnt)
 	}
-	eventually(s.t, 30*time.Second, "all nodes are there", func() error {
+	eventually(s.t, tier.Timeout, "all nodes are there", func() error {
 		if out := s.choir("cluster", "nodes"); strings.Count(out, "present") < p.nodes {
 			return fmt.Errorf("%s", out)
 		}

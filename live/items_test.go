@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
@@ -57,7 +56,7 @@ local: {epochs: 5, negatives: 4}
 				part+".csv")
 		}
 	}
-	eventually(t, 30*time.Second, "all nodes are there", func() error {
+	eventually(t, tier.Timeout, "all nodes are there", func() error {
 		if out := s.choir("cluster", "nodes"); strings.Count(out, "present") < 3 {
 			return fmt.Errorf("%s", out)
 		}
@@ -66,7 +65,7 @@ local: {epochs: 5, negatives: 4}
 	s.choir("job", "submit", "job.yaml")
 	t.Log(s.choir("job", "watch", "next"))
 	t.Log(s.choir("model", "show", "next"))
-	eventually(t, 30*time.Second, "the node offers item 8", func() error {
+	eventually(t, tier.Timeout, "the node offers item 8", func() error {
 		out, errs, _ := s.try("predict", "next", "history=5 6 7", "--url", http)
 		t.Log(out, errs)
 		if !strings.Contains(out, " 8") {
@@ -114,7 +113,7 @@ func BenchmarkLatencyOfShop(b *testing.B) {
 	s.enrol("shop1")
 	s.choir("data", "import", "--config", "shop1.yaml", "--schema", "purchases.json", "purchases.csv")
 	s.choir("job", "submit", "next.yaml")
-	s.ended("next", time.Minute)
+	s.ended("next", tier.Timeout)
 	s.choir("predict", "--config", "shop1.yaml", "next", "customer=1")
 	url = "http://127.0.0.1:" + port + "/v2/models/next/infer"
 	body = `{"inputs":[{"name":"customer","datatype":"INT64","shape":[1],"data":[1]}]}`

@@ -18,7 +18,7 @@ func TestTokenToReceipt(t *testing.T) {
 	keys := small(500)
 	keys["wait"] = "1s"
 	s.submit("running", keys)
-	eventually(t, 30*time.Second, "rounds are trained", func() error {
+	eventually(t, tier.Timeout, "rounds are trained", func() error {
 		j, err := s.job("running")
 		if err == nil && j.Round < 1 {
 			err = fmt.Errorf("round %d", j.Round)
@@ -36,7 +36,7 @@ func TestTokenToReceipt(t *testing.T) {
 	s.choir("data", "import", "--config", "n4.yaml", "--schema", "shop.yaml",
 		filepath.Join("n4-data", "sessions.csv"))
 	imported := time.Since(start)
-	eventually(t, 20*time.Second, "n4 holds a receipt", func() error {
+	eventually(t, tier.Timeout, "n4 holds a receipt", func() error {
 		for _, u := range s.sent("n4") {
 			if u.Outcome == "counted" {
 				return nil

@@ -24,7 +24,7 @@ func TestLeaderKilled(t *testing.T) {
 	for i := range kills {
 		victim := s.leader()
 		var round uint64
-		eventually(t, 60*time.Second, "an update of a new round leaves", func() error {
+		eventually(t, tier.Timeout, "an update of a new round leaves", func() error {
 			if round = s.spooled("stress"); round > after {
 				return nil
 			}
@@ -35,7 +35,7 @@ func TestLeaderKilled(t *testing.T) {
 		})
 		s.procs[victim].kill()
 		start := time.Now()
-		eventually(t, 20*time.Second, fmt.Sprintf("round %d closes after %s was killed", round, victim),
+		eventually(t, tier.Timeout, fmt.Sprintf("round %d closes after %s was killed", round, victim),
 			func() error {
 				j, err := s.job("stress")
 				if err == nil && j.Round < round {
@@ -56,7 +56,7 @@ func TestLeaderKilled(t *testing.T) {
 	}
 	_, _, _ = s.try("job", "stop", "stress") // refused if it has finished
 	var j job
-	eventually(t, 30*time.Second, "the job ends", func() (err error) {
+	eventually(t, tier.Timeout, "the job ends", func() (err error) {
 		if j, err = s.job("stress"); err == nil && j.State != "finished" && j.State != "stopped" {
 			err = fmt.Errorf("it is %s", j.State)
 		}
@@ -79,7 +79,7 @@ func TestLeaderKilled(t *testing.T) {
 // nothingWaits waits until every node has an answer to everything it sent.
 func (s *site) nothingWaits(job string) {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, "every update is answered", func() error {
+	eventually(s.t, tier.Timeout, "every update is answered", func() error {
 		if r := s.spooled(job); r > 0 {
 			return fmt.Errorf("one of round %d waits", r)
 		}

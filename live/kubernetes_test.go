@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/program"
 	"choir.example/internal/testutil/tier"
@@ -34,7 +33,7 @@ func TestKubernetes(t *testing.T) {
 	}
 	write(t, s.path("kubernetes.sh"), script)
 	p := spawn(t, "kubernetes", s.dir, c.operator(s), "bash", "-x", "kubernetes.sh")
-	if code := p.wait(t, 2*time.Minute); code != 0 {
+	if code := p.wait(t, tier.Timeout); code != 0 {
 		t.Fatalf("the commands ended with exit code %d", code)
 	}
 	if said := p.log.String(); !strings.Contains(said, "published as release 1") {
@@ -106,7 +105,7 @@ func (c *cluster) withoutCoordinators() {
 		"category=music favourite=false price=80 discount=false rating=2.5 usual_spend=30 visits=0 " +
 		"pages=2 seconds=35")
 	for _, p := range nodes {
-		eventually(c.t, time.Minute, p.name+" is not ready", func() error {
+		eventually(c.t, tier.Timeout, p.name+" is not ready", func() error {
 			if out, _ := p.exec("/choir", "node", "ready"); !strings.Contains(out, "is not ready") {
 				return errors.New(out)
 			}
@@ -115,7 +114,7 @@ func (c *cluster) withoutCoordinators() {
 		if err := p.ready(); err != nil {
 			c.t.Error(err)
 		}
-		eventually(c.t, time.Minute, p.name+" predicts", func() error {
+		eventually(c.t, tier.Timeout, p.name+" predicts", func() error {
 			if out, err := p.exec(predict...); err != nil {
 				return errors.New(out)
 			}

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/testutil/tier"
@@ -52,7 +51,7 @@ func TestLibrary(t *testing.T) {
 
 	a.do("train")
 	s.submit("with", map[string]string{"rounds": "2", "minimum_cohort": "3"})
-	a.wantCounted(s.ended("with", 2*time.Minute), 3)
+	a.wantCounted(s.ended("with", tier.Timeout), 3)
 	id := a.predictsLike("n1")
 	feedback := fmt.Sprintf(`feedback purchase {"prediction_id": %q, "outcome": true}`, id)
 	if got := decode[struct{ Examples int }](t, a.do(feedback)); got.Examples != 1 {
@@ -61,8 +60,8 @@ func TestLibrary(t *testing.T) {
 
 	a.do("pause")
 	s.submit("without", map[string]string{"rounds": "2", "model": "second"})
-	a.wantCounted(s.ended("without", 2*time.Minute), 2)
-	eventually(t, time.Minute, "a paused app gets releases", func() error {
+	a.wantCounted(s.ended("without", tier.Timeout), 2)
+	eventually(t, tier.Timeout, "a paused app gets releases", func() error {
 		if code, text := a.try("predict second " + appRow); code != "0" {
 			return fmt.Errorf("%s", text)
 		}
@@ -104,9 +103,9 @@ func TestLibraryWithAnEncoder(t *testing.T) {
 		a.do(command)
 	}
 	s.choir("job", "submit", "intent.yaml")
-	s.ended("intent", 2*time.Minute)
+	s.ended("intent", tier.Timeout)
 	const ask = `predict intent {"question": "where is my parcel"}`
-	eventually(t, time.Minute, "the app has the release", func() error {
+	eventually(t, tier.Timeout, "the app has the release", func() error {
 		if code, text := a.try(ask); code != "0" {
 			return fmt.Errorf("%s", text)
 		}
@@ -191,7 +190,7 @@ func (a *app) wantCounted(j job, nodes int) {
 		slices.ContainsFunc(closed, func(r round) bool { return r.Accepted != nodes }) {
 		a.t.Fatalf("job %s has the rounds %+v, want %d nodes in each", j.Name, closed, nodes)
 	}
-	eventually(a.t, time.Minute, "the app's receipts", func() error {
+	eventually(a.t, tier.Timeout, "the app's receipts", func() error {
 		all := slices.DeleteFunc(decode[struct{ Sent []sent }](a.t, a.do("status")).Sent,
 			func(u sent) bool { return u.Job != j.Name || nodes == 3 && u.Outcome != "counted" })
 		if nodes == 3 && len(all) < len(closed) || nodes < 3 && len(all) > 0 {
@@ -213,7 +212,7 @@ func (a *app) predictsLike(node string) string {
 		args = append(args, name+"="+strings.Trim(string(value), `"`))
 	}
 	var own, other answer
-	eventually(a.t, time.Minute, "both have the release", func() error {
+	eventually(a.t, tier.Timeout, "both have the release", func() error {
 		code, text := a.try("predict purchase " + appRow)
 		out, errs, exit := a.site.try(args...)
 		if code != "0" || exit != 0 {

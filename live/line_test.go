@@ -110,7 +110,7 @@ func (s *site) watchJob(name string) string {
 
 func (s *site) n1Serves(model string) {
 	s.t.Helper()
-	eventually(s.t, time.Minute, "n1 serves the release", func() error {
+	eventually(s.t, tier.Timeout, "n1 serves the release", func() error {
 		code, body, err := get("http://" + s.move("127.0.0.1:8080") + "/v2/models/" + model)
 		if err == nil && code != 200 {
 			err = errors.New(body)
@@ -122,7 +122,7 @@ func (s *site) n1Serves(model string) {
 // n1Is waits until n1 and the centre both tell its trouble.
 func (s *site) n1Is(atHome, atTheCentre string) {
 	s.t.Helper()
-	eventually(s.t, time.Minute, "n1 tells its trouble", func() error {
+	eventually(s.t, tier.Timeout, "n1 tells its trouble", func() error {
 		if code, body, err := s.health("n1", "/readyz"); code != 503 || !strings.Contains(body, atHome) {
 			return fmt.Errorf("%d %s %v", code, body, err)
 		}

@@ -43,13 +43,13 @@ func served(t testing.TB) (s *site, url, body string) {
 	t.Helper()
 	s = federation(t)
 	s.submit("purchase", small(3))
-	s.ended("purchase", 60*time.Second)
+	s.ended("purchase", tier.Timeout)
 	m := regexp.MustCompile(`(?m)^http:\s*"?([^"\s#]+)`).FindStringSubmatch(read(t, s.path("n1.yaml")))
 	if m == nil {
 		t.Fatal("n1.yaml names no prediction server")
 	}
 	url = "http://" + m[1] + "/v2/models/purchase"
-	eventually(t, 20*time.Second, "n1 serves the release", func() error {
+	eventually(t, tier.Timeout, "n1 serves the release", func() error {
 		code, _, err := get(url + "/ready")
 		if err == nil && code != 200 {
 			err = fmt.Errorf("%d", code)
@@ -194,7 +194,7 @@ func BenchmarkLoadWhileTraining(b *testing.B) {
 	s.submit("heavy", map[string]string{"rounds": "1000",
 		"architecture": "{name: mlp, hidden: [256, 256]}", "local": "{epochs: 20}", "duration": "60s",
 		"where": "region in [1, 2]"})
-	eventually(b, 30*time.Second, "heavy trains", func() error {
+	eventually(b, tier.Timeout, "heavy trains", func() error {
 		j, err := s.job("heavy")
 		if err == nil && j.Round < 1 {
 			err = fmt.Errorf("round %d", j.Round)
@@ -223,7 +223,7 @@ func TestSwapUnderLoad(t *testing.T) {
 	report := vegeta(t, url, body, 1000, 0)
 	for i := range tier.Size(100) {
 		s.choir("job", "continue", "purchase", "--rounds", "1")
-		eventually(t, 60*time.Second, "the next release is served", func() error {
+		eventually(t, tier.Timeout, "the next release is served", func() error {
 			if v := s.version(url); v < first+uint64(i)+1 {
 				return fmt.Errorf("version %d", v)
 			}

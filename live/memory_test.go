@@ -44,9 +44,9 @@ func TestMemoryOfServedModels(t *testing.T) {
 	s.manyRows("few.csv", 100)
 	node := func(name, keys string) *process {
 		write(t, s.path(name+".yaml"), s.move(fmt.Sprintf("name: %s\ndir: %[1]s\n%s\n", name, keys)))
-		s.until(time.Minute, "", "token", "create", "--out", name+".token")
+		s.until(tier.Timeout, "", "token", "create", "--out", name+".token")
 		p := s.start(name, "node", "--join-file", name+".token", "--config", name+".yaml")
-		eventually(t, time.Minute, "the node runs", func() error {
+		eventually(t, tier.Timeout, "the node runs", func() error {
 			_, err := os.Stat(s.path(name, "node.sock"))
 			return err
 		})
@@ -72,7 +72,7 @@ func TestMemoryOfServedModels(t *testing.T) {
 			t.Fatal(p.log)
 		}
 		if c.version == 0 {
-			s.until(time.Minute, "release 1 of big", "node", "status", "--config", "small.yaml")
+			s.until(tier.Timeout, "release 1 of big", "node", "status", "--config", "small.yaml")
 		}
 		s.serves("small", c.model, c.version)
 		peak := g.peak()
@@ -99,7 +99,7 @@ func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duratio
 	defer os.Remove(s.path("many.csv"))
 	defer s.start("c", "coordinator", "--bootstrap", "--config", "c.yaml", "--root-key", "root.key",
 		"--passphrase-file", "pass").kill()
-	s.until(time.Minute, "", "token", "create", "--out", "n.token")
+	s.until(tier.Timeout, "", "token", "create", "--out", "n.token")
 	n := s.start("n", "node", "--join-file", "n.token", "--config", "n.yaml")
 	defer n.kill()
 	g := watch(n.cmd.Process.Pid)
@@ -109,7 +109,7 @@ func lifeOfANode(t *testing.T, key, last string) (peak int64, round time.Duratio
 		peak = max(peak, most)
 		t.Logf("%s: %s: %.1f MiB", key, name, float64(most)/(1<<20))
 	}
-	eventually(t, time.Minute, "the node runs", func() error {
+	eventually(t, tier.Timeout, "the node runs", func() error {
 		_, err := os.Stat(s.path("n", "node.sock"))
 		return err
 	})

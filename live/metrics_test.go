@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
@@ -78,7 +77,7 @@ func TestMetrics(t *testing.T) {
 		all[name] = value
 	}
 	s.submit("purchase", small(3))
-	eventually(t, 20*time.Second, "the job is there", func() error {
+	eventually(t, tier.Timeout, "the job is there", func() error {
 		if m := s.metrics("c1"); !m.has("choir_coordinator_job_round", `name="purchase"`) {
 			return fmt.Errorf("%d series", len(m))
 		}
@@ -89,8 +88,8 @@ func TestMetrics(t *testing.T) {
 		all["choir_coordinator_job_"+name] = 1
 	}
 	all["choir_node_predictions_total"] = 1 // by model, of which there is none yet
-	s.ended("purchase", 60*time.Second)
-	eventually(t, 20*time.Second, "alerts are counted from the release on", func() error {
+	s.ended("purchase", tier.Timeout)
+	eventually(t, tier.Timeout, "alerts are counted from the release on", func() error {
 		if m := s.metrics("n1"); !m.has("choir_node_alerts_total", `model="purchase"`) {
 			return fmt.Errorf("%d series", len(m))
 		}
@@ -160,7 +159,7 @@ func (s *site) addUp() {
 				s.t.Errorf("%s counts %v rounds that were %s, and there are %v", c, seen, end, rounds[end])
 			}
 		}
-		eventually(s.t, 20*time.Second, c+" learns of the nodes that poll others", func() error {
+		eventually(s.t, tier.Timeout, c+" learns of the nodes that poll others", func() error {
 			if present := s.metrics(c)["choir_coordinator_nodes_present"]; present != 3 {
 				return fmt.Errorf("it sees %v nodes, and 3 are there", present)
 			}
@@ -229,7 +228,7 @@ func TestRemoteMetrics(t *testing.T) {
 		s.refuses("metrics: token_file is missing", command, "--config", name+".yaml")
 		write(t, file, plain+"\nmetrics: {listen: "+address+", token_file: metrics.token}\n")
 		s.again(name)
-		eventually(t, 20*time.Second, name+" answers", func() error {
+		eventually(t, tier.Timeout, name+" answers", func() error {
 			if !s.procs[name].running() {
 				return errEnded
 			}

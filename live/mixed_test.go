@@ -79,11 +79,11 @@ func (u *upgrade) recallMoves(old string) {
 	keys := small(1)
 	keys["model"], keys["protocol"], keys["minimum_cohort"] = "purchase", "3", "2"
 	u.submit("too-new", keys)
-	u.ended("too-new", 60*time.Second)
+	u.ended("too-new", tier.Timeout)
 	u.choir("model", "recall", "purchase", "--version", fmt.Sprint(u.releases), "--reason", "why", "--yes",
 		"--wait", "0s")
 	says := func(want string, command ...string) {
-		eventually(u.t, 30*time.Second, want, func() error {
+		eventually(u.t, tier.Timeout, want, func() error {
 			if out := u.choir(command...); !strings.Contains(out, want) {
 				return errors.New(out)
 			}
@@ -142,7 +142,7 @@ func (u *upgrade) follower() string {
 // leads restarts the leader until a coordinator with the old or the new binary leads.
 func (u *upgrade) leads(version string) {
 	u.t.Helper()
-	for range 10 {
+	for range 30 { // raft's elections cannot be seeded
 		leader := u.leader()
 		if u.runs[leader] == version {
 			return
@@ -165,10 +165,10 @@ func (u *upgrade) trains(when string) {
 	keys := small(1)
 	keys["model"], keys["duration"] = "purchase", "20s"
 	u.submit(name, keys)
-	u.ended(name, 60*time.Second)
+	u.ended(name, tier.Timeout)
 	u.trainsMasked()
 	var now job
-	eventually(u.t, 60*time.Second, "rounds close while "+when, func() (err error) {
+	eventually(u.t, tier.Timeout, "rounds close while "+when, func() (err error) {
 		if now, err = u.job("long"); err == nil && now.State != "running" {
 			err = fmt.Errorf("%w: the job is %s: %s", errEnded, now.State, now.Reason)
 		}
@@ -199,8 +199,9 @@ func (u *upgrade) trainsMasked() {
 		u.choir("job", "continue", "masked", "--rounds", "1")
 	}
 	j := u.ended("masked", tier.Timeout)
-	if j.Round != uint64(u.releases) || len(j.Rounds) < u.releases {
-		u.t.Fatalf("want %d masked rounds: %+v", u.releases, j)
+	// The job has a statistics round, and each step adds a training and an evaluation round.
+	if want := 1 + 2*u.releases; len(j.Rounds) != want {
+		u.t.Fatalf("want %d masked rounds: %+v", want, j)
 	}
 	for _, r := range j.Rounds {
 		if r.State != "closed" || r.Accepted != 3 || r.Masking == nil {
@@ -226,7 +227,7 @@ func (u *upgrade) agree() {
 			u.t.Fatalf("%s has ended", name)
 		}
 	}
-	eventually(u.t, 20*time.Second, "all coordinators sign one head", func() error {
+	eventually(u.t, tier.Timeout, "all coordinators sign one head", func() error {
 		_, err := u.head(u.path(".config", "choir"))
 		return err
 	})
@@ -253,7 +254,7 @@ func (u *upgrade) head(context string) (string, error) {
 // agreed waits until the coordinators use what the new binary brought, if it brought anything.
 func (u *upgrade) agreed() {
 	u.t.Helper()
-	eventually(u.t, 30*time.Second, "the newest protocol is in force", func() error {
+	eventually(u.t, tier.Timeout, "the newest protocol is in force", func() error {
 		newest, now := u.protocol("version"), u.protocol("cluster", "status")
 		if now != newest {
 			return fmt.Errorf("protocol %d is in force, the binary speaks %d", now, newest)
@@ -279,7 +280,7 @@ func (u *upgrade) leavesOut(old string) {
 	keys := small(1)
 	keys["protocol"], keys["minimum_cohort"], keys["model"] = fmt.Sprint(newest), "3", "for-new-nodes"
 	u.submit("picky", keys)
-	eventually(u.t, 30*time.Second, "the job names who is left out", func() error {
+	eventually(u.t, tier.Timeout, "the job names who is left out", func() error {
 		if out := u.choir("job", "show", "picky"); !strings.Contains(out,
 			fmt.Sprintf("%s is left out: its program speaks protocol %d", old, spoken)) {
 			return errors.New(out)
@@ -299,7 +300,7 @@ func (u *upgrade) masksLeaveOut(old string, spoken int) {
 	keys := small(1)
 	keys["privacy"], keys["minimum_cohort"], keys["model"] = "{updates: masked}", "3", "masked"
 	u.submit("masked", keys)
-	eventually(u.t, 30*time.Second, "the masked job names who is left out", func() error {
+	eventually(u.t, tier.Timeout, "the masked job names who is left out", func() error {
 		if out := u.choir("job", "show", "masked"); !strings.Contains(out,
 			fmt.Sprintf("%s is left out: its program speaks protocol %d", old, spoken)) {
 			return errors.New(out)
@@ -355,7 +356,7 @@ func (u *upgrade) sameHeads() {
 	for _, c := range coordinators {
 		contexts[c] = u.only(c)
 	}
-	eventually(u.t, 20*time.Second, "all coordinators export one log", func() error {
+	eventually(u.t, tier.Timeout, "all coordinators export one log", func() error {
 		heads := map[string]string{}
 		for _, c := range coordinators {
 			head, err := u.head(contexts[c])
@@ -377,7 +378,7 @@ func (u *upgrade) samePredictions() {
 	u.t.Helper()
 	var answers []float64
 	for _, n := range []string{"n1", "n2", "n3"} {
-		eventually(u.t, 20*time.Second, n+" answers from the last release", func() error {
+		eventually(u.t, tier.Timeout, n+" answers from the last release", func() error {
 			out, errs, code := u.try(append([]string{"predict", "purchase", "--config", n + ".yaml", "-o",
 				"json"}, mixedSession...)...)
 			if code != 0 {

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -53,7 +52,7 @@ func (s *site) typeIn(t *testing.T, name string, blocks []string) string {
 	script += "\nkill $(jobs -p)\nwait\n"
 	write(t, s.path(name+".sh"), script)
 	p := spawn(t, name, s.dir, s.env(), "bash", name+".sh")
-	if code := p.wait(t, 3*time.Minute); code != 0 {
+	if code := p.wait(t, tier.Timeout); code != 0 {
 		t.Fatalf("%s ended with exit code %d", name, code)
 	}
 	return p.log.String()

@@ -95,13 +95,12 @@ func (p *process) kill() {
 func (p *process) stop(t testing.TB) int {
 	t.Helper()
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	return p.wait(t, 30*time.Second)
+	return p.wait(t, tier.Timeout)
 }
 
 // wait waits for the process to end by itself and returns its exit code.
 func (p *process) wait(t testing.TB, atMost time.Duration) int {
 	t.Helper()
-	atMost = max(atMost, tier.Timeout)
 	select {
 	case <-p.done:
 	case <-time.After(atMost):
@@ -151,10 +150,9 @@ var errEnded = errors.New("the process has ended")
 
 // eventually calls ask until there is no error. Between calls it pauses four times as long as a
 // call takes, at most a fifth of a second, to leave the processors to the tested processes.
-// It waits at least tier.Timeout, so that a busy machine fails no test.
 func eventually(t testing.TB, atMost time.Duration, what string, ask func() error) {
 	t.Helper()
-	if err := within(max(atMost, tier.Timeout), ask); err != nil {
+	if err := within(atMost, ask); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }

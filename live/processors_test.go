@@ -70,7 +70,7 @@ func (s *site) answerAlike(model string) {
 	s.t.Helper()
 	var answers []float64
 	for _, n := range s.nodes() {
-		eventually(s.t, time.Minute, n+" answers with "+model, func() error {
+		eventually(s.t, tier.Timeout, n+" answers with "+model, func() error {
 			out, errs, code := s.try(append([]string{"predict", model, "--config", n + ".yaml", "-o",
 				"json"}, mixedSession...)...)
 			if code != 0 {

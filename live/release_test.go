@@ -17,7 +17,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -228,7 +227,7 @@ func stranger(t *testing.T, examples, dir string, shell []string, before string)
 		append(shell, script)...)
 	// the daemons, which outlive the shell
 	t.Cleanup(func() { _ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL) })
-	if code := p.wait(t, 90*time.Second); code != 0 ||
+	if code := p.wait(t, tier.Timeout); code != 0 ||
 		!strings.Contains(p.log.String(), "\nprobability 0.") {
 		t.Errorf("the commands end with exit code %d", code)
 	}

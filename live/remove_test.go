@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -30,7 +29,7 @@ func TestRemoveCoordinatorsDownToOne(t *testing.T) {
 
 	second := s.procs["c2"]
 	s.choir("cluster", "remove", "c2", "--yes")
-	if code := second.wait(t, 15*time.Second); code != 1 {
+	if code := second.wait(t, tier.Timeout); code != 1 {
 		t.Errorf("c2 exits with %d", code)
 	}
 	s.choir("token", "create", "--out", "alone.token")
@@ -57,7 +56,7 @@ func TestRevokedNode(t *testing.T) {
 	}
 	notReady := func(text string) {
 		t.Helper()
-		eventually(t, 20*time.Second, "n1 is not ready: "+text, func() error {
+		eventually(t, tier.Timeout, "n1 is not ready: "+text, func() error {
 			if code, body, err := s.health("n1", "/readyz"); err != nil ||
 				code != http.StatusServiceUnavailable || !strings.Contains(body, text) {
 				return fmt.Errorf("%d %s %v", code, body, err)

@@ -23,7 +23,7 @@ func small(rounds int) map[string]string {
 // uploading waits until a node sends an update of a job.
 func (s *site) uploading(job string) {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, "an update leaves", func() error {
+	eventually(s.t, tier.Timeout, "an update leaves", func() error {
 		if s.spooled(job) > 0 {
 			return nil
 		}
@@ -57,7 +57,7 @@ func TestAllProcessesKilledAtOnce(t *testing.T) {
 		<-p.done
 	}
 	s.startAll()
-	s.ended("again", 60*time.Second)
+	s.ended("again", tier.Timeout)
 	s.exact("again")
 }
 
@@ -68,7 +68,7 @@ func TestNodeKilledDuringUploadAndImport(t *testing.T) {
 	t.Parallel()
 	s := federation(t)
 	s.submit("again", small(6))
-	eventually(t, 30*time.Second, "n1 uploads", func() error {
+	eventually(t, tier.Timeout, "n1 uploads", func() error {
 		if files, _ := os.ReadDir(s.path("n1", "spool")); len(files) == 0 {
 			return errors.New("nothing is spooled")
 		}
@@ -77,7 +77,7 @@ func TestNodeKilledDuringUploadAndImport(t *testing.T) {
 	s.procs["n1"].kill()
 	s.again("n1")
 	s.ready("n1")
-	s.ended("again", 60*time.Second)
+	s.ended("again", tier.Timeout)
 	s.exact("again")
 
 	before := s.examples("n1")
@@ -86,7 +86,7 @@ func TestNodeKilledDuringUploadAndImport(t *testing.T) {
 	importing := spawn(t, "import", s.dir, s.env(), choir, "data", "import", "--config", "n1.yaml",
 		"--schema", "shop.yaml", file)
 	time.AfterFunc(150*time.Millisecond, s.procs["n1"].kill) // in the middle of it
-	if code := importing.wait(t, 20*time.Second); code == 0 {
+	if code := importing.wait(t, tier.Timeout); code == 0 {
 		t.Log("the import was faster than the kill")
 	}
 	<-s.procs["n1"].done
@@ -130,10 +130,11 @@ func TestGracefulStop(t *testing.T) {
 		t.Errorf("%s: exit %d after SIGTERM\n%s", victim, code, last(s.procs[victim].log.String(), 10))
 	}
 	stopped := time.Since(start)
+	tier.Limits.Within(t, "stopping", stopped, 30*time.Second)
 	next := s.leader()
 	t.Logf("%s stopped after %v, %s leads after %v", victim, stopped.Round(time.Millisecond), next,
 		time.Since(start).Round(time.Millisecond))
-	s.ended("again", 60*time.Second)
+	s.ended("again", tier.Timeout)
 	for name, p := range s.procs {
 		if p.running() {
 			if code := p.stop(t); code != 0 {
@@ -152,14 +153,14 @@ func TestLostDisk(t *testing.T) {
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.procs["c3"].kill()
 	if err := os.RemoveAll(s.path("c3")); err != nil {
 		t.Fatal(err)
 	}
 	// It cannot start with its old configuration, and says so.
 	p := s.again("c3")
-	if code := p.wait(t, 10*time.Second); code != 1 || !strings.Contains(p.log.String(), "--join") {
+	if code := p.wait(t, tier.Timeout); code != 1 || !strings.Contains(p.log.String(), "--join") {
 		t.Errorf("without its disk c3 exits with %d and says\n%s", code, p.log)
 	}
 	s.choir("cluster", "remove", "c3", "--yes")
@@ -168,7 +169,7 @@ func TestLostDisk(t *testing.T) {
 	// With it and without c1 there is a majority, and it has the data that the next job needs.
 	s.procs["c1"].kill()
 	s.submit("second", small(2))
-	s.ended("second", 60*time.Second)
+	s.ended("second", tier.Timeout)
 	s.again("c1")
 	s.ready("c1")
 	s.exact("second")

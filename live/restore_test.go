@@ -36,7 +36,7 @@ func (s *site) served(node, model string) uint64 {
 // serves waits until a node serves a version of a model or a later one.
 func (s *site) serves(node, model string, version uint64) {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, fmt.Sprintf("%s serves version %d of %s", node, version, model),
+	eventually(s.t, tier.Timeout, fmt.Sprintf("%s serves version %d of %s", node, version, model),
 		func() error {
 			if got := s.served(node, model); got < version {
 				return fmt.Errorf("it serves version %d", got)
@@ -80,9 +80,9 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 	s := federation(t)
 	write(t, s.path("backup.key"), backupKey+"\n")
 	s.submit("first", small(1))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.submit("long", small(500))
-	eventually(t, 30*time.Second, "the job trains", func() error { return s.reached("long", 2) })
+	eventually(t, tier.Timeout, "the job trains", func() error { return s.reached("long", 2) })
 
 	s.choir(backup...)
 	kept, err := s.job("long")
@@ -90,9 +90,9 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.submit("lost", small(1)) // nodes serve a release that the backup does not know
-	s.ended("lost", 60*time.Second)
+	s.ended("lost", tier.Timeout)
 	s.serves("n1", "purchase", 2)
-	eventually(t, 60*time.Second, "rounds follow the backup",
+	eventually(t, tier.Timeout, "rounds follow the backup",
 		func() error { return s.reached("long", kept.Round+3) })
 
 	for _, c := range coordinators {
@@ -104,7 +104,7 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 	began := time.Now()
 	s.choir(restore...)
 	s.start("c1", start...)
-	eventually(t, time.Minute, "the next round closes", func() error {
+	eventually(t, tier.Timeout, "the next round closes", func() error {
 		j, err := s.job("long")
 		if err == nil && !slices.ContainsFunc(j.Rounds,
 			func(r round) bool { return r.Attempt > 1_000_000 && r.State == "closed" }) {
@@ -121,7 +121,7 @@ func TestAllCoordinatorsAreLost(t *testing.T) {
 		s.serves(n, "purchase", 1_000_001)
 	}
 	s.submit("next", small(1))
-	s.ended("next", 60*time.Second)
+	s.ended("next", tier.Timeout)
 	for _, n := range []string{"n1", "n2", "n3"} {
 		s.serves(n, "purchase", 1_000_002)
 	}
@@ -189,12 +189,12 @@ func TestSurvivorIsBackedUp(t *testing.T) {
 	write(t, s.path("backup.key"), backupKey+"\n")
 	s.procs["c3"].kill() // so that c1 is in every majority
 	s.submit("first", small(1))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.procs["c2"].kill()
 	s.procs["c1"].kill()
 	s.again("c1")
 	backup := []string{"cluster", "backup", "--recipient", backupFor, "last.backup"}
-	eventually(t, time.Minute, "the refusal names the flag", func() error {
+	eventually(t, tier.Timeout, "the refusal names the flag", func() error {
 		if _, said, code := s.try(backup...); code != 1 || !strings.Contains(said, "add --unconfirmed") {
 			return errors.New(said)
 		}

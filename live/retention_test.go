@@ -39,7 +39,7 @@ func TestPastRoundsLeaveTheDisk(t *testing.T) {
 	})
 	t.Logf("%d rounds in %v; %d MB at most on one coordinator", rounds,
 		time.Since(start).Round(time.Second), most>>20)
-	eventually(t, 2*time.Minute, "past rounds are deleted", func() error {
+	eventually(t, tier.Timeout, "past rounds are deleted", func() error {
 		for _, c := range coordinators {
 			if more := s.blobs(c) - before[c]; more >= 100<<20 {
 				return fmt.Errorf("%s holds %d MB more than before the job", c, more>>20)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -23,7 +22,7 @@ func (s *site) root() string {
 // says waits until a process has logged a text.
 func (s *site) says(name, text string) {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, name+" says "+text, func() error {
+	eventually(s.t, tier.Timeout, name+" says "+text, func() error {
 		if !strings.Contains(s.procs[name].log.String(), text) {
 			return errors.New(last(s.procs[name].log.String(), 5))
 		}
@@ -66,7 +65,7 @@ func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 60*time.Second, "rounds go on", func() error {
+	eventually(t, tier.Timeout, "rounds go on", func() error {
 		j, err := s.job("long")
 		if err == nil && j.State == "running" && j.Round < before.Round+2 {
 			err = fmt.Errorf("round %d, it was %d", j.Round, before.Round)
@@ -84,7 +83,7 @@ func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
 	s.copyConfig("c3", "c4")
 	s.choir("token", "create", "--role", "coordinator", "--out", "c4.token")
 	s.start("c4", "coordinator", "--join", "c4.token", "--config", "c4.yaml")
-	eventually(t, 20*time.Second, "c4 asks to join", func() error {
+	eventually(t, tier.Timeout, "c4 asks to join", func() error {
 		if out, errs, code := s.try("cluster", "joins"); code != 0 || !strings.Contains(out, "c4") {
 			return errors.New(errs)
 		}

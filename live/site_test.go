@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/tier"
 )
 
 // site is a directory with a copy of deploy/local on free ports, and the processes that were
@@ -159,7 +160,7 @@ func (s *site) job(name string) (job, error) {
 func (s *site) stop(name string) {
 	s.t.Helper()
 	s.choir("job", "stop", name)
-	eventually(s.t, 30*time.Second, "job "+name+" stops", func() error {
+	eventually(s.t, tier.Timeout, "job "+name+" stops", func() error {
 		j, err := s.job(name)
 		if err == nil && j.State != "stopped" {
 			err = fmt.Errorf("it is %s", j.State)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -22,7 +21,7 @@ func stranded(t *testing.T) (*site, *shopLine) {
 	}
 	line := s.foundBehindLine(300)
 	logs := func(node, text string, times int) {
-		eventually(t, time.Minute, node+" logs "+text, func() error {
+		eventually(t, tier.Timeout, node+" logs "+text, func() error {
 			if log := s.procs[node].log.String(); strings.Count(log, text) < times {
 				return errors.New(last(log, 5))
 			}

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -16,7 +15,7 @@ import (
 // fails checks that a process ends by itself with exit code 1 and a text.
 func (s *site) fails(p *process, texts ...string) {
 	s.t.Helper()
-	if code := p.wait(s.t, 15*time.Second); code != 1 {
+	if code := p.wait(s.t, tier.Timeout); code != 1 {
 		s.t.Errorf("%s: exit %d, want 1", p.name, code)
 	}
 	for _, text := range texts {
@@ -96,7 +95,7 @@ func TestTornBlobs(t *testing.T) {
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.procs["c1"].kill()
 	n := 0
 	err := filepath.WalkDir(s.path("c1", "blobs"), func(path string, d fs.DirEntry, err error) error {
@@ -115,7 +114,7 @@ func TestTornBlobs(t *testing.T) {
 	s.choir("model", "pull", "--context", s.only("c1"), "purchase", "--variant", "int8", "--to",
 		"model.safetensors")
 	s.submit("second", small(1))
-	s.ended("second", 60*time.Second)
+	s.ended("second", tier.Timeout)
 	s.exact("second")
 }
 

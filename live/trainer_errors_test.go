@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/python"
@@ -115,7 +114,7 @@ func TestTrainerSharesErrors(t *testing.T) {
 	lacks("an officer's job show", s.prints("job show again --context olga", "failed"), secret...)
 	s.prints("cluster policy --epsilon 8 --context olga")
 	lacks("job show under a cap", s.prints("job show again", "failed"), secret...)
-	s.until(time.Minute, "because the coordinators' policy allows no figures",
+	s.until(tier.Timeout, "because the coordinators' policy allows no figures",
 		"node", "status", "--config", "n1.yaml")
 }
 
@@ -125,7 +124,7 @@ func (s *site) consolePage(path string) (page string) {
 	console := s.start("console", "console", "--no-browser")
 	defer console.kill()
 	var first *url.URL
-	eventually(s.t, 20*time.Second, "the console starts", func() (err error) {
+	eventually(s.t, tier.Timeout, "the console starts", func() (err error) {
 		first, err = url.ParseRequestURI(strings.TrimSpace(
 			regexp.MustCompile(`http://\S+\n`).FindString(console.log.String())))
 		return err

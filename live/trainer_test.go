@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/python"
@@ -183,7 +182,7 @@ func TestTrainerUnderUnits(t *testing.T) {
 		unitKey(t, node, "StateDirectoryMode"), unitKey(t, node, "CacheDirectoryMode"), other), dir)
 	spawnAs(t, "trainer", dir, nil, as(other), activate, "--accept", "-l", dir+"/run/s", "-E",
 		unitKey(t, trainer, "Environment"), python.With(t, "json"), "train.py")
-	eventually(t, 10*time.Second, "the socket is there", func() error {
+	eventually(t, tier.Timeout, "the socket is there", func() error {
 		return os.Chown(dir+"/run/s", ids[unitKey(t, "choir-trainer.socket", "SocketUser")], -1)
 	})
 	env := strings.Fields("HOME=" + dir + "/state " + strings.ReplaceAll(unitKey(t, node,
@@ -192,7 +191,7 @@ func TestTrainerUnderUnits(t *testing.T) {
 	spawnAs(t, "n1", dir, env, as(own), "sh", "-c",
 		"umask "+unitKey(t, node, "UMask")+"; exec ./choir node --join-file token --config n1.yaml")
 	s.submitText("nosy", external+"rounds: 1\nminimum_cohort: 1\npublish: none\n")
-	s.ended("nosy", 30*time.Second)
+	s.ended("nosy", tier.Timeout)
 	s.prints("node status --config n1.yaml", "runs as user "+strconv.Itoa(other))
 	if _, errs, _ := run(s.dir, env, "", choir, "node", "--config",
 		"command.yaml"); !strings.Contains(errs,
@@ -219,8 +218,8 @@ func TestHangEndsWithItsRound(t *testing.T) {
 	}
 	keys := external + "schema: shop.yaml\npublish: none\nduration: 1h\n"
 	s.submitText("hangs", keys+"rounds: 2\n")
-	s.ended("hangs", time.Minute)
+	s.ended("hangs", tier.Timeout)
 	s.submitText("next", keys+"rounds: 1\nminimum_cohort: 3\n")
-	s.ended("next", time.Minute)
+	s.ended("next", tier.Timeout)
 	s.prints("node status --config n3.yaml", "the round ended before this node was done")
 }

@@ -5,7 +5,6 @@ package live_test
 import (
 	"os"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -45,6 +44,6 @@ func TestStartWithResealedKeys(t *testing.T) {
 		}
 	}
 	s.submit("first", small(2))
-	s.ended("first", 60*time.Second)
+	s.ended("first", tier.Timeout)
 	s.exact("first")
 }

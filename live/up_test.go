@@ -69,7 +69,7 @@ type upSummary struct {
 // serves waits for the summary, in which each node must have its rows once, and a release.
 func (c chain) serves() (s upSummary) {
 	c.t.Helper()
-	eventually(c.t, time.Minute, "the summary", func() error {
+	eventually(c.t, tier.Timeout, "the summary", func() error {
 		text, _ := os.ReadFile(filepath.Join(c.dir, "summary"))
 		return json.Unmarshal(text, &s)
 	})
@@ -84,7 +84,7 @@ func (c chain) serves() (s upSummary) {
 // says runs a command until its output has a text so many times.
 func (c chain) says(binary, command, text string, times int) {
 	c.t.Helper()
-	eventually(c.t, 30*time.Second, command, func() error {
+	eventually(c.t, tier.Timeout, command, func() error {
 		out, errs, code := run(c.dir, c.env(), "", append([]string{binary},
 			strings.Fields(command)...)...)
 		if code != 0 || strings.Count(out, text) != times {
@@ -121,7 +121,7 @@ func TestUpGoesOnAfterKills(t *testing.T) {
 				_ = os.Remove(path) // a killed node leaves it
 			}
 			up := c.start(choir)
-			for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Microsecond) {
+			for end := time.Now().Add(tier.Timeout); ; time.Sleep(200 * time.Microsecond) {
 				if _, err := os.Lstat(path); err == nil {
 					break
 				} else if !up.running() || time.Now().After(end) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"regexp"
 	"testing"
-	"time"
 
 	"choir.example/internal/testutil/tier"
 )
@@ -17,11 +16,11 @@ func TestWorth(t *testing.T) {
 	t.Parallel()
 	s := federation(t)
 	s.submit("purchase", small(3))
-	s.ended("purchase", 60*time.Second)
+	s.ended("purchase", tier.Timeout)
 	line := regexp.MustCompile(`(?m)^purchase: AUC alone \.\d{3}, with the others \.\d{3} \(release \d+\)$`)
 	worth := func() string { return line.FindString(s.choir("node", "status", "--config", "n1.yaml")) }
 	var seen string
-	eventually(t, 60*time.Second, "n1 compares the release with a model trained alone", func() error {
+	eventually(t, tier.Timeout, "n1 compares the release with a model trained alone", func() error {
 		if seen = worth(); seen == "" {
 			return errors.New("its status does not say so")
 		}

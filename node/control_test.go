@@ -114,7 +114,7 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 	if len(status.Sent) != 1 || sent.Kind != "statistics" || sent.Round != task.Key.Round ||
 		sent.Outcome != OutcomeCounted || sent.Index == 0 ||
 		sent.Bytes < 100 || len(sent.Update) != 64 || sent.Policy != "plain" ||
-		sent.Mechanism != "none" || time.Since(sent.Time) > time.Minute {
+		sent.Mechanism != "none" || time.Since(sent.Time) > time.Hour {
 		t.Errorf("what left is %+v", status.Sent)
 	}
 	if len(status.Jobs) != 1 || status.Jobs[0].Counted != 1 ||

@@ -60,7 +60,7 @@ func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 		parts = append(parts, data.Split(schema, p, 0))
 	}
 	network := simulate.NewNetwork()
-	f, err := simulate.Start(t.Context(), simulate.FederationConfig{
+	f, err := simulate.Start(testseed.Context(t), simulate.FederationConfig{
 		Dir: t.TempDir(), Cluster: "test", Coordinators: 1, Schema: schema, Parts: parts[:1],
 		Network: network, Log: slog.New(slog.DiscardHandler),
 	})
@@ -227,7 +227,7 @@ func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
 		parts = append(parts, data.Split(schema, p, 0))
 	}
 	network := simulate.NewNetwork()
-	f, err := simulate.Start(t.Context(), simulate.FederationConfig{
+	f, err := simulate.Start(testseed.Context(t), simulate.FederationConfig{
 		Dir: t.TempDir(), Cluster: "test", Coordinators: 1, Schema: schema, Parts: parts[:1],
 		Network: network, Log: slog.New(slog.DiscardHandler),
 	})
@@ -246,7 +246,7 @@ func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
 	deps := node.Deps{Log: slog.New(slog.DiscardHandler), Dial: network.Dialer("edge"), Now: time.Now,
 		Rand: testseed.Reader(t, "keys")}
 	enrolByToken(t, f, cfg, deps)
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 
 	n := open(t, cfg, deps)

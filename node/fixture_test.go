@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/job/protect"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/identity"
@@ -19,7 +20,8 @@ func newTestFederation(t testing.TB, cluster string) *testFederation {
 
 // deps returns dependencies that dial only the in-memory network.
 func (p *testFederation) deps() Deps {
-	return Deps{Log: p.Logger(), Dial: p.Dial, Now: time.Now, Rand: testseed.Reader(p.T, "keys")}
+	return Deps{Log: p.Logger(), Dial: p.Dial, Now: time.Now, Rand: testseed.Reader(p.T, "node"),
+		Chance: protect.FromStream(testseed.Reader(p.T, "noise"))}
 }
 
 // node returns an enrolled node that does not run. It tries the addresses in this order.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -57,7 +58,7 @@ func TestDamagedRowIsFound(t *testing.T) {
 	n = p.node(n.cfg.Dir, tune, "c1")
 	control := running(t, n)
 	want, code, body := "row 1025 of import "+id+" is damaged", 0, ""
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end) &&
+	for end := time.Now().Add(tier.Timeout); time.Now().Before(end) &&
 		(code != 200 || !strings.Contains(body, want) ||
 			told.Load() == nil); time.Sleep(5 * time.Millisecond) {
 		code, body = get(t, "http://"+n.health.listener.Addr().String()+"/readyz")

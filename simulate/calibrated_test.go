@@ -114,7 +114,7 @@ func TestOnlyPlainClippingBiasesAnswers(t *testing.T) {
 
 // Much of such a label's sum lies more than four deviations above its mean.
 func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	x := madeUpLabel{"95 % zeros", `"kind":"numeric","max":50`,
 		func(rng *rand.Rand, score float64) any {
@@ -176,7 +176,7 @@ func TestPrivateAnswersAreCalibrated(t *testing.T) {
 		}{{"epsilon 1", own(1, "")}, {"epsilon 3", own(3, "")}, {"epsilon 8", own(8, "")},
 			{"customers", own(3, "customer")}, {"shared noise", sharedNoise(3, 3)}} {
 			x.Privacy = c.privacy
-			for seed := range uint64(3) {
+			for seed := range uint64(tier.Soak.Size(1, 3)) {
 				figures, calibrated := calibration(t, x, seed)
 				t.Logf("%s, %s, seed %d: %s", label.name, c.name, seed, figures)
 				if !calibrated {

@@ -4,7 +4,7 @@ build_runtests() { GOOS= GOARCH= CGO_ENABLED=0 go build -o "$work/runtests" ./in
 
 runtests() { once build_runtests && "$work/runtests" -log "$results/tests.json" "$@"; }
 
-# run_suite SUITE[,SUITE...] [FLAG...] [PACKAGE...] runs the tests of suites. It bypasses Go's test
+# run_suite SUITE [FLAG...] [PACKAGE...] runs the tests of a suite. It bypasses Go's test
 # cache, which does not notice a change of other programs or of files outside the module.
 run_suite() { runtests "$1" -count=1 -timeout=4h "${@:2}"; }
 

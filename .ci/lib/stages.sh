@@ -19,36 +19,41 @@ digest_of_inputs() {
   } | git hash-object --stdin
 }
 
+passed() { grep -qsx "$inputs" "$state/stages/$1/passed"; }
+
 # run_stages NAME... runs each stage in a shell of its own.
 run_stages() {
   local stage results
   for stage; do
     results=$state/stages/$stage
-    echo "$stage" >>"$work/stages"
-    if $resume && grep -qsx "$inputs" "$results/passed"; then
+    echo "$stage" >>"$work/stages" || exit 1
+    # A stage that skipped all tests of a step may be able to run them now.
+    if $resume && passed "$stage" && ! grep -aq '^0 passed, ' "$results/log"; then
       printf 'ok   earlier          %s\n' "$stage"
       continue
     fi
-    rm -rf "$results" && mkdir "$results" && touch "$results"/{log,skipped,failed} || exit 1
-    (. .ci/stages/*/"$stage") || fail "the stage ended early" /dev/null
-    [ -s "$results/failed" ] || echo "$inputs" >"$results/passed"
+    rm -rf "$results" && mkdir "$results" && touch "$results"/{log,skipped} || exit 1
+    (. .ci/stages/*/"$stage") || fail "the stage ended early" /dev/null || exit 1
+    [ -e "$results/failed" ] || echo "$inputs" >"$results/passed"
   done
 }
 
 # results_of FILE prints that file of each stage of this run.
 results_of() {
   local stage
-  for stage in $(sort -u "$work/stages"); do cat "$state/stages/$stage/$1"; done
+  for stage in $(sort -u "$work/stages"); do cat "$state/stages/$stage/$1" 2>/dev/null; done
 }
 
 # summarise ends with the failures, and fails if there are any.
 summarise() {
-  local skipped failed
-  skipped=$(results_of skipped) failed=$(results_of failed)
+  local stage skipped failed=
+  for stage in $(sort -u "$work/stages"); do passed "$stage" || failed+=" $stage"; done
+  skipped=$(results_of skipped)
   [ -z "$skipped" ] || printf '\nskipped:\n%s\n' "$skipped"
   printf '\nlogs: %s\n' "$state/stages"
   if [ -n "$failed" ]; then
-    printf 'failed after %ds:\n%s\n' $SECONDS "$failed"
+    printf 'failed after %ds:%s\n' $SECONDS "$failed"
+    results_of failed
     return 1
   fi
   printf 'all passed in %ds\n' $SECONDS

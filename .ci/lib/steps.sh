@@ -11,7 +11,7 @@ step() {
     "$title${counts:+ ($counts)}"
   cat "$log" >>"$results/log"
   grep -a '^SKIP ' "$log" | cut -c6- | while read -r line; do skip "$title" "$line"; done
-  [ $verdict = ok ] || fail "$title" "$log"
+  [ $verdict = ok ] || fail "$title" "$log" || exit 1
 }
 
 # skip TITLE REASON records that this machine cannot run something.

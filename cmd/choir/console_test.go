@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -81,7 +80,7 @@ func startSite(t *testing.T) *consoleSite {
 
 func (s *consoleSite) train(t *testing.T, schema *data.Schema, nodes int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()
 	spec := simulate.PurchaseJob(schema, nodes, 4, 0)
 	spec.StudentRows, spec.StudentEpochs = 64, 1
@@ -111,7 +110,7 @@ func (s *consoleSite) enrolHostile(t *testing.T, network *federation.Network) {
 	config := node.DefaultConfig()
 	config.Name, config.Dir = "stranger", filepath.Join(s.dir, "stranger")
 	deps := node.Deps{Log: slog.New(slog.DiscardHandler), Dial: network.Dialer("stranger"),
-		Now: time.Now, Rand: rand.Reader}
+		Now: time.Now, Rand: testseed.Reader(t, "node")}
 	if err := node.Enrol(t.Context(), config, deps, token); err != nil {
 		t.Fatal(err)
 	}
@@ -537,6 +536,9 @@ func (b *tab) fit(page string, l look) {
 		b.Errorf("%s, %s: the page is %d pixels wide", page, l.name, width)
 	}
 	if dir := os.Getenv("CHOIR_SCREENSHOTS"); dir != "" {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			b.Fatal(err)
+		}
 		picture := get(b, chromedp.FullScreenshot(100))
 		if err := os.WriteFile(filepath.Join(dir, page+"-"+l.name+".png"), picture, 0o644); err != nil {
 			b.Fatal(err)
@@ -552,11 +554,6 @@ func (b *tab) text() string {
 
 // testBrowser clicks through all pages as a person would.
 func testBrowser(t *testing.T, s *consoleSite) {
-	if dir := os.Getenv("CHOIR_SCREENSHOTS"); dir != "" {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
 	b := openTab(t)
 	b.do(chromedp.Navigate(openConsole(t, s.context(t, seal.RoleOperator))))
 	for _, step := range []struct {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,6 +20,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node"
 	"choir.example/node/inference"
@@ -242,7 +242,7 @@ func (d *damagedShop) start(online bool) error {
 	cfg := file.Config()
 	cfg.Control, cfg.Alone, d.port = false, false, bufconn.Listen(16<<10)
 	deps := node.Deps{Log: d.log("n1"), Dial: d.network.Dialer("n1"), Now: time.Now,
-		Rand: rand.Reader, Listener: d.port}
+		Rand: testseed.Reader(d.t, "node"), Listener: d.port}
 	if !online {
 		deps.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("no line") }
 	}

@@ -148,15 +148,17 @@ func TestCompletion(t *testing.T) {
 				t.Errorf("%s: %s is not completed", shell, leaf.FullPath())
 			}
 		}
-		path, err := exec.LookPath(shell)
-		if err != nil {
-			continue
-		}
-		check := exec.Command(path, "-n")
-		check.Stdin = strings.NewReader(out)
-		if said, err := check.CombinedOutput(); err != nil {
-			t.Errorf("%s does not understand its script: %v\n%s", shell, err, said)
-		}
+		t.Run(shell+" syntax", func(t *testing.T) {
+			path, err := exec.LookPath(shell)
+			if err != nil {
+				tier.Unsupported(t, "%v", err)
+			}
+			check := exec.Command(path, "-n")
+			check.Stdin = strings.NewReader(out)
+			if said, err := check.CombinedOutput(); err != nil {
+				t.Errorf("%s does not understand its script: %v\n%s", shell, err, said)
+			}
+		})
 	}
 	if _, errs, code := choir(t, "completion", "tcsh"); code != exitUsage ||
 		!strings.Contains(errs, "bash") {

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"choir.example/internal/testutil/tier"
 )
 
 // The manual page has every command, and man accepts it without warnings.
@@ -19,7 +21,7 @@ func TestManual(t *testing.T) {
 	}
 	man, err := exec.LookPath("man")
 	if err != nil {
-		return
+		tier.Unsupported(t, "the syntax is not checked: %v", err)
 	}
 	check := exec.Command(man, "--warnings", "--local-file", "-")
 	check.Stdin = strings.NewReader(out)

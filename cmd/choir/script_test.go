@@ -82,6 +82,8 @@ func TestEveryScriptBelongsToATier(t *testing.T) {
 // separate processes of this program.
 func runScripts(t *testing.T, folder string) {
 	t.Parallel()
+	program.TrackFiles(t, "../../model/internal/classic/testdata") // through $EXAMPLES/..
+	program.TrackFiles(t, "../../model/internal/importer/testdata")
 	inputs := []string{
 		"SAMPLES=" + program.TrackFiles(t, "../../model/data/testdata/typed"),
 		"ONNX=" + program.TrackFiles(t, "testdata/onnx"),

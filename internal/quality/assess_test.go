@@ -101,7 +101,7 @@ func TestASteadyYearRaisesFewAlarms(t *testing.T) {
 	for name, w := range worlds {
 		for _, nodes := range []int{3, 50} {
 			var counts []int
-			for seed := range uint64(3) {
+			for seed := range uint64(tier.Soak.Size(1, 3)) {
 				alarms, before := 0, false
 				w.play(seed, nodes, 365, func(int, int) bool { return false }, func(_ int, falls []Fall) {
 					if len(falls) > 0 && !before {

@@ -239,7 +239,7 @@ func TestTrainingWaitsForPredictions(t *testing.T) {
 // makes progress. On a busy machine they may take three times as long as without training, in the
 // best of five tries.
 func TestPredictionsWhileTraining(t *testing.T) {
-	tier.Limits.Require(t)
+	tier.Long.Require(t)
 	m, body := purchaseModel(t)
 	s := bareServer(t)
 	s.Swap(m, 1, [32]byte{})
@@ -261,11 +261,11 @@ func TestPredictionsWhileTraining(t *testing.T) {
 		t.Logf("median %v, p99 %v, longest %v; without training %v, %v, %v; %d training steps",
 			quantile(beside, .5), quantile(beside, .99),
 			beside[len(beside)-1], quantile(alone, .5), quantile(alone, .99), alone[len(alone)-1], steps)
-		if steps < 50 {
+		if steps < 50 && tier.Limits.Enabled() {
 			t.Errorf("only %d steps: training has no share left", steps)
 		}
 		p99, most := quantile(beside, .99), max(5*time.Millisecond, 3*quantile(alone, .99))
-		if p99 <= most || try == 5 {
+		if p99 <= most || try == 5 || !tier.Limits.Enabled() {
 			tier.Limits.Within(t, "the 99th percentile", p99, most)
 			break
 		}

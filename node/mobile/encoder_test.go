@@ -62,7 +62,7 @@ func TestAppsTrainAndAnswerWithAnEncoder(t *testing.T) {
 		s.says(`"added":80`)(n.AddRows("asks", rows, "first"))
 	}
 	s.submitWithEncoder()
-	s.await("a release", time.Minute, func(st node.Status) bool { return len(st.Models) > 0 })
+	s.await("a release", tier.Timeout, func(st node.Status) bool { return len(st.Models) > 0 })
 
 	n, lost := s.apps[0], `{"question": "my card is lost"}`
 	got, other := s.read(n.Predict("lost", lost)),

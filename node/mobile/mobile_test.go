@@ -173,7 +173,7 @@ func TestAppsTrainPredictAndPause(t *testing.T) {
 	s.await("an update", tier.Timeout, func(st node.Status) bool { return len(st.Sent) > 0 })
 	tier.Limits.Within(t, "waking from a poll", time.Since(asked),
 		node.DefaultConfig().Poll-2*time.Second)
-	s.await("a release", time.Minute, func(st node.Status) bool { return len(st.Models) > 0 })
+	s.await("a release", tier.Timeout, func(st node.Status) bool { return len(st.Models) > 0 })
 
 	row := fmt.Sprintf(`{"pages": 70.5, "user": %d, "mobile": null}`, uint64(math.MaxUint64))
 	got := s.read(n.Predict("quick", row))
@@ -193,10 +193,10 @@ func TestAppsTrainPredictAndPause(t *testing.T) {
 	}
 
 	s.submit("endless", 256, 1000)
-	s.await("training", time.Minute,
+	s.await("training", tier.Timeout,
 		func(st node.Status) bool { return strings.Contains(st.Doing, "round 1 of job endless") })
 	s.ok(errors.Join(n.Pause(), s.apps[1].Close()))
-	s.await("a declined task", time.Minute, func(st node.Status) bool {
+	s.await("a declined task", tier.Timeout, func(st node.Status) bool {
 		return st.Doing == "" && len(st.Declined) == 1 && st.Declined[0].Reason == "it is paused"
 	})
 	s.read(n.Predict("quick", row))

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -28,7 +29,8 @@ func TestDescriptions(t *testing.T) {
 				kept = filepath.Join(c.Dir, "models")
 			})
 			if dir := tier.Setting("MODELS"); dir != "" { // for the tests of web/
-				if err := os.CopyFS(dir, os.DirFS(kept)); err != nil {
+				dir = filepath.Join(dir, d.Name)
+				if err := cmp.Or(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(kept))); err != nil {
 					t.Error(err)
 				}
 			}

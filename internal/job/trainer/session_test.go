@@ -102,7 +102,7 @@ func TestTrainerFaults(t *testing.T) {
 					t.Fatalf("before %s: %v, %v", fault, got, err)
 				}
 				local.Mu = 1
-				patience := time.Minute
+				patience := tier.Timeout
 				if strings.Contains(want, "deadline") {
 					patience = 2 * time.Second
 				}

@@ -128,7 +128,7 @@ func TestDial(t *testing.T) {
 			defer cancel()
 			conn, err := Dial(ctx, c.to)
 			// On a busy machine the short deadline may pass before the proxy is asked.
-			if asked := p.asked.Load(); asked != c.asked && c.to != slow {
+			if asked := p.asked.Load(); asked != c.asked && (c.to != slow || tier.Limits.Enabled()) {
 				t.Errorf("the proxy was asked %d times", asked)
 			}
 			if c.err != "" {

@@ -25,7 +25,7 @@ type command struct {
 	tests    []string // each must run; empty: all tests of the tier
 }
 
-// plan returns the commands for a tier or a list of suites. Suites get one command for each
+// plan returns the commands for a tier or a suite. A suite gets one command for each
 // package, so that a new test invalidates no other package's cached result.
 func plan(selection string, args []string) ([]*command, error) {
 	var all command
@@ -42,13 +42,9 @@ func plan(selection string, args []string) ([]*command, error) {
 			return []*command{&all}, nil
 		}
 	}
-	wanted := map[tier.Suite]bool{}
-	for name := range strings.SplitSeq(selection, ",") {
-		s := tier.Suite(name)
-		if !slices.Contains(tier.Suites(), s) {
-			return nil, fmt.Errorf("unknown suite %q, want one of %v", name, tier.Suites())
-		}
-		wanted[s], all.tier = true, max(all.tier, s.Tier())
+	suite := tier.Suite(selection)
+	if !slices.Contains(tier.Suites(), suite) {
+		return nil, fmt.Errorf("unknown suite %q, want one of %v", suite, tier.Suites())
 	}
 	tests, err := scan(os.DirFS("."))
 	if err != nil {
@@ -57,12 +53,12 @@ func plan(selection string, args []string) ([]*command, error) {
 	var commands []*command
 	byPackage := map[string]*command{}
 	for _, t := range tests {
-		if !all.covers(t.pkg) || !slices.ContainsFunc(t.suites, func(s tier.Suite) bool { return wanted[s] }) {
+		if !all.covers(t.pkg) || !slices.Contains(t.suites, suite) {
 			continue
 		}
 		c := byPackage[t.pkg]
 		if c == nil {
-			c = &command{tier: all.tier, flags: all.flags, packages: []string{t.pkg}}
+			c = &command{tier: suite.Tier(), flags: all.flags, packages: []string{t.pkg}}
 			byPackage[t.pkg], commands = c, append(commands, c)
 		}
 		c.tests = append(c.tests, t.name)

@@ -1,7 +1,7 @@
-// Runtests runs the tests of some suites for .ci/run, and reports the results. Start it in the root
+// Runtests runs the tests of a suite for .ci/run, and reports the results. Start it in the root
 // of a module:
 //
-//	runtests [-p N] [-log FILE] SUITE[,SUITE...] [GO TEST FLAG...] [./PACKAGE...]
+//	runtests [-p N] [-log FILE] SUITE [GO TEST FLAG...] [./PACKAGE...]
 //	runtests [-log FILE] unit|ci [GO TEST ARGUMENT...]
 //	runtests list
 //
@@ -38,7 +38,7 @@ func run(args []string, out io.Writer) error {
 	logPath := flags.String("log", os.DevNull, "`file` to append the events of go test -json to")
 	_ = flags.Parse(args) // it exits on an error
 	if flags.NArg() == 0 || *width < 1 {
-		return errors.New("usage: runtests [-p N] [-log FILE] unit|ci|list|SUITE,... [GO TEST ARGUMENT...]")
+		return errors.New("usage: runtests [-p N] [-log FILE] unit|ci|list|SUITE [GO TEST ARGUMENT...]")
 	}
 	if flags.Arg(0) == "list" {
 		return list(out)

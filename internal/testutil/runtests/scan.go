@@ -83,7 +83,7 @@ func (s *scanner) file(name string) error {
 		f, ok := decl.(*ast.FuncDecl)
 		isTest := ok && f.Recv == nil && f.Name.Name != "TestMain" && testName.MatchString(f.Name.Name)
 		switch {
-		case isTest && !built:
+		case isTest && !built && !emulated.MatchString(name+" "+f.Name.Name):
 			s.violate(decl, "no tier builds %s on linux/amd64; require a suite instead", f.Name)
 		case isTest && len(suites) > 0:
 			s.tests = append(s.tests, test{"./" + path.Dir(name), f.Name.Name, suites})
@@ -94,14 +94,12 @@ func (s *scanner) file(name string) error {
 	return nil
 }
 
-// emulated matches the test files for other systems that the stages arm and windows run.
-var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64|` +
-	`(internal/platform/power|node/store|privacy/seal)/\w+_windows)_test\.go$`)
+// emulated matches the tests for other systems that the stages arm and windows run, as "file name".
+var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
+	`internal/platform/power/\w+_windows_test\.go|` +
+	`(node/store|privacy/seal)/\w+_windows_test\.go TestWindows)`)
 
 func (s *scanner) builtInCI(name string) (bool, error) {
-	if emulated.MatchString(name) {
-		return true, nil
-	}
 	ci := build.Default
 	ci.GOOS, ci.GOARCH, ci.CgoEnabled, ci.JoinPath = "linux", "amd64", false, path.Join
 	ci.OpenFile = func(name string) (io.ReadCloser, error) { return s.tree.Open(name) }

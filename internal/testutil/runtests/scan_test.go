@@ -24,7 +24,7 @@ func readFile(t *testing.T, tree fs.FS, name string) string {
 }
 
 // No test bypasses the tiers, a stage of the right tier runs each suite, and some stage runs the
-// tests of each further module. .ci/run itself checks that it runs every stage.
+// tests of each further module. .ci/run runs every file in the folders of the stages.
 func TestEveryTestBelongsToATier(t *testing.T) {
 	repository := os.DirFS("../../..")
 	tests, err := scan(repository)
@@ -39,7 +39,7 @@ func TestEveryTestBelongsToATier(t *testing.T) {
 		}
 	}
 	for _, s := range tier.Suites() {
-		call := regexp.MustCompile(`(?m)^[^#\n]*\brun(tests|_suite|_alone) (\w+,)*` + string(s) + `\b`)
+		call := regexp.MustCompile(`(?m)^[^#\n]*\brun(tests|_suite|_alone) ` + string(s) + `\b`)
 		if !call.MatchString(stages[s.Tier()]) {
 			t.Errorf("no file in .ci/stages/%s runs the suite %s", s.Tier(), s)
 		}

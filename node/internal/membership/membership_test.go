@@ -1,11 +1,11 @@
 package membership
 
 import (
-	"crypto/rand"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/transport"
@@ -21,7 +21,7 @@ func newTestFederation(t testing.TB, cluster string) *testFederation {
 
 func (p *testFederation) deps(dir string) Deps {
 	return Deps{Dir: dir, Box: fedtest.Box(p.T, dir).Sub("identity"), Log: p.Logger(), Dial: p.Dial,
-		Now: time.Now, Rand: rand.Reader}
+		Now: time.Now, Rand: testseed.Reader(p.T, "node")}
 }
 
 // member opens the member in a directory. It tries the addresses in this order.

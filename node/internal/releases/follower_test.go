@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"crypto/rand"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -9,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/testutil/testseed"
 	"choir.example/node/inference"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/compare"
@@ -51,7 +51,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 	}
 	n := &testNode{id: id, tables: storetest.Tables(p.T, dir)}
 	server := fedtest.Must(inference.New(inference.Config{Dir: dir}, inference.Deps{Log: log,
-		Now: time.Now, Rand: rand.Reader, Tables: n.tables,
+		Now: time.Now, Rand: testseed.Reader(p.T, "node"), Tables: n.tables,
 		Metrics: inference.NewMetrics(prometheus.NewRegistry())}))
 	trainer := &training.Trainer{Name: id.Name,
 		StrategyState: fedtest.Must(training.OpenStrategyState(filepath.Join(dir, "carry"), box))}

@@ -109,7 +109,7 @@ func TestCombinations(t *testing.T) {
 		write(t, path, page)
 	}
 	if have, err := os.ReadFile(path); err != nil || string(have) != page {
-		t.Errorf("docs/reference/combinations.md is stale (%v); run this test with -rewrite", err)
+		t.Errorf("docs/reference/combinations.md is stale (%v); run this test with CHOIR_TEST_REWRITE=1", err)
 	}
 }
 

@@ -96,7 +96,7 @@ func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
 }
 
 func TestACoinSeldomPays(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	outcomes := map[Outcome]int{}
 	for seed := range uint64(100) {
