@@ -8,11 +8,11 @@
 
 # digest_of_inputs covers the files of the checkout, the version of Go, and choir's variables.
 digest_of_inputs() {
+  local tree
+  tree=$(export GIT_INDEX_FILE=$work/index && git read-tree HEAD && git add -A && git write-tree) ||
+    return 1
   {
-    git rev-parse 'HEAD^{tree}'
-    git diff --binary HEAD
-    git ls-files --others --exclude-standard
-    git ls-files --others --exclude-standard | git hash-object --stdin-paths
+    echo "$tree"
     go version
     echo "$given_libraries"
     env | grep '^CHOIR_' | sort

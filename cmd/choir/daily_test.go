@@ -51,12 +51,13 @@ const (
 // nearly as good as that of the same job without privacy.
 //
 // Machines run once a day until the job rests, because idle seconds cost more than rounds.
+// CHOIR_TEST_PRIVACY adds privacy keys to the job, each after a comma.
 func TestDailyPrivateJob(t *testing.T) {
 	tier.Long.Require(t)
 	var private, plain *daily
 	t.Run("job", func(t *testing.T) {
 		t.Run("private", func(t *testing.T) {
-			private = runDaily(t, &daily{private: true, rows: dailyRows})
+			private = runDaily(t, &daily{private: true, rows: dailyRows, keys: tier.Setting("PRIVACY")})
 		})
 		if dailyWindow() >= 30 {
 			t.Run("plain", func(t *testing.T) { plain = runDaily(t, &daily{rows: dailyRows}) })

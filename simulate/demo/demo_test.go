@@ -30,7 +30,7 @@ func runDemo(t *testing.T, change func(*DemoConfig)) *DemoResult {
 		Nodes: 9, Rounds: 3, Kill: true, Log: slog.New(slog.DiscardHandler),
 	}
 	change(&cfg)
-	r, err := Run(fixture.Context(t), cfg)
+	r, err := Run(testseed.Context(t), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

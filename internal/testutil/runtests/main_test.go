@@ -44,7 +44,11 @@ func TestReportEndsWithACommandThatRepeatsTheFailure(t *testing.T) {
 	inModule(t, `
 		func TestUnit(t *testing.T)  { t.Error("another tier") }
 		func TestGood(t *testing.T)  { tier.Long.Require(t) }
-		func TestRoot(t *testing.T)  { tier.Long.Require(t); tier.Unsupported(t, "needs root") }
+		func TestRoot(t *testing.T) {
+			tier.Long.Require(t)
+			t.Cleanup(func() { t.Log("stopped") })
+			tier.Unsupported(t, "needs\nroot")
+		}
 		func TestLater(t *testing.T) { tier.Soak.Require(t); tier.Long.Require(t) }
 		func TestWrong(t *testing.T) {
 			tier.Long.Require(t)

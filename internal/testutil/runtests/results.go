@@ -80,9 +80,10 @@ func (r *results) finishPackage(pkg string, tests outcomes) {
 			r.report.pass()
 		case "skip":
 			if !strings.Contains(output, tier.SkipPrefix) {
-				r.report.skip(pkg+" "+name, lastLine(output))
+				r.report.skip(pkg+" "+name, skipReason(output))
 			} else if slices.Contains(r.command.tests, name) {
-				fail(name, "it names a suite of this tier, but requires a later tier\n")
+				fail(name, "it names a suite of this tier, but requires a later tier; "+
+					"name only the later suite\n"+output)
 			}
 		case "fail":
 			if output != "" || !tests.failsBelow(name) {
@@ -114,6 +115,16 @@ func (tests outcomes) failsBelow(parent string) bool {
 		}
 	}
 	return false
+}
+
+// skipReason finds the reason of a skip, which output of the test's clean-up may follow.
+func skipReason(output string) string {
+	for line := range strings.Lines(output) {
+		if strings.Contains(line, tier.UnsupportedPrefix) {
+			return strings.TrimSpace(strings.Replace(line, tier.UnsupportedPrefix, "", 1))
+		}
+	}
+	return lastLine(output)
 }
 
 func lastLine(text string) string {

@@ -26,7 +26,7 @@ type test struct {
 var (
 	testName = regexp.MustCompile(`^(Test|Fuzz)($|[^a-z])`)
 	// bypass matches calls that could keep a test from running in any tier.
-	bypass = regexp.MustCompile(`^(testing\.Short|(t|b|f|tb|T)\.Skip|\w*\.Skip(f|Now)|` +
+	bypass = regexp.MustCompile(`^(testing\.Short|\w*\.Skip(f|Now)?|` +
 		`flag\.(Bool|Duration|Float|Func|Int|Lookup|String|Text|Uint|Var)\w*)$`)
 )
 

@@ -49,5 +49,8 @@ func DataDir(t testing.TB) string {
 	if dir == "" {
 		Unsupported(t, "CHOIR_DATA names no directory with data sets")
 	}
+	if _, err := os.Stat(dir); err != nil {
+		t.Fatalf("CHOIR_DATA: %v", err)
+	}
 	return dir
 }

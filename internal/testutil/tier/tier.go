@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -133,11 +134,14 @@ func (s Suite) Within(t testing.TB, what string, took, limit time.Duration) {
 	report("%s took %v; the limit is %v", what, took.Round(time.Millisecond), limit)
 }
 
+// UnsupportedPrefix marks the line that has the reason of Unsupported.
+const UnsupportedPrefix = "cannot run here: "
+
 // Unsupported skips a test that cannot run on this machine or with these inputs, such as one that
 // needs root. .ci/run lists it with the reason.
 func Unsupported(t testing.TB, format string, args ...any) {
 	t.Helper()
-	t.Skipf(format, args...)
+	t.Skip(UnsupportedPrefix + strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", " "))
 }
 
 // Timeout is how long a test waits in real time for something that must happen. It only turns a
