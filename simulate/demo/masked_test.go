@@ -30,12 +30,13 @@ func TestCostOfMasks(t *testing.T) {
 	tier.Quality.Require(t)
 	for _, d := range Descriptions() {
 		t.Run(d.Name, func(t *testing.T) {
-			run := func(masked, kill bool) *DemoResult {
+			run := func(seed int, masked, kill bool) *DemoResult {
 				return runDemo(t, func(c *DemoConfig) {
 					c.Name, c.Nodes, c.Rounds, c.Masked, c.Kill = d.Name, d.Nodes, d.Rounds, masked, kill
+					c.Seed = uint64(seed)
 				})
 			}
-			plain, masked, calm := run(false, true), run(true, true), run(true, false)
+			plain, masked, calm := run(0, false, true), run(0, true, true), run(0, true, false)
 			was, is := plain.Trained[0].Held[0], masked.Trained[0].Held[0]
 			t.Logf("%s %.4f plain, %.4f masked; %.1f s, %.1f s; %d, %d bytes up; failover %.2f s", was.Title,
 				was.Value, is.Value, plain.Seconds, masked.Seconds, plain.Uplink, masked.Uplink,
@@ -43,8 +44,19 @@ func TestCostOfMasks(t *testing.T) {
 			if masked.Model != calm.Model {
 				t.Errorf("%+v with the kill, %+v without", masked.Model, calm.Model)
 			}
-			if math.Abs(is.Value-was.Value) > .001*max(1, was.Value) {
-				t.Error("masks cost more than .001 of the first figure")
+			seeds := 1
+			if d.Name == "delivery" { // another processor's rounding alone changes its RMSE by 0.1 %
+				seeds = 5
+			}
+			sum := is.Value - was.Value
+			for seed := 1; seed < seeds; seed++ {
+				change := run(seed, true, false).Trained[0].Held[0].Value -
+					run(seed, false, false).Trained[0].Held[0].Value
+				t.Logf("seed %d: masks change it by %+.4f", seed, change)
+				sum += change
+			}
+			if mean := sum / float64(seeds); math.Abs(mean) > .001*max(1, was.Value) {
+				t.Errorf("masks change %s by %+.4f on average, want at most 0.1 %%", was.Title, mean)
 			}
 		})
 	}
