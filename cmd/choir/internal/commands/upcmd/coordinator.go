@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -131,8 +132,14 @@ func (ch *chain) finishMove(ctx context.Context, cfg coordinator.Config) error {
 	if err := ch.saveProgress(); err != nil { // nodes may learn the address from now on
 		return err
 	}
-	if _, err := ch.asOperator(ctx); err != nil {
+	f, err := ch.asOperator(ctx)
+	if err != nil {
 		return err
+	}
+	// Other coordinators can answer before this one has refused to start at the new address.
+	if !slices.Contains(f.Addresses, cfg.Address) {
+		return fmt.Errorf("coordinator %s cannot move to %s; only a federation's sole coordinator "+
+			"can move", cfg.Name, cfg.Address)
 	}
 	err = setKeys(ch.folder.CoordinatorConfig(),
 		map[string]string{"address": cfg.Address, "listen": cfg.Listen})
