@@ -31,6 +31,7 @@ import (
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
 )
 
 // FederationConfig describes a federation in one process.
@@ -156,11 +157,22 @@ func (f *Federation) create() (err error) {
 	if err := f.startCoordinators(); err != nil {
 		return err
 	}
+	if err := f.awaitFounding(); err != nil {
+		return fmt.Errorf("wait for the coordinators: %w", err)
+	}
 	tokens, err := f.tokens(len(f.nodeNames()))
 	if err != nil {
 		return fmt.Errorf("tokens for %d nodes: %w", len(f.nodeNames()), err)
 	}
 	return f.startNodes(func(i int, e *runningNode) error { return f.enrol(i, e, tokens[i]) })
+}
+
+// awaitFounding returns when the federation is founded. Until then, the call is unavailable.
+func (f *Federation) awaitFounding() error {
+	return f.Retry(f.ctx, func(ctx context.Context) error {
+		_, err := f.Operator().ListCertificates(ctx, &choirv1.ListCertificatesRequest{})
+		return err
+	})
 }
 
 // certify makes a key, certified by the root.

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"choir.example/internal/present/overview"
@@ -128,6 +129,17 @@ func TestKilledCoordinatorIsForgotten(t *testing.T) {
 			t.Fatal("the memory of a killed coordinator is still held after 30 s")
 		}
 	}
+}
+
+func TestStartWithoutNodesWaitsForTheFounding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // virtual; gossip's timers run out
+		f := start(t, FederationConfig{Coordinators: 1, Network: NewMemoryNetwork()})
+		_, err := f.Operator().ListCertificates(t.Context(), &choirv1.ListCertificatesRequest{})
+		if err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A federation that fails to start leaves no goroutines and no open ports.
