@@ -112,7 +112,7 @@ var descriptions = []*Description{
 		Nodes: 33, Rounds: 30, read: table("trips"),
 		job: job("delivery", fedavg.Settings{
 			Architecture: model.Architecture{Name: "mlp", Hidden: []int{64}},
-			Local:        fedavg.LocalSettings{Epochs: 2},
+			Local:        fedavg.LocalSettings{Epochs: 2, Clip: 1}, // unclipped, a node can diverge
 			Strategy:     fedavg.StrategySettings{Name: "scaffold"},
 			Head:         model.Head{Quantiles: []float64{.1, .9}},
 		}, anyStudent),

@@ -53,6 +53,9 @@ func TestCostOfMasks(t *testing.T) {
 				change := run(seed, true, false).Trained[0].Held[0].Value -
 					run(seed, false, false).Trained[0].Held[0].Value
 				t.Logf("seed %d: masks change it by %+.4f", seed, change)
+				if math.Abs(change) > .01*was.Value {
+					t.Errorf("seed %d: masks change %s by more than 1 %%", seed, was.Title)
+				}
 				sum += change
 			}
 			if mean := sum / float64(seeds); math.Abs(mean) > .001*max(1, was.Value) {

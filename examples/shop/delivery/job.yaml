@@ -7,7 +7,7 @@ name: delivery
 schema: schema.yaml
 minimum_cohort: 2     # the fewest updates that may make a model
 architecture: {name: mlp, hidden: [64]}
-local: {epochs: 2}
+local: {epochs: 2, clip: 1} # without the clip, a node can diverge
 strategy: {name: scaffold}  # converges faster on non-IID data
 rounds: 40
 release: best         # on few rows, later rounds make the interval too narrow
