@@ -15,6 +15,10 @@ func TestProgramsCannotSeedTheirSecrets(t *testing.T) {
 		if product && strings.Contains(text, ".WithSource") {
 			t.Errorf("%s uses entropy.WithSource", name)
 		}
+		// The test federations call it, and only with the source of their context.
+		if product && strings.Contains(text, ".FromStream") && name != "simulate/federation/nodes.go" {
+			t.Errorf("%s uses protect.FromStream", name)
+		}
 	}
 	for _, p := range listPackages(t) {
 		public := !strings.Contains(p.ImportPath, "/internal/")

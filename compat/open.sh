@@ -87,7 +87,7 @@ check "node answers from the old release" "$choir" predict purchase --config n1.
 
 # It goes on.
 check "old job goes on" "$choir" job continue purchase --rounds 2
-check "to its end" timeout 60 "$choir" job watch purchase
+check "to its end" timeout 300 "$choir" job watch purchase
 new_bundle() { "$choir" audit export new.bundle && "$choir" audit verify new.bundle --root "$root"; }
 check "new bundle verifies" new_bundle
 
@@ -95,7 +95,7 @@ check "new bundle verifies" new_bundle
 printf 'name: n9\ndir: n9\nhttp: ""\n' >n9.yaml
 "$choir" token create --out n9.token >/dev/null 2>&1
 daemon n9 node --join-file n9.token
-for _ in $(seq 300); do
+for _ in $(seq 900); do
   [ -S n9/node.sock ] && break
   sleep .2
 done

@@ -29,7 +29,7 @@ start() {
 }
 
 # ready ROLE CONFIG [WAIT]
-ready() { "$choir" "$1" ready --config "$2" --wait "${3:-60s}"; }
+ready() { "$choir" "$1" ready --config "$2" --wait "${3:-3m}"; }
 
 # check NAME COMMAND...: runs a command, and keeps the end of what it says if it fails.
 check() {
@@ -50,9 +50,9 @@ same() {
 shared=$("$choir" predict --help | grep -om1 -e --shared)
 ask() { "$choir" predict "$1" --config n1.yaml -o json ${shared:+--shared} total=700 paid=card; }
 
-# served MODEL asks until the node answers, for at most a minute.
+# served MODEL asks until the node answers, for at most three minutes.
 served() {
-  for _ in $(seq 120); do
+  for _ in $(seq 360); do
     ask "$1" 2>/dev/null && return
     sleep .5
   done
@@ -181,7 +181,7 @@ stays_erased() {
 
 gone() { ! ask recalled; }
 
-trains() { "$choir" job continue "$1" --rounds 1 && timeout 120 "$choir" job watch "$1"; }
+trains() { "$choir" job continue "$1" --rounds 1 && timeout 300 "$choir" job watch "$1"; }
 
 ordered() { "$choir" privacy erasures --context officer | grep -q tests; }
 

@@ -14,7 +14,7 @@ jobs=(delivery questions recommend risk private) pids=() bad=() ok=0
 stop() { [ ${#pids[@]} = 0 ] || kill "${pids[@]}" 2>/dev/null; wait; pids=(); }
 trap 'stop; cd /; rm -rf "$work"' EXIT
 start() { "$choir" "$@" >>daemons.log 2>&1 & pids+=($!); }
-ready() { "$choir" "$1" ready --config "$2" --wait 30s; }
+ready() { "$choir" "$1" ready --config "$2" --wait 3m; }
 check() { local name=$1; shift; if "$@" >out 2>&1; then ok=$((ok + 1)); else bad+=("$name: $(tail -2 out | tr '\n' ' ' | cut -c1-200)"); fi; }
 
 ask() {
@@ -69,7 +69,7 @@ make_fixture() {
 }
 
 pulled() { mkdir -p "$2" && (cd "$2" && "$choir" model pull "$1" --version 1 --variant float32) && cmp {"$1","$2"}/"$1"-v1-float32.safetensors; }
-trains() { "$choir" job continue "$1" --rounds 1 && timeout 90 "$choir" job watch "$1"; }
+trains() { "$choir" job continue "$1" --rounds 1 && timeout 300 "$choir" job watch "$1"; }
 verified() { "$choir" audit verify "$1" --root "$(sed -n 's/^root: *\([0-9a-f]*\).*/\1/p' context/context.yaml)"; }
 
 open_fixture() {

@@ -19,6 +19,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/freeport"
+	"choir.example/internal/testutil/race"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -28,8 +29,6 @@ import (
 
 // thousandRounds is the age of the coordinator in TestYears. The documented test has 100.
 func thousandRounds() int { return tier.Size(5) }
-
-// years is how many thousands of rounds the coordinator of TestYears has seen.
 
 // inYears names the directory and address of the coordinator that a child process of TestYears
 // starts.
@@ -174,7 +173,7 @@ func liveOn(t *testing.T, at string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- c.Run(ctx) }()
-	if _, err := c.replica.Wait(fixture.Within(t, time.Minute),
+	if _, err := c.replica.Wait(fixture.Within(t, tier.Timeout),
 		func(s *state.State) bool { return len(s.Jobs) == 10*thousandRounds() }); err != nil {
 		t.Fatal(err)
 	}
@@ -196,13 +195,13 @@ func liveOn(t *testing.T, at string) {
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	if most := int64(100+6*thousandRounds()) << 20; peak > most {
+	if most := int64(100+6*thousandRounds()) << 20; peak > most && !race.Watches {
 		t.Errorf("it took %d bytes of memory, want %d at most", peak, most)
 	}
 	if most := int64(thousandRounds()) << 20; metas[0].Size > most {
 		t.Errorf("its snapshot has %d bytes, want %d at most", metas[0].Size, most)
 	}
-	if took > 10*time.Second {
+	if took > 10*time.Second && !race.Watches {
 		t.Errorf("it was ready after %v, want 10s at most", took)
 	}
 	t.Logf("%d thousand rounds: started in %v, snapshot %d MB, memory %d MB at the start, %d MB at most", thousandRounds(), took, metas[0].Size>>20, begun>>20, peak>>20)
