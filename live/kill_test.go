@@ -14,7 +14,7 @@ import (
 // When the leader is killed again and again during uploads, every round commits and each receipt
 // counts once.
 func TestLeaderKilled(t *testing.T) {
-	kills := tier.Size(2)
+	kills := tier.Long.Size(1, 2)
 	s := federation(t)
 	rounds := 200 * kills // many pass while a coordinator restarts; the test stops the job
 	s.submit("stress", map[string]string{"rounds": fmt.Sprint(rounds),
