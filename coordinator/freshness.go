@@ -70,7 +70,18 @@ func (u *upToDate) require(ctx context.Context, want freshness) error {
 	if doubt != nil {
 		return status.Errorf(codes.Unavailable, "%v", doubt)
 	}
+	if want == confirmed || want == command {
+		u.awaitFounding(ctx)
+	}
 	return nil
+}
+
+// awaitFounding covers the moment between a new federation's first election and its first entry.
+// If that takes longer than a commit may, the call's handler reports it.
+func (u *upToDate) awaitFounding(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
+	defer cancel()
+	_, _ = u.replica.Wait(ctx, func(s *state.State) bool { return s.Cluster != "" })
 }
 
 // replayed returns why this coordinator may be behind. After a start it waits for the first check:

@@ -28,6 +28,24 @@ func TestFreshnessTableIsComplete(t *testing.T) {
 	}
 }
 
+// A script may call as soon as a new federation has a leader.
+func TestCallsWaitForTheFounding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		c := f.member("c1")
+		founded := c.replica.State()
+		unfounded := *founded
+		unfounded.Cluster = ""
+		c.replica.SetState(&unfounded)
+		time.AfterFunc(time.Second, func() { c.replica.SetState(founded) })
+		_, err := f.operatorsAt("c1").CreateToken(f.ctx(),
+			&choirv1.CreateTokenRequest{LifetimeMs: 1000})
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func (f *testFederation) operatorsAt(name string) choirv1.OperatorsClient {
 	return choirv1.NewOperatorsClient(f.connect(name, f.operator))
 }
