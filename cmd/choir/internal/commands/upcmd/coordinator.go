@@ -72,7 +72,7 @@ func (ch *chain) startCoordinator(ctx context.Context, address, at string) error
 	})
 	ch.shortenWay(file.Address, cfg.Address, deps.Listener.Addr())
 	if cfg.Address != file.Address || cfg.Listen != file.Listen {
-		return ch.finishMove(ctx, cfg)
+		return ch.finishMove(ctx, file.Address, cfg)
 	}
 	return ch.saveProgress()
 }
@@ -122,7 +122,7 @@ func (ch *chain) shortenWay(was, address string, listens net.Addr) {
 
 // finishMove waits until the federation knows the coordinator's new address, and only then writes
 // it into the configuration.
-func (ch *chain) finishMove(ctx context.Context, cfg coordinator.Config) error {
+func (ch *chain) finishMove(ctx context.Context, was string, cfg coordinator.Config) error {
 	before, err := readProgress(ch.folder)
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (ch *chain) finishMove(ctx context.Context, cfg coordinator.Config) error {
 		return err
 	}
 	// Other coordinators can answer before this one has refused to start at the new address.
-	if !slices.Contains(f.Addresses, cfg.Address) {
+	if len(f.Addresses) > 1 && cfg.Address != was {
 		return fmt.Errorf("coordinator %s cannot move to %s; only a federation's sole coordinator "+
 			"can move", cfg.Name, cfg.Address)
 	}
