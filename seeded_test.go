@@ -7,17 +7,21 @@ import (
 	"testing"
 )
 
-// Only test code may attach a seeded source to a context, and no program links test code.
+// Only test code may attach a seeded source to a context, only simulations may seed privacy noise,
+// and no program links test code.
 func TestProgramsCannotSeedTheirSecrets(t *testing.T) {
+	seeding := map[string][]string{
+		".WithSource":    nil,
+		".FromStream":    {"simulate/federation/nodes.go"},
+		"protect.Seeded": {"simulate/federation/nodes.go", "simulate/private.go"},
+	}
 	for name, text := range textFiles(t, os.DirFS(".")) {
 		product := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") &&
 			!under(name, "internal/testutil")
-		if product && strings.Contains(text, ".WithSource") {
-			t.Errorf("%s uses entropy.WithSource", name)
-		}
-		// The test federations call it, and only with the source of their context.
-		if product && strings.Contains(text, ".FromStream") && name != "simulate/federation/nodes.go" {
-			t.Errorf("%s uses protect.FromStream", name)
+		for call, allowed := range seeding {
+			if product && strings.Contains(text, call) && !slices.Contains(allowed, name) {
+				t.Errorf("%s uses %s", name, call)
+			}
 		}
 	}
 	for _, p := range listPackages(t) {

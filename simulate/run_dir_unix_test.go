@@ -235,7 +235,7 @@ func sameResult(t *testing.T, x Experiment, cfg RunConfig, got *Result) {
 
 const killedRun = "CHOIR_TEST_KILLED_RUN"
 
-// killed is the environment variable that tells TestKilledRun which run to do, and when to kill it.
+// killed tells runUntilKilled which run to do, and when to kill it.
 type killed struct {
 	At        moment
 	Name, Dir string

@@ -48,10 +48,12 @@ func TestCostOfMasks(t *testing.T) {
 			if d.Name == "delivery" { // another processor's rounding alone changes its RMSE by 0.1 %
 				seeds = 5
 			}
-			sum := is.Value - was.Value
+			changes, sum := []float64{is.Value - was.Value}, 0.0
 			for seed := 1; seed < seeds; seed++ {
-				change := run(seed, true, false).Trained[0].Held[0].Value -
-					run(seed, false, false).Trained[0].Held[0].Value
+				changes = append(changes, run(seed, true, false).Trained[0].Held[0].Value-
+					run(seed, false, false).Trained[0].Held[0].Value)
+			}
+			for seed, change := range changes {
 				t.Logf("seed %d: masks change it by %+.4f", seed, change)
 				if math.Abs(change) > .01*was.Value {
 					t.Errorf("seed %d: masks change %s by more than 1 %%", seed, was.Title)

@@ -25,6 +25,8 @@ type command struct {
 	tests    []string // each must run; empty: all tests of the tier
 }
 
+var runFlag = regexp.MustCompile(`^--?run($|=)`)
+
 // plan returns the commands for a tier or a suite. A suite gets one command for each
 // package, so that a new test invalidates no other package's cached result.
 func plan(selection string, args []string) ([]*command, error) {
@@ -44,7 +46,11 @@ func plan(selection string, args []string) ([]*command, error) {
 	}
 	suite := tier.Suite(selection)
 	if !slices.Contains(tier.Suites(), suite) {
-		return nil, fmt.Errorf("unknown suite %q, want one of %v", suite, tier.Suites())
+		return nil, fmt.Errorf("unknown suite %q, want unit, ci or one of %v", suite, tier.Suites())
+	}
+	if slices.ContainsFunc(all.flags, runFlag.MatchString) {
+		return nil, fmt.Errorf("the suite selects the tests; for -run, use CHOIR_TIER=%s go test",
+			suite.Tier())
 	}
 	tests, err := scan(os.DirFS("."))
 	if err != nil {

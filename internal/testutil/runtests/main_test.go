@@ -78,3 +78,11 @@ func TestReportExplainsBrokenPackages(t *testing.T) {
 		})
 	}
 }
+
+func TestASuiteRefusesRun(t *testing.T) {
+	for _, args := range [][]string{{"-run", "TestA"}, {"-run=TestA"}} {
+		if _, err := plan("long", args); err == nil || !strings.Contains(err.Error(), "CHOIR_TIER=ci") {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+}

@@ -78,6 +78,11 @@ func (s *scanner) file(name string) error {
 	if err != nil {
 		return err
 	}
+	for _, spec := range file.Imports {
+		if spec.Name != nil && strings.HasSuffix(spec.Path.Value, `/testutil/tier"`) {
+			s.violate(spec, "import package tier without an alias, or no stage finds these tests")
+		}
+	}
 	for _, decl := range file.Decls {
 		suites := s.inspect(decl)
 		f, ok := decl.(*ast.FuncDecl)

@@ -84,6 +84,7 @@ func TestScanFindsSuites(t *testing.T) {
 func TestScanRejectsTestsOutsideTheTiers(t *testing.T) {
 	for text, want := range map[string]string{
 		`package a; var big = flag.Bool("big", false, "")`:            "flag.Bool bypasses",
+		`package a; import tt "choir.example/internal/testutil/tier"`: "without an alias",
 		`package a; func TestA(t *testing.T) { t.Skip() }`:            "t.Skip bypasses",
 		`package a; func (s *site) f() { s.t.Skipf("") }`:             "t.Skipf bypasses",
 		`package a; func quick() bool { return testing.Short() }`:     "testing.Short bypasses",
