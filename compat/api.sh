@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Lists what a Go program written against an earlier commit can no longer use: api.sh [COMMIT]
 # Exit code 1 if there is anything, or if the comparison fails. APIDIFF names an apidiff to use in place of the pinned one.
-# API_CACHE names a directory that keeps the exported names of each commit.
+# API_CACHE names a directory that keeps the exported names of each commit, and API_NOW a file that keeps those of this tree.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 commit=${1:-9dce6c9}
@@ -21,7 +21,9 @@ if [ ! -s "$names" ]; then
   cp "$work/earlier.api" "$names.$$"
   mv "$names.$$" "$names"
 fi
-"$apidiff" -m -incompatible "$names" "$module" >"$work/changes" 2>"$work/said" || { cat "$work/said" >&2; exit 1; }
+now=${API_NOW:-$work/now.api}
+[ -s "$now" ] || { "$apidiff" -m -w "$work/new.api" "$module" && mv "$work/new.api" "$now"; }
+"$apidiff" -m -incompatible "$names" "$now" >"$work/changes" 2>"$work/said" || { cat "$work/said" >&2; exit 1; }
 
 # A type that moved to another package and left an alias is the same type. Without the packages' paths, both sides of its
 # line are equal.
