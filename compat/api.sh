@@ -12,7 +12,6 @@ trap 'rm -rf "$work"' EXIT
 apidiff=${APIDIFF:-$work/apidiff}
 [ -n "${APIDIFF:-}" ] || go -C tools build -o "$apidiff" golang.org/x/exp/cmd/apidiff
 
-go build ./... # apidiff lists nothing for a tree that does not compile
 names=${API_CACHE:-$work}/$(git rev-parse "$commit^{commit}")-$(git hash-object "$apidiff" | cut -c1-8).api
 if [ ! -s "$names" ]; then
   mkdir -p "$work/earlier" "${names%/*}"
@@ -22,7 +21,11 @@ if [ ! -s "$names" ]; then
   mv "$names.$$" "$names"
 fi
 now=${API_NOW:-$work/now.api}
-[ -s "$now" ] || { "$apidiff" -m -w "$work/new.api" "$module" && mv "$work/new.api" "$now"; }
+if [ ! -s "$now" ]; then
+  go list -export ./... >/dev/null # apidiff lists nothing for a tree that does not compile
+  "$apidiff" -m -w "$work/new.api" "$module"
+  mv "$work/new.api" "$now"
+fi
 "$apidiff" -m -incompatible "$names" "$now" >"$work/changes" 2>"$work/said" || { cat "$work/said" >&2; exit 1; }
 
 # A type that moved to another package and left an alias is the same type. Without the packages' paths, both sides of its
