@@ -34,7 +34,7 @@ func (s *site) pull(from string) {
 // Two coordinators lose their models at once, then all of them in turn, each as soon as the one
 // before is ready. No release is lost, and a coordinator without a release is not ready.
 func TestModelsSurviveEmptiedDisks(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := released(t)
 	s.stopAll()

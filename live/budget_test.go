@@ -12,7 +12,7 @@ import (
 
 // Two jobs at once use up one budget, while the leader dies. Both end with a release.
 func TestBudgetRunsOut(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	t.Run("of the federation", func(t *testing.T) {
 		s := federation(t)

@@ -133,7 +133,7 @@ func (s *site) rightAgain(joined string) {
 // On a machine whose clock is a day behind, credentials are not valid yet, and errors show both
 // times. A node with a certificate uses the certificate's time, reports that, and continues.
 func TestClockBehind(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := federation(t)
 	behind := skewed(t, -day)
@@ -167,7 +167,7 @@ func TestClockBehind(t *testing.T) {
 // On a machine whose clock is a day ahead, a token seems to have expired. The node enrols by the
 // coordinators' time. Longer certificates still work.
 func TestClockAhead(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := federation(t)
 	ahead := skewed(t, day)

@@ -14,7 +14,7 @@ import (
 // Three coordinators become two and then one. A removed coordinator ends and says why, even if it
 // was down at the time. The last one decides alone, also after a restart.
 func TestRemoveCoordinatorsDownToOne(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := stopped(t)
 	for _, c := range coordinators {

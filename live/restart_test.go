@@ -149,7 +149,7 @@ func TestGracefulStop(t *testing.T) {
 // A coordinator that lost its disk is removed, joins again with an empty directory, and counts for
 // the majority.
 func TestLostDisk(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("first", small(2))

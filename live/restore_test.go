@@ -69,7 +69,7 @@ func drill(t *testing.T, section string) (commands [][]string) {
 // All coordinators are lost some rounds and a release after the backup. With the commands in
 // docs/how-to/backup.md, running nodes continue by themselves.
 func TestAllCoordinatorsAreLost(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	commands := drill(t, "Losing all coordinators")
 	if len(commands) != 3 {
@@ -183,7 +183,7 @@ func (s *site) reached(job string, round uint64) error {
 
 // The last of three coordinators gives a backup with all that its log holds, also after a restart.
 func TestSurvivorIsBackedUp(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := federation(t)
 	write(t, s.path("backup.key"), backupKey+"\n")

@@ -34,7 +34,7 @@ func (s *site) says(name, text string) {
 // and both come back by themselves. Only the new root key admits a new coordinator. Every receipt
 // counts once, and the audit log verifies with the first root and the last.
 func TestRootIsRotatedWhileAJobRuns(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := federation(t)
 	first := s.root()

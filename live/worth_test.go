@@ -12,7 +12,7 @@ import (
 
 // The owner of a node sees what a released model is worth, also while the node does not run.
 func TestWorth(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	s := federation(t)
 	s.submit("purchase", small(3))

@@ -163,7 +163,7 @@ func TestCustomersWithOneLabelBiasNothing(t *testing.T) {
 }
 
 func TestPrivateAnswersAreCalibrated(t *testing.T) {
-	tier.Long.Require(t)
+	tier.Soak.Require(t)
 	t.Parallel()
 	own := func(epsilon float64, user string) fedavg.Privacy {
 		return fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: epsilon, User: user}
@@ -176,7 +176,7 @@ func TestPrivateAnswersAreCalibrated(t *testing.T) {
 		}{{"epsilon 1", own(1, "")}, {"epsilon 3", own(3, "")}, {"epsilon 8", own(8, "")},
 			{"customers", own(3, "customer")}, {"shared noise", sharedNoise(3, 3)}} {
 			x.Privacy = c.privacy
-			for seed := range uint64(tier.Soak.Size(1, 3)) {
+			for seed := range uint64(tier.Size(3)) {
 				figures, calibrated := calibration(t, x, seed)
 				t.Logf("%s, %s, seed %d: %s", label.name, c.name, seed, figures)
 				if !calibrated {
