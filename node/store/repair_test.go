@@ -295,7 +295,8 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 		page := file[start:]
 		for at := 0; flags(page) == flagLeaf && at < pageHeader+count(page)*pageElement; at++ {
 			for bit := range 8 {
-				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6
+				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6 ||
+					at == 12 && bit < 2 // the page seems to include the free pages after it
 				if !hard && !tier.Soak.Enabled() {
 					continue
 				}

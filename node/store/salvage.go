@@ -274,6 +274,11 @@ func (s *scanner) take(key []byte, value span, flipped bool) bool {
 		text := string(s.read(value))
 		if bytes.Equal(key, metaLayout) || flipped {
 			s.layout = cmp.Or(s.layout, text)
+			// A damaged header can make a free page with an earlier layout look live. If two
+			// pages disagree, expect a journal, so that its loss is reported.
+			if s.mends && s.layout == layout && text == journalLayout {
+				s.layout = text
+			}
 			return isLayout(text)
 		}
 		return false
