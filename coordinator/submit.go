@@ -76,7 +76,9 @@ func (c *Coordinator) submit(
 		c.deps.Log.Info("job has "+mechanism.Of(s.Privacy).Promise(s.Privacy), "job", req.Spec.Name,
 			"memory", memory.Size(needs))
 	}
-	return &choirv1.SubmitJobReply{Name: req.Spec.Name}, nil
+	s := c.replica.State()
+	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
+		Warnings: rounds.Caveats(s, s.Jobs[req.Spec.Name])}, nil
 }
 
 // checkJob refuses a job that cannot run, stores its public sets, and returns the memory it needs.

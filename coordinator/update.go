@@ -33,6 +33,10 @@ func (c *Coordinator) update(
 	case j.MustSpec().EveryMs == 0:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: it does not recur; submit a job "+
 			"of another name, with model: %s", doing, name, j.MustSpec().Model)
+	case s.Speaks() < protocol.V5 && !j.Declared().Guarded() && jobspec.Declare(req.Spec).NeedsSets():
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: a switch to masks needs protocol "+
+			"%d, and the coordinators have agreed on %d; upgrade all of them", doing, name, protocol.V5,
+			s.Speaks())
 	}
 	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
 		return nil, err

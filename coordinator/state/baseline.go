@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -20,6 +21,31 @@ func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 		return Release{}, false
 	}
 	return s.Newest(spec.Model)
+}
+
+// IsPrivate reports whether a release comes from a private job, which did not start from a release
+// that is not private.
+func (s *State) IsPrivate(r Release) bool {
+	j := s.Jobs[r.Job]
+	if j == nil { // the account of a private job outlives it
+		return s.Ledger.Accounts[r.Job] != nil
+	}
+	return s.AvoidsPlain(j.MustSpec())
+}
+
+// AvoidsPlain reports whether a job is private, and names no release to start from that is not. A
+// new job of that kind neither starts from such a release nor has to beat it: its epsilon would not
+// cover the first weights, and it would usually lose.
+func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
+	if !jobspec.Declare(spec).Privacy.Protects() {
+		return false
+	}
+	if spec.Start == nil {
+		return true
+	}
+	// A job starts from a release that is older than its own, so this ends.
+	r, ok := s.Release(spec.Start.Model, spec.Start.Version)
+	return ok && s.IsPrivate(r)
 }
 
 // firstBaseline notes what a new job must beat. Whoever submits a job that cannot be compared with
@@ -53,6 +79,10 @@ func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (str
 		return s.heldByRecall(j, r), nil
 	case r.Deleted:
 		return held(r, "has no files to compare with"+cure), nil
+	case j.PrivateOnly && !s.IsPrivate(r):
+		return held(r, "is not private, so the job neither starts from it nor competes with it; "+
+			"stop any job that releases this model without privacy, and roll back to a private release "+
+			"or submit a new job"), nil
 	case !b.Comparable:
 		return held(r, "has another schema, so the job cannot compare with it"+cure), nil
 	case len(b.Start) == 0 && released && !j.mayOutgrow(r): // its model was taken back or replaced

@@ -83,15 +83,23 @@ func (s *State) Successors(j *Job) map[string]bool {
 	if j == nil || len(s.Ledger.Successions) == 0 {
 		return nil
 	}
+	return s.linkedBySuccession(slices.Concat(j.Fixed...))
+}
+
+// linkedBySuccession returns the other nodes that have, or had, the rows of one of these nodes.
+func (s *State) linkedBySuccession(nodes []string) map[string]bool {
 	linked := map[string][]string{}
 	for _, x := range s.Ledger.Successions {
 		linked[x.From], linked[x.Node] = append(linked[x.From], x.Node), append(linked[x.Node], x.From)
 	}
-	sets, found, nodes := j.setsByNode(), map[string]bool{}, slices.Concat(j.Fixed...)
-	for i := 0; i < len(nodes); i++ {
-		for _, node := range linked[nodes[i]] {
-			if sets[node] == nil && !found[node] {
-				found[node], nodes = true, append(nodes, node)
+	given, found, queue := map[string]bool{}, map[string]bool{}, slices.Clone(nodes)
+	for _, node := range nodes {
+		given[node] = true
+	}
+	for i := 0; i < len(queue); i++ {
+		for _, node := range linked[queue[i]] {
+			if !given[node] && !found[node] {
+				found[node], queue = true, append(queue, node)
 			}
 		}
 	}

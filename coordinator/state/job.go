@@ -74,6 +74,11 @@ type Job struct {
 	Limits   audit.Limits `json:",omitzero"`  // of the last approval
 	Renews   bool         `json:",omitempty"` // as in the scope of its terms
 
+	// the rows that it reads, as a key of State.Tables; empty before protocol V5, and for queries
+	Table string `json:",omitempty"`
+	// it neither starts from nor competes with a release that is not private; see AvoidsPlain
+	PrivateOnly bool `json:",omitempty"`
+
 	Shadow Shadow `json:",omitzero"` // of Model
 
 	// of a query: the raft index of its submission. Statistics is then the blob of its answer.

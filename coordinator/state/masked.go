@@ -192,7 +192,7 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		return fmt.Errorf("%w: sharers of %d groups, want %d",
 			ErrFormat, len(c.Sharers), len(own.Groups))
 	}
-	sets := m.j.setsByNode()
+	sets, known := m.j.setsByNode(), len(m.j.Fixed)
 	for i, set := range c.Sharers {
 		g := &own.Groups[i]
 		switch {
@@ -209,6 +209,7 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 			m.j.fix(sets, g.Names(within))
 		}
 	}
+	t.shareSets(m.j, m.j.Fixed[known:])
 	r.Goal = own.Totals().Sharers
 	t.record(&audit.SharersFixed{Job: m.j.Name, Round: r.Number, Attempt: r.Attempt,
 		Shares: own.Shares, Sharers: c.Sharers})
@@ -252,7 +253,7 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 	}
 	record := &audit.GroupsConfirmed{Job: m.j.Name, Round: m.r.Number, Attempt: m.r.Attempt,
 		Confirmations: own.Confirmations, Survivors: make([]uint64, len(own.Groups))}
-	sets := m.j.setsByNode()
+	sets, known := m.j.setsByNode(), len(m.j.Fixed)
 	for i := range own.Groups {
 		g := &own.Groups[i]
 		if g.Confirmed = bit(c.Confirmed, i); !g.Confirmed {
@@ -268,6 +269,7 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 			m.j.fix(sets, survivors)
 		}
 	}
+	m.t.shareSets(m.j, m.j.Fixed[known:])
 	m.t.record(record)
 	return nodes, m.advance(choirv1.Step_STEP_UNMASK, uint32(len(nodes)),
 		"updates in confirmed groups")

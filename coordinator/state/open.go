@@ -86,6 +86,9 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	case j.Update.Binds():
 		return fmt.Errorf("open a round of job %s: %w: an approved update narrows its terms, and must "+
 			"take effect first", j.Name, ErrStale)
+	case j.Update.AwaitsRegrouping():
+		return fmt.Errorf("open a round of job %s: %w: its switch to masks waits for a regrouping",
+			j.Name, ErrStale)
 	case t.LacksMasks(j) != "":
 		return t.permitRounds(j, spec)
 	case len(c.NoiseSeed) > 0:
@@ -131,6 +134,10 @@ func (t *transition) openRound(c *choirv1.OpenRound) error {
 	}
 	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
 		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
+	}
+	if t.AwaitsSets(j, r.Cohort) {
+		return fmt.Errorf("open round %d of job %s while another job forms sets of its nodes: %w",
+			r.Number, j.Name, ErrStale)
 	}
 	if len(spec.Algorithm) > 0 {
 		r.Fleet = uint32(len(t.Eligible(spec)))

@@ -405,6 +405,9 @@ func (t *transition) adoptProtocol(c *choirv1.AdoptProtocol) error {
 	if c.Version <= t.Speaks() || c.Voters != t.RosterVersion() {
 		return fmt.Errorf("adopt protocol %d: it is in force, or the voters have changed since they were asked", c.Version)
 	}
+	if t.Speaks() < protocol.V5 && c.Version >= protocol.V5 {
+		t.indexTables()
+	}
 	t.Protocol = c.Version
 	if t.Policy != (Policy{}) {
 		t.recordProtocol()

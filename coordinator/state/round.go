@@ -83,6 +83,7 @@ func (t *transition) charge(c *choirv1.Charge) error {
 		t.editNodes(nodes, func(n *Node) { n.Spent++ })
 	}
 	r.Phase = PhaseCharged
+	t.notePlainReports(j, nodes)
 	t.record(&audit.Charged{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Mechanism: c.Mechanism,
 		Nodes: uint64(len(nodes))})
 	return nil
@@ -167,6 +168,7 @@ func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
 	j.regroupIfAsked()
+	t.inheritSets(j)
 	t.stopIfAsked(j)
 }
 

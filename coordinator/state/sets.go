@@ -77,17 +77,25 @@ func (m *Masks) wholeSets(group int) []uint64 {
 }
 
 // regroup dissolves a job's sets for an operator, as soon as the job has no open round. Sums over
-// the new sets can be subtracted from those over the old ones, so an officer's approval ends.
+// the new sets can be subtracted from those over the old ones, so an officer's approval ends. The
+// same command lets a plain job switch to masks: its old sets are the single nodes.
 func (t *transition) regroup(j *Job) error {
+	switches := j.Update.AwaitsRegrouping()
 	switch {
 	case j.Regroups > 0:
 		return nil
+	case switches:
 	case j.Grouping == 0 && len(j.Fixed) == 0: // after a restore, only nodes may know the sets
 		return fmt.Errorf("regroup job %s: %w: it has no fixed sets", j.Name, ErrState)
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: ActionRegroup, Spec: sha256.Sum256(j.Spec)})
-	j.Regroups = t.Log.Size() - 1
 	j.dropApproval()
+	if switches {
+		u := *j.Update
+		u.Regroups, j.Update = false, &u
+		return nil
+	}
+	j.Regroups = t.Log.Size() - 1
 	j.regroupIfAsked()
 	return nil
 }

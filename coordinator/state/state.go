@@ -94,6 +94,8 @@ type State struct {
 	Weights map[string]Digest `json:",omitempty"`
 
 	Backers map[string]Backers `json:",omitempty"` // by model name
+
+	Tables map[string]TableReports `json:",omitempty"` // by Job.Table
 }
 
 // Coordinator is a voter.

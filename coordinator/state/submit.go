@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -58,8 +59,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	t.Jobs[c.Spec.Name] = &Job{
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
-		parsed: parsed,
+		PrivateOnly: t.Speaks() >= protocol.V5 && t.AvoidsPlain(c.Spec), parsed: parsed,
 	}
+	t.indexJob(t.Jobs[c.Spec.Name], scopeOf(c, d))
 	if d.Query {
 		t.Jobs[c.Spec.Name].Asked = t.index
 		t.dropOldQueries()

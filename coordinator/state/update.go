@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/capability"
+	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -29,8 +30,11 @@ type Update struct {
 	Beyond   bool `json:",omitempty"` // an approval of the job's terms does not hold for it
 	Narrows  bool `json:",omitempty"` // the job's terms allow something that its own do not
 	Approved bool `json:",omitempty"` // the latest decision about the job approves it
-	// an operator has continued the job in the middle of a run, which the update then ends
+	// it ends a run under way: it strengthens the masks, or an operator has continued the job in the
+	// middle of a run
 	Interrupts bool `json:",omitempty"`
+	// it switches the job to masks, and no operator has regrouped the job since
+	Regroups bool `json:",omitempty"`
 }
 
 // UpdateOf returns the part of an update that its command states.
@@ -46,6 +50,10 @@ func (u *Update) MustSpec() *choirv1.JobSpec { return (&Job{Spec: u.Spec}).MustS
 // be nil. The wider terms must not go on under that signature. So operators cannot take the update
 // back, it ends a run under way, and no round opens until it has taken effect.
 func (u *Update) Binds() bool { return u != nil && u.Approved && u.Narrows }
+
+// AwaitsRegrouping reports whether the update switches to masks, and lacks an operator's consent.
+// No round opens meanwhile. u may be nil.
+func (u *Update) AwaitsRegrouping() bool { return u != nil && u.Regroups }
 
 // Specs returns the job's specification, and that of its pending update if it has one.
 func (j *Job) Specs() []*choirv1.JobSpec {
@@ -115,6 +123,10 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	}
 	u.Terms, u.Beyond, u.Narrows = terms.Digest(), !was.Covers(terms), was.NarrowedBy(terms)
 	u.Interrupts = j.Update != nil && j.Update.Interrupts
+	if t.Speaks() >= protocol.V5 && !was.Masks.Meets(terms.Masks) {
+		u.Interrupts = true
+		u.Regroups = !j.Declared().Guarded() && len(t.Tables[j.Table].Plain) > 0
+	}
 	j.Update = u
 	t.record(&audit.JobUpdated{Terms: *terms})
 	return nil
@@ -191,8 +203,26 @@ func (s *State) UpdateAwaitsApproval(j *Job) bool {
 // WhyUpdateWaits says what a job's pending update waits for besides the next run, and the cure. It
 // continues the words "the update waits", and is empty if there is nothing.
 func (s *State) WhyUpdateWaits(j *Job) string {
+	switch why := s.whyUpdateIsBlocked(j); {
+	case why != "" && j.State == JobPaused:
+		return why + "; then choir job resume " + j.Name
+	case why != "":
+		return why
+	case j.State == JobPaused:
+		return "until the job runs again: choir job resume " + j.Name
+	case j.State != JobRunning || j.Stopping:
+		return "until the job runs again: choir job continue " + j.Name
+	}
+	return ""
+}
+
+// whyUpdateIsBlocked is WhyUpdateWaits for a job that runs.
+func (s *State) whyUpdateIsBlocked(j *Job) string {
 	smallest := max(secagg.MinGroup, (&Job{Spec: j.Update.Spec}).Declared().Masks.LeastSum())
 	switch {
+	case j.Update.AwaitsRegrouping():
+		return "for a regrouping, because masked sums can be subtracted from the job's earlier plain " +
+			"reports; no round opens until choir job regroup " + j.Name
 	case s.UpdateAwaitsApproval(j):
 		return "for an officer, because it goes beyond the approved terms, under which the job goes " +
 			"on: choir job approve " + j.Name
@@ -203,10 +233,6 @@ func (s *State) WhyUpdateWaits(j *Job) string {
 	case j.Update.Binds() && j.Active() == nil && !j.BetweenRuns():
 		return "for the job's first round, which must read the trainer's model; that needs " +
 			"choir job approve " + j.Name + " --without-update"
-	case j.State == JobPaused:
-		return "until the job runs again: choir job resume " + j.Name
-	case j.State != JobRunning || j.Stopping:
-		return "until the job runs again: choir job continue " + j.Name
 	}
 	return ""
 }
@@ -312,6 +338,7 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	if u.Reshapes {
 		j.dropModel(spec)
 	}
+	t.inheritSets(j)
 	t.record(record)
 	return nil
 }

@@ -23,9 +23,12 @@ const (
 	// V4 is what commit 4fc93bbf speaks. It sums the evaluations and statistics of masked jobs over
 	// fixed sets of nodes, identifies a model by its weights, and has queries.
 	V4 = 4
+	// V5 remembers how each table was reported, so that masked sums cannot be solved with the reports
+	// of another job. New private jobs keep apart from releases that are not private.
+	V5 = 5
 
 	// Current is the newest version that this program speaks.
-	Current = V4
+	Current = V5
 )
 
 // Of returns the version that a message or a record names, where 0 means V1.

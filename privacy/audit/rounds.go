@@ -544,7 +544,7 @@ func (h *history) control(r *JobControlled) error {
 		j.woke, j.unplanned = len(h.before), true
 	case "keep": // only the number of models that coordinators keep changes
 	case ActionRegroup:
-		lawful = lawful && j.last != nil && j.last.masks != nil
+		lawful = lawful && j.isOrGetsMasked()
 		j.regroups, j.approved = true, false
 	case "delete":
 		lawful = lawful && j.ended != ""

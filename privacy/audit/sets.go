@@ -94,3 +94,9 @@ func (m *masking) countSets(r *GroupsCounted) error {
 	}
 	return nil
 }
+
+// isOrGetsMasked reports whether a job can be regrouped: it has masks, or an update adds them.
+func (j *jobHistory) isOrGetsMasked() bool {
+	_, masked := j.terms.Masking()
+	return masked || j.update != nil && j.update.terms.Masks != Masks{}
+}

@@ -42,7 +42,11 @@ func TestForgedSets(t *testing.T) {
 			regroup(s)
 			nth[*GroupsCounted](s, 1).Sets, nth[*RoundClosed](s, 1).EvalExamples = nil, 0
 		}, ""},
-		{"a regrouping before any round", func(s *tale) {
+		{"a regrouping of inherited sets, before any round", func(s *tale) {
+			s.insertBefore(nth[*RoundOpened](s, 0), &JobControlled{Job: "j", Action: "regroup", Spec: dig(1)})
+		}, ""},
+		{"a regrouping of a plain job", func(s *tale) {
+			nth[*JobTerms](s, 0).Masks, nth[*JobTerms](s, 0).Repeats = Masks{}, false
 			s.insertBefore(nth[*RoundOpened](s, 0), &JobControlled{Job: "j", Action: "regroup", Spec: dig(1)})
 		}, "not possible at that time"},
 		{"an incomplete set", func(s *tale) {

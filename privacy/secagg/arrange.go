@@ -68,6 +68,8 @@ type candidate struct {
 	id    uint64 // the hint by which others pin it
 	// its fixed set, if that must stay within one group, and its set before a regrouping
 	mates, former []*candidate
+	// other nodes have sent plain reports, and this one has not
+	hidden bool
 }
 
 func byOrder(x, y *candidate) int { return bytes.Compare(x.order[:], y.order[:]) }

@@ -2,6 +2,7 @@ package secagg
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -15,6 +16,10 @@ type Sets struct {
 	Former [][]string
 	// Barred has the nodes that may enter no new set, because a fixed one has summed their rows.
 	Barred map[string]bool
+	// Plain has the nodes that have reported the same rows without masks. Those reports can be
+	// subtracted from a sum. So a new set has no other nodes, or enough of them to meet their terms
+	// among themselves.
+	Plain map[string]bool
 	// Whole makes each group a set. Otherwise groups are as large as ever, and hold sets for their
 	// second inputs.
 	Whole bool
@@ -27,6 +32,9 @@ func (s Sets) Arrange(
 ) (_ *Roster, within [][]Set, _ []LeftOut) {
 	a := arrangement{terms: t}
 	free := a.admit(job, nodes)
+	for _, c := range free {
+		c.hidden = len(s.Plain) > 0 && !s.Plain[c.Name]
+	}
 	for _, mates := range complete(byName(free), s.Former) {
 		for _, c := range mates {
 			c.former = mates
@@ -44,7 +52,7 @@ func (s Sets) Arrange(
 		formed := slices.Clone(a.groups[fixed:])
 		a.groups = a.groups[:fixed]
 		for _, d := range formed {
-			a.groups = append(a.groups, d.divide()...)
+			a.divide(d)
 		}
 		return a.roster(work), nil, a.left
 	}
@@ -154,13 +162,30 @@ func (d *draft) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	return all
 }
 
-// divide splits a group into sets. It stays as it is if some member would have none.
-func (d *draft) divide() []*draft {
+// divide adds a group as sets. If some member would have none, the group stays as it is, unless
+// that would expose its hidden members.
+func (a *arrangement) divide(d *draft) {
 	sets, rest := split(d.job, d.members)
-	if len(rest) > 0 {
-		return []*draft{d}
+	if len(rest) > 0 && hides(d.job, d.members) {
+		sets, rest = []*draft{d}, nil
 	}
-	return sets
+	a.groups = append(a.groups, sets...)
+	for _, c := range rest {
+		a.leave(c, fmt.Sprintf("earlier plain reports could be subtracted from its set's sum; a set "+
+			"needs %d nodes that have all sent such reports, or %[1]d that have sent none",
+			d.job.join(c.demand).least()))
+	}
+}
+
+// hides reports whether the hidden nodes of a set, if it has any, meet the terms among themselves.
+func hides(t Terms, set []*candidate) bool {
+	d := &draft{job: t}
+	for _, c := range set {
+		if c.hidden {
+			d.add(c)
+		}
+	}
+	return len(d.members) == 0 || d.spare() >= 0
 }
 
 // split forms the smallest sets that meet the terms, and adds the remaining nodes to them if it
@@ -172,12 +197,16 @@ func split(t Terms, nodes []*candidate) (sets []*draft, rest []*candidate) {
 			cmp.Compare(t.join(y.demand).least(), t.join(x.demand).least()))
 	})
 	sets, nodes = formAgain(t, nodes)
-	for len(nodes) > 0 {
-		d, others := grow(t, nodes)
-		if d == nil {
-			rest, nodes = append(rest, nodes[0]), nodes[1:]
-		} else {
-			sets, nodes = append(sets, d), others
+	for _, hidden := range []bool{true, false} {
+		alike := slices.DeleteFunc(slices.Clone(nodes),
+			func(c *candidate) bool { return c.hidden != hidden })
+		for len(alike) > 0 {
+			d, others := grow(t, alike)
+			if d == nil {
+				rest, alike = append(rest, alike[0]), alike[1:]
+			} else {
+				sets, alike = append(sets, d), others
+			}
 		}
 	}
 	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return enlarge(sets, c) })
@@ -224,7 +253,8 @@ func grow(t Terms, nodes []*candidate) (d *draft, others []*candidate) {
 func enlarge(sets []*draft, c *candidate) bool {
 	var best *draft
 	for _, d := range slices.Backward(sets) {
-		if d.spareWith(c) >= 0 && (best == nil || c.Validates && len(d.members) < len(best.members)) {
+		fits := d.spareWith(c) >= 0 && hides(d.job, append(slices.Clip(d.members), c))
+		if fits && (best == nil || c.Validates && len(d.members) < len(best.members)) {
 			best = d
 		}
 	}

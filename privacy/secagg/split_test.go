@@ -138,3 +138,41 @@ func TestAStrictNodeEnlargesOnlyItsSet(t *testing.T) {
 		}
 	}
 }
+
+// The plain reports of the other members, subtracted from a set's sum, leave the hidden nodes' sum.
+func TestGuardHiddenNodesShareASetOnlyIfTheyHideEachOther(t *testing.T) {
+	for _, c := range []struct {
+		nodes, plain int
+		want         string
+	}{
+		{4, 3, "[3]"}, {5, 3, "[3]"}, {3, 2, "[]"}, {3, 1, "[]"}, {4, 1, "[4]"}, {6, 3, "[3 3]"},
+		{8, 6, "[3 3]"}, {9, 2, "[4 5]"}, {4, 4, "[4]"},
+	} {
+		s := Sets{Plain: map[string]bool{}}
+		for i := range c.plain {
+			s.Plain[name(i)] = true
+		}
+		for _, s.Whole = range []bool{true, false} {
+			sets := make(fleet, c.nodes).sets(t, s, usual)
+			if got := sizesOf(sets); got != c.want {
+				t.Errorf("%+v, whole %v: sets of %s", c, s.Whole, got)
+			}
+			for _, set := range sets {
+				hidden := slices.DeleteFunc(set, func(node string) bool { return s.Plain[node] })
+				if len(hidden) == 1 || len(hidden) == 2 {
+					t.Errorf("%+v, whole %v: a set exposes %v", c, s.Whole, hidden)
+				}
+			}
+		}
+	}
+}
+
+func TestGuardARegroupingExposesNoHiddenNode(t *testing.T) {
+	s := Sets{Former: make(fleet, 3).sets(t, Sets{}, usual),
+		Plain: map[string]bool{name(0): true, name(1): true, name(2): true}}
+	for _, s.Whole = range []bool{true, false} {
+		if got := make(fleet, 4).sets(t, s, usual); !slices.EqualFunc(got, s.Former, slices.Equal) {
+			t.Errorf("whole %v: the sets are %v, want %v", s.Whole, got, s.Former)
+		}
+	}
+}

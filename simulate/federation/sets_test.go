@@ -168,3 +168,50 @@ func (s *shops) trainOn(actions ...string) {
 		s.must(err)
 	}
 }
+
+// Two masked jobs begin at the same moment. Sets that differ by one node would reveal that node.
+func TestGuardConcurrentJobsFormTheSameSets(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 10, func(s *shops) {
+		jobs := []string{"first", "second", "third"}
+		for _, job := range jobs {
+			s.submitMasked(job, 1, nil)
+		}
+		for _, job := range jobs {
+			s.ended(job, "finished")
+		}
+		cohorts, sets := map[string][]string{}, map[string]bool{}
+		for _, record := range s.records() {
+			switch r := record.(type) {
+			case *audit.RoundOpened:
+				cohorts[r.Job] = r.Cohort
+			case *audit.GroupsFixed:
+				for _, members := range r.Members(cohorts[r.Job]) {
+					if r.Whole {
+						sets[strings.Join(members, " ")] = true
+					}
+				}
+			}
+		}
+		if len(sets) != 3 {
+			s.t.Errorf("ten nodes were summed in the sets %v, want three", sets)
+		}
+	})
+}
+
+// Two nodes have trained a plain job. With the third they would be a set that exposes it.
+func TestGuardAMaskedJobSaysWhyItsNodesGetNoSet(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 3, func(s *shops) {
+		s.StopNode(far)
+		time.Sleep(time.Minute)
+		s.submit("plain", 4, func(spec *choirv1.JobSpec) { noRelease(spec); spec.MinimumCohort = 2 })
+		s.ended("plain", "finished")
+		s.restart(far, false, 0)
+		time.Sleep(10 * time.Second)
+		s.submitMasked("job", 1, nil)
+		if job := s.ended("job", "failed"); !strings.Contains(job.Reason, "3 that have sent none") {
+			s.t.Errorf("the job failed with %q", job.Reason)
+		}
+	})
+}

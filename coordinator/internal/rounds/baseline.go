@@ -38,16 +38,19 @@ func (rs *Rounds) FirstBaseline(
 
 // baseline says how the served release fits a recurring job, nil if there is none. If the job can
 // start from it, it stores the release's parameters and statistics as a model of the job. Only an
-// updated job is compared with a release of an older schema.
+// updated job is compared with a release of an older schema. A private job is not compared with a
+// release that is not private, unless it names one as its start.
 func (rs *Rounds) baseline(
 	ctx context.Context, p *ParsedJob, updated bool,
 ) (*choirv1.Baseline, error) {
-	r, ok := rs.Replica.State().Baseline(p.spec)
+	s := rs.Replica.State()
+	r, ok := s.Baseline(p.spec)
 	if !ok {
 		return nil, nil
 	}
-	b := &choirv1.Baseline{Version: r.Version}
-	if r.Deleted {
+	b, j := &choirv1.Baseline{Version: r.Version}, s.Jobs[p.spec.Name]
+	privateOnly := j == nil && s.AvoidsPlain(p.spec) || j != nil && j.PrivateOnly
+	if r.Deleted || privateOnly && !s.IsPrivate(r) {
 		return b, nil
 	}
 	m, err := rs.LoadModel(ctx, r.Variants[0].Blob)

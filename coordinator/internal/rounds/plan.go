@@ -37,7 +37,7 @@ func (rs *Rounds) plan(
 		if why := s.ForbidsQuery(j); why != "" {
 			return nil, &abandonError{why}
 		}
-		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || j.Update.Binds() {
+		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || isHeldByUpdate(j) {
 			if err := rs.Replica.Pause(ctx, look); err != nil {
 				return nil, err
 			}
@@ -53,7 +53,7 @@ func (rs *Rounds) plan(
 		rs.tellLeftOut(s, name, nodes.leftOut)
 		early := rs.preparations.awaited(name, nodes, rs.Config.Now()) &&
 			(job.Goal == 0 || len(nodes.free) < int(job.Goal))
-		if nodes.enough(job, waited) && sealable(s) && !early {
+		if nodes.enough(job, waited) && sealable(s) && !early && !s.AwaitsSets(j, nodes.free) {
 			sets, free := planSets(s, j, all, nodes)
 			open := &choirv1.OpenRound{
 				Key: key, Kind: kind, Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round),

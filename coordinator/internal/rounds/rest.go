@@ -27,7 +27,7 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	} else if !ok {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
-	if j.Update.Binds() || rs.updateBegins(ctx, s, j) > 0 || rs.WhyTooFew(ctx, s, j) != "" {
+	if isHeldByUpdate(j) || rs.updateBegins(ctx, s, j) > 0 || rs.WhyTooFew(ctx, s, j) != "" {
 		return rs.Replica.Pause(ctx, restingAgain)
 	}
 	p, err := rs.ParsedJob(j)

@@ -66,7 +66,7 @@ func (m masked) arrange(work [32]byte, nodes []*secagg.Announcement) (k fixedKey
 		k.roster, k.leftOut = secagg.Arrange(m.job, work, terms, nodes, m.fixed())
 		return k
 	}
-	sets := secagg.Sets{Whole: own.Whole, Barred: s.Successors(j)}
+	sets := secagg.Sets{Whole: own.Whole, Barred: s.Successors(j), Plain: s.PlainReporters(j)}
 	if j != nil {
 		sets.Fixed, sets.Former = j.Fixed, j.Former
 	}

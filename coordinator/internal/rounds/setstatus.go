@@ -64,7 +64,8 @@ func regroupCure(j *state.Job) string {
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []string) {
-	if len(j.Fixed) == 0 {
+	plain := s.PlainReporters(j)
+	if len(j.Fixed) == 0 && (len(plain) == 0 || !j.Declared().NeedsSets()) {
 		return nil
 	}
 	known, successors := setOf(slices.Concat(j.Fixed...)), s.Successors(j)
@@ -80,7 +81,15 @@ func WithoutSet(
 		notes = append(notes,
 			fmt.Sprintf(note, some(moved), "a member's successor gets a set only by", j.Name))
 	}
-	if n := len(newcomers); n > 0 && n < j.SmallestSet() {
+	hidden, seen := split(slices.Clone(newcomers), func(node string) bool { return plain[node] })
+	if len(plain) > 0 && len(hidden) > 0 && len(hidden) < j.SmallestSet() &&
+		!slices.ContainsFunc(slices.Concat(j.Fixed...), func(n string) bool { return !plain[n] }) {
+		notes = append(notes, fmt.Sprintf("no fixed set has %s, so evaluations, statistics, counts and "+
+			"trees lack their rows; the other nodes' plain reports could be subtracted from a shared "+
+			"sum, so add nodes until %d that have sent none can form a set", some(hidden), j.SmallestSet()))
+		newcomers = seen
+	}
+	if n := len(newcomers); n > 0 && n < j.SmallestSet() && len(j.Fixed) > 0 {
 		cure := fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet())
 		if slices.ContainsFunc(newcomers, func(n string) bool { return all[n].Protocol < protocol.V4 }) {
 			cure = "upgrade the older programs among them, and then " + cure

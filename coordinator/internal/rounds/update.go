@@ -200,14 +200,20 @@ func (rs *Rounds) whyUpdateWaits(ctx context.Context, s *state.State, j *state.J
 	return "for nodes that can do its first run; upgrade " + some(older)
 }
 
-// WhyHeldByUpdate says that a job stands still while an update waits that binds it, if it does.
+// isHeldByUpdate reports whether a job opens no round until its update has taken effect.
+func isHeldByUpdate(j *state.Job) bool { return j.Update.Binds() || j.Update.AwaitsRegrouping() }
+
+// WhyHeldByUpdate says that a job stands still while its update waits, if it does.
 func (rs *Rounds) WhyHeldByUpdate(ctx context.Context, s *state.State, j *state.Job) string {
-	if !j.Update.Binds() || !HasWork(j) || j.Active() != nil {
+	if !isHeldByUpdate(j) || !HasWork(j) || j.Active() != nil {
 		return ""
 	}
 	why := rs.whyUpdateWaits(ctx, s, j)
-	if why == "" {
+	switch {
+	case why == "":
 		return ""
+	case j.Update.AwaitsRegrouping():
+		return "its switch to masks waits " + why
 	}
 	return "opens no further round: an approved update narrows its terms, and waits " + why
 }

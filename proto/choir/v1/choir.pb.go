@@ -9121,9 +9121,11 @@ func (x *SubmitJobRequest) GetNarrow() bool {
 }
 
 type SubmitJobReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Update        *JobUpdate             `protobuf:"bytes,80,opt,name=update,proto3" json:"update,omitempty"` // only in the reply to one
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Update *JobUpdate             `protobuf:"bytes,80,opt,name=update,proto3" json:"update,omitempty"` // only in the reply to one
+	// what the job's protection does not cover, given the federation's other jobs and releases
+	Warnings      []string `protobuf:"bytes,81,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9168,6 +9170,13 @@ func (x *SubmitJobReply) GetName() string {
 func (x *SubmitJobReply) GetUpdate() *JobUpdate {
 	if x != nil {
 		return x.Update
+	}
+	return nil
+}
+
+func (x *SubmitJobReply) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -19212,10 +19221,11 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\ffit_duration\x18\x04 \x01(\bR\vfitDuration\x12)\n" +
 	"\x06update\x18P \x01(\v2\x11.choir.v1.JobSpecR\x06update\x12)\n" +
 	"\x10renew_statistics\x18Q \x01(\bR\x0frenewStatistics\x12\x16\n" +
-	"\x06narrow\x18R \x01(\bR\x06narrow\"Q\n" +
+	"\x06narrow\x18R \x01(\bR\x06narrow\"m\n" +
 	"\x0eSubmitJobReply\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
-	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\"\xb9\x01\n" +
+	"\x06update\x18P \x01(\v2\x13.choir.v1.JobUpdateR\x06update\x12\x1a\n" +
+	"\bwarnings\x18Q \x03(\tR\bwarnings\"\xb9\x01\n" +
 	"\tJobUpdate\x12-\n" +
 	"\achanges\x18\x01 \x03(\v2\x13.choir.v1.JobChangeR\achanges\x12\x12\n" +
 	"\x04anew\x18\x02 \x01(\bR\x04anew\x12\x1a\n" +

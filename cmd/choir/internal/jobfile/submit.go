@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
@@ -35,6 +36,13 @@ func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.W
 		if caveat := protect.Of(settings.Privacy).Caveat(reply.Name); caveat != "" {
 			fmt.Fprintln(talk, "choir:", caveat)
 		}
+		if settings.Privacy.Protects() && s.schema != nil {
+			fmt.Fprintln(talk, "choir: note: epsilon does not cover the schema; if it was drafted from "+
+				"the nodes' rows, its categories and ranges tell something about them")
+		}
+	}
+	for _, warning := range reply.Warnings {
+		fmt.Fprintln(talk, "choir: warning:", plaintext.Line(warning))
 	}
 	if note := s.VectorsNote(); note != "" {
 		fmt.Fprintln(talk, "choir: note:", note)

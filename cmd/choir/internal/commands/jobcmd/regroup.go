@@ -13,6 +13,8 @@ const regroupReveals = `Sums over the old sets and the new ones can be subtracte
 the label totals, evaluations and statistics of a node that has left or joined a set. The same holds
 for its histograms of trees and a recommender's item counts, which can show single rows. Readers of
 the audit log can work out some of this. It cannot be undone.
+Plain reports count as sums over single nodes. So nodes that have sent none get a set only if they
+are enough to hide each other; until then their rows are in no evaluation, statistics or tree.
 A regrouping also ends an officer's approval: a job that needs one waits for a new one.`
 
 // regroupCommand is `choir job regroup`.
@@ -26,6 +28,7 @@ func (regroupCommand) Help() string {
 	return `A masked job sums evaluations and statistics only over fixed sets of nodes. A set counts only while
 all its members take part. Regroup the job if a member has moved, or is gone for good. From the next
 round on, the nodes of incomplete sets and nodes without a set get new ones, or join a whole set.
+An update that switches a job to masks waits for this command, too.
 
 ` + regroupReveals + `
 

@@ -36,7 +36,8 @@ officer has approved an update that narrows the terms, it stays, and no round op
 With another schema or architecture the next run trains anew. Its model must still beat the served
 one, if the two can be compared. Name, model, table and label stay, and protection cannot get
 weaker. If the update goes beyond the approved terms, it waits for an officer while the job goes on
-as before. After --schema, name that schema in the job's file, too.
+as before. Stronger masks end a run under way, and a switch to masks waits for choir job regroup.
+After --schema, name that schema in the job's file, too.
 
 Example: choir job update purchase job.yaml --schema grown.yaml`
 }

@@ -148,6 +148,9 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 
 // applyJob submits the job, or updates it if its files have been edited.
 func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
+	if err := ch.pauseWeakerJobs(ctx, f); err != nil {
+		return err
+	}
 	name, before, now := ch.written.Name, ch.done.Job, ch.written
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
@@ -159,6 +162,13 @@ func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
 		return ch.submit(ctx, f, before.Name)
 	case err != nil:
 		return client.JobError(name, err)
+	}
+	gap, err := ch.gapOf(present)
+	switch {
+	case err != nil:
+		return err
+	case gap.needsNewJob:
+		return ch.needsNewJob(gap)
 	case now == before:
 		return nil
 	}
@@ -180,7 +190,7 @@ func (ch *chain) submit(ctx context.Context, f *client.Federation, earlier strin
 			"join with choir invite", shopsfile.Name)
 	}
 	if earlier != "" && earlier != name {
-		ch.say("the earlier job goes on; choir job stop %s ends it", earlier)
+		ch.say("the earlier job still exists; choir job stop %s ends it", earlier)
 	}
 	return nil
 }
@@ -246,6 +256,9 @@ func standingOf(s *choirv1.JobStatus) string {
 	text := s.State
 	if s.Reason != "" {
 		text += " (" + s.Reason + ")"
+	}
+	if waits := s.Update.GetWaits(); waits != "" && !strings.Contains(text, waits) {
+		text += "; its update waits " + waits
 	}
 	next := time.UnixMilli(s.NextRunMs).UTC().Format("2006-01-02 15:04 MST")
 	if s.NextRunMs > 0 && !strings.Contains(text, next) {

@@ -33,8 +33,9 @@ choir predict waits for it.
 
 The same command goes on where it was. It then imports the files that have changed, adds new shops,
 and applies edits of shops.yaml, schema.yaml and job.yaml. New rows and settings count from the
-job's next run, which choir job continue NAME begins at once. With -o json it prints one object when
-the start is done. docs/how-to/grow.md adds other machines.
+job's next run, which choir job continue NAME begins at once. If job.yaml asks for more protection
+than the job has, the job is paused. With -o json it prints one object when the start is done.
+docs/how-to/grow.md adds other machines.
 
 Example: choir up chain`
 }
@@ -89,6 +90,7 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 	if err := ch.startCoordinator(ctx, c.Address, c.Listen); err != nil {
 		return err
 	}
+	ch.pauseEarly(ctx)
 	if err := ch.enrolNodes(ctx); err != nil {
 		return err
 	}

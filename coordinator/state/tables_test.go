@@ -1,0 +1,88 @@
+package state_test
+
+import (
+	"fmt"
+	"testing"
+
+	"choir.example/coordinator/state"
+)
+
+func TestPlainReportsAreKnownWheneverProtocol5IsAdopted(t *testing.T) {
+	for _, protocol := range []int{4, 5} {
+		d := newRecurring(t, protocol, "")
+		d.run("abc", state.RunReleased)
+		d.adopt(5)
+		d.tell(`succeed_node { record: $succeed(d a unspent) time_ms: %d }`, d.now)
+		got := fmt.Sprint(d.before.PlainReporters(d.job()))
+		if got != "map[a:true b:true c:true d:true]" {
+			t.Errorf("trained under protocol %d: the plain reporters are %s", protocol, got)
+		}
+	}
+}
+
+func TestGuardASwitchToMasksWaitsForARegrouping(t *testing.T) {
+	d := newRecurring(t, 5, "")
+	d.run(everybody, state.RunReleased)
+	d.refuses(d.control("regroup", 0), "it has no fixed sets")
+	d.tell(`decide { record: $decide(olga 1 approve j) }`)
+	d.wake()
+	d.train(everybody)
+	d.tell(`submit_job { update: true terms: %s spec { name: "j" model: "m" protocol: 3
+		algorithm: "masked" minimum_cohort: 3 every_ms: 86400000 every_rounds: 1 } prices {} reads {}
+		by: "otto" time_ms: %d }`, quoted(d.job().Terms[:]), d.now)
+	d.refuses(d.beginUpdate(), state.ErrStale.Error())
+	d.refuses(d.open(everybody), "waits for a regrouping") // not even the rest of the plain run
+	d.must(d.control("regroup", 0))
+	if d.job().Approved != "" {
+		t.Error("the approval outlasts the regrouping")
+	}
+	d.must(d.beginUpdate())
+	if !d.job().Declared().Masks.On {
+		t.Error("the job has no masks")
+	}
+}
+
+func TestGuardMaskedJobsOnOneTableShareTheirSets(t *testing.T) {
+	const submit = `submit_job { spec { name: %q model: "m" minimum_cohort: 3 protocol: 3 rounds: 9
+		algorithm: "masked" max_attempts: 9 ` + given + `}
+		prices {} reads { table: %q } by: "otto" time_ms: 1 }`
+	s, e := stateAt(t, "groups", "enrolled")
+	f := &fleet{t, telling{e, s}, "ada"}
+	want := func(job, sets string) {
+		t.Helper()
+		if got := fmt.Sprint(f.before.Jobs[job].Fixed); got != sets {
+			t.Errorf("job %s has the sets %s, want %s", job, got, sets)
+		}
+	}
+	f.adopt(4)
+	f.tell(submit, "j", "orders")
+	f.must(f.inSets("abc", "7"))
+	f.must(f.share("abc"))
+	f.must(f.abandon(""))
+	f.adopt(5)
+	f.tell(submit, "second", "orders")
+	f.tell(submit, "other", "parcels")
+	want("second", "[[a b c]]")
+
+	f.must(f.inSets("def", "7"))
+	for job, waits := range map[string]bool{"second": true, "other": false} {
+		if got := f.before.AwaitsSets(f.before.Jobs[job], []string{"e", "f", "g"}); got != waits {
+			t.Errorf("job %s waits for the open round: %v", job, got)
+		}
+	}
+	f.must(f.share("def"))
+	f.must(f.abandon(""))
+	want("second", "[[a b c] [d e f]]")
+	want("other", "[]")
+
+	f.tell(`control_job { job: "second" action: "regroup" }`)
+	want("second", "[]")
+	f.must(f.control("stop", 0))
+	f.tell(`delete_job { job: "j" time_ms: 5000 }`)
+	f.tell(submit, "third", "orders")
+	want("third", "[[a b c] [d e f]]")
+	if err := (&founders{root: theRoot()}).audit(f.before.Log); err != nil {
+		t.Errorf("the records are no lawful history: %v", err)
+	}
+	restore(t, snap(t, f.before))
+}
