@@ -9,7 +9,6 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/encoder/tokens"
 	"choir.example/internal/raw"
 	"choir.example/internal/safetensors"
 	"choir.example/model/kernel"
@@ -22,15 +21,11 @@ func Convert(folder fs.FS, p Precision) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	tokenizer, err := readFile(folder, "tokenizer.json", maxTokenizerBytes)
+	tables, err := d.readTokeniser(folder)
 	if err != nil {
 		return nil, err
 	}
-	var tables tokens.Tables
-	if d.Tokeniser, tables, err = tokens.Compile(tokenizer); err != nil {
-		return nil, fmt.Errorf("tokenizer.json: %w", err)
-	}
-	d.Version, d.Weights = 1, p
+	d.Version, d.Weights = d.minVersion(), p
 	if err := d.check(); err != nil {
 		return nil, err
 	}

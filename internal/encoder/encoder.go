@@ -65,10 +65,23 @@ const (
 	Float32 Precision = "float32"
 )
 
+// maxVersion is the newest version of a file. Version 2 adds tokens.Spaces.
+const maxVersion = 2
+
+// minVersion returns the oldest version that can describe the encoder. Earlier programs ignore keys
+// that they do not know, so only the version makes them refuse a file that they would misread.
+// Other files keep their version, and so their digest.
+func (d *description) minVersion() int {
+	if d.Tokeniser.Spaces != (tokens.Spaces{}) {
+		return 2
+	}
+	return 1
+}
+
 func (d *description) check() error {
 	within := func(n, most int) bool { return n >= 1 && n <= most }
 	switch {
-	case d.Version != 1 || d.Weights != Int8 && d.Weights != Float32:
+	case !within(d.Version, maxVersion) || d.Weights != Int8 && d.Weights != Float32:
 		return fmt.Errorf("version %d with weights in %.20q is not known; upgrade choir",
 			d.Version, d.Weights)
 	case !within(d.IDs, maxIDs) || !within(d.Dim, textvalue.MaxDim) || !within(d.Inner, maxInner) ||

@@ -55,6 +55,18 @@ func tiny(name string) fstest.MapFS {
 	return folder
 }
 
+// changed returns a folder in testdata with some files replaced, or removed by nil.
+func changed(name string, files map[string]*string) fstest.MapFS {
+	folder := tiny(name)
+	for name, body := range files {
+		delete(folder, name)
+		if body != nil {
+			folder[name] = &fstest.MapFile{Data: []byte(*body)}
+		}
+	}
+	return folder
+}
+
 func converted(t testing.TB, folder fs.FS, p Precision) *Encoder {
 	t.Helper()
 	file, err := Convert(folder, p)
@@ -84,13 +96,7 @@ func TestFoldersAreReadAsBySentenceTransformers(t *testing.T) {
 	r := decoded[reference](t, "testdata/cases.json")
 	for _, c := range r.Cases {
 		t.Run(c.Folder+" "+c.Name, func(t *testing.T) {
-			folder := tiny(c.Folder)
-			for name, body := range c.Files {
-				delete(folder, name)
-				if body != nil {
-					folder[name] = &fstest.MapFile{Data: []byte(*body)}
-				}
-			}
+			folder := changed(c.Folder, c.Files)
 			for p, least := range map[Precision]float64{Float32: .999999, Int8: .99} {
 				e := converted(t, folder, p)
 				for i, text := range r.Texts {
@@ -166,10 +172,35 @@ func TestAllKernelsConvertToTheSameDigest(t *testing.T) {
 	}
 }
 
+// Running jobs and stored models name these digests.
+func TestDigestsStayTheSame(t *testing.T) {
+	for name, want := range map[string]string{
+		"wordpiece": "9d415f03423fae0ab4a15f0fec2966153468e175abaad254f19c39eb99293d57",
+		"unigram":   "1987fda130bc322323e408e2c7ab1a9ef2c4165ecc38b25b0ea0a63ed21cd232",
+	} {
+		if got := fmt.Sprintf("%x", sha256.Sum256(must(Convert(tiny(name), Int8)))); got != want {
+			t.Errorf("%s has the digest %s, want %s", name, got, want)
+		}
+	}
+}
+
+// Programs that know only version 1 ignore the tokeniser's keys spaces and lower_first.
+func TestVersion1HasNothingThatEarlierProgramsIgnore(t *testing.T) {
+	for _, c := range decoded[reference](t, "testdata/cases.json").Cases {
+		e, want := converted(t, changed(c.Folder, c.Files), Int8), 1
+		if strings.Contains(c.Name, "Metaspace") || strings.Contains(c.Name, "Replace") {
+			want = 2
+		}
+		if e.Version != want || e.Tokeniser.LowerFirst {
+			t.Errorf("%s: version %d with %+v, want version %d", c.Name, e.Version, e.Tokeniser, want)
+		}
+	}
+}
+
 func TestOpenRefusesDamagedFiles(t *testing.T) {
 	file := must(Convert(tiny("wordpiece"), Int8))
 	for _, c := range [][3]string{
-		{`version\":1`, `version\":2`, "upgrade choir"},
+		{`version\":1`, `version\":3`, "upgrade choir"},
 		{`heads\":2`, `heads\":3`, "3 heads do not divide"},
 		{`layers\":2`, `layers\":3`, "2.attend"},
 		{`"ids\":4`, `"ids\":1`, "not among the model's"},

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"choir.example/internal/encoder/tokens"
 )
 
 // Limits of a published folder's files.
@@ -30,6 +32,21 @@ func Check(folder fs.FS) error {
 	}
 	d.Version, d.Weights = 1, Int8
 	return d.check()
+}
+
+// CheckTokeniser returns the error that Convert would for a folder's tokeniser, and reads no
+// weights. It takes a second for a large vocabulary, so Check leaves it out.
+func CheckTokeniser(folder fs.FS) error {
+	d, err := describe(folder)
+	if err != nil {
+		return err
+	}
+	tables, err := d.readTokeniser(folder)
+	if err != nil {
+		return err
+	}
+	_, err = tokens.New(d.tokenising(), tables, d.IDs)
+	return err
 }
 
 // describe reads all of a folder but its weights and its tokeniser.

@@ -88,6 +88,16 @@ func TestRefusalsNameWhatAConfigurationHas(t *testing.T) {
 }
 
 func TestRefusalsNameWhatATokeniserHas(t *testing.T) {
+	const (
+		lowercase   = `{"type":"Lowercase"}`
+		bert        = `{"type":"BertNormalizer"}`
+		precompiled = `{"type":"Precompiled"}`
+		replace     = `{"type":"Replace","pattern":`
+		metaspace   = `{"type":"Metaspace","replacement":"▁",`
+	)
+	sequence := func(steps ...string) string {
+		return `{"type":"Sequence","normalizers":[` + strings.Join(steps, ",") + `]}`
+	}
 	for _, c := range [][4]string{
 		{"wordpiece", "model.type", `"BPE"`, `the model is "BPE"`},
 		{"wordpiece", "normalizer.type", `"NFKC"`, `after "NFKC"`},
@@ -99,7 +109,17 @@ func TestRefusalsNameWhatATokeniserHas(t *testing.T) {
 		{"wordpiece", "added_tokens", `[{"content":"x","single_word":true}]`, `"x" is single_word`},
 		{"wordpiece", "added_tokens", `[{"content":"x","id":999}]`, "not among the model's"},
 		{"wordpiece", "added_tokens", `[{"content":""}]`, "an added token is empty"},
-		{"unigram", "normalizer.type", `"Sequence"`, `normaliser of Unigram is "Sequence"`},
+		{"wordpiece", "normalizer", sequence(lowercase), `after "Lowercase" and`},
+		{"wordpiece", "normalizer", sequence(bert, lowercase), `after "BertNormalizer, Lowercase"`},
+		{"unigram", "normalizer.type", `"NFKC"`, `normaliser of Unigram is "NFKC"`},
+		{"unigram", "normalizer", sequence(precompiled, lowercase), `is "Precompiled, Lowercase"`},
+		{"unigram", "normalizer", sequence(sequence(precompiled)), `is "Sequence"`},
+		{"unigram", "normalizer", `{"type":"Strip","strip_left":true}`, "strip_left"},
+		{"unigram", "normalizer", replace + `{"String":" {2,}"},"content":" "}`, "repeated spaces"},
+		{"unigram", "normalizer", replace + `{"Regex":" {2,}"},"content":""}`, "repeated spaces"},
+		{"unigram", "pre_tokenizer", metaspace + `"prepend_scheme":"first"}`, "always prepends"},
+		{"unigram", "pre_tokenizer", metaspace + `"add_prefix_space":false}`, "always prepends"},
+		{"unigram", "pre_tokenizer", metaspace + `"split":false}`, "Metaspace that splits"},
 		{"unigram", "normalizer.precompiled_charsmap", `"/wAAAA=="`, "cut short"},
 		{"unigram", "pre_tokenizer.type", `"Metaspace"`, "pre-tokeniser of Unigram"},
 		{"unigram", "model.byte_fallback", `true`, "byte_fallback"},
@@ -109,6 +129,8 @@ func TestRefusalsNameWhatATokeniserHas(t *testing.T) {
 		patch(folder, "tokenizer.json", c[1], c[2])
 		_, err := Convert(folder, Int8)
 		wantRefusal(t, c[1], err, c[3])
+		delete(folder, "model.safetensors")
+		wantRefusal(t, "CheckTokeniser", CheckTokeniser(folder), c[3])
 	}
 }
 

@@ -44,6 +44,20 @@ func (c tokenizerConfig) bert() *bertSettings {
 	return &c.bertSettings
 }
 
+// readTokeniser reads the tokeniser's settings, and returns its tables.
+func (d *description) readTokeniser(folder fs.FS) (tables tokens.Tables, _ error) {
+	file, err := readFile(folder, "tokenizer.json", maxTokenizerBytes)
+	if err != nil {
+		return tables, err
+	}
+	if d.Tokeniser, tables, err = tokens.Compile(file); err != nil {
+		return tables, fmt.Errorf("tokenizer.json: %w", err)
+	}
+	// Every version reads this setting from Lower alone.
+	d.Lower, d.Tokeniser.LowerFirst = d.Lower || d.Tokeniser.LowerFirst, false
+	return tables, nil
+}
+
 // tokenising returns the tokeniser's settings, with those of the other files that override them.
 func (d *description) tokenising() tokens.Config {
 	c := d.Tokeniser

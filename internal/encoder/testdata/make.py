@@ -23,6 +23,7 @@ TEXTS = [
     "", "where is my parcel?", "  Where IS\tmy Café\u00a0", "parcels unpaid parcelx", "我的包裹 👍🏽 ｍｙ ﬁn",
     "İ cafe\u0301 pa\u200bid\x00 ΟΣ", "a[SEP]b [sep] <mask> </s>a <MASK>", "my PAY\tLater paylater",
     "▁my▁▁is a" + "a" * 100, "my " * (LENGTH - 2), "my " * (LENGTH - 1), "my " * (LENGTH - 3) + "parcels",
+    " ", "my   is \u200b a\nb  ", " a </s> b  <mask>  is\n", "a ▁ paylater  👍🏽 我 ",
 ]
 WORDS = ["where", "Where", "is", "my", "parcel", "café", "cafe", "Café", "Cafe", "un", "paid", "query", "我",
          "包", "οσ"]
@@ -90,8 +91,11 @@ def save(name: str, tokenizer: Any) -> None:
         SentenceTransformer(modules=modules).save(name, create_model_card=False)
 
 
-def case(name: str, folder: str, files: dict[str, Any]) -> dict[str, Any]:
-    """Returns the answers of a folder in which some files are replaced, or removed by None."""
+def case(name: str, folder: str, files: dict[str, Any], save_again: bool = False) -> dict[str, Any]:
+    """Returns the answers of a folder in which some files are replaced, or removed by None.
+
+    With save_again, the files are those that the library saves of the model that gave the answers.
+    """
     written = {file: body if isinstance(body, (str, type(None))) else json.dumps(body) for file, body in files.items()}
     with tempfile.TemporaryDirectory() as changed:
         shutil.copytree(folder, changed, dirs_exist_ok=True)
@@ -101,10 +105,32 @@ def case(name: str, folder: str, files: dict[str, Any]) -> dict[str, Any]:
             else:
                 Path(changed, file).write_text(body)
         model = SentenceTransformer(changed)
+        if save_again:
+            model.save(saved := f"{changed}/saved", create_model_card=False)
+            written = {file: json.dumps(json.loads(Path(saved, file).read_text()))
+                       for file in ["tokenizer.json", "tokenizer_config.json", "sentence_bert_config.json"]}
     prompt = model.prompts.get(model.default_prompt_name)
     return {"name": name, "folder": folder, "files": written,
             "tokens": [model.preprocess([text], prompt=prompt)["input_ids"][0].tolist() for text in TEXTS],
             "vectors": [[round(x, 5) for x in vector] for vector in model.encode(TEXTS).tolist()]}
+
+
+def sentencepiece_variants() -> list[dict[str, Any]]:
+    """Returns the ways in which versions of transformers have converted SentencePiece's models."""
+    file = json.loads(Path("unigram/tokenizer.json").read_text())
+    precompiled, split = file["normalizer"], file["pre_tokenizer"]
+    metaspace = split["pretokenizers"][1]
+    strip = {"type": "Strip", "strip_left": False, "strip_right": True}
+    replace = {"type": "Replace", "pattern": {"Regex": " {2,}"}, "content": " "}
+    ways = {
+        "bare Metaspace": ([precompiled], metaspace),
+        "Replace and bare Metaspace": ([precompiled, replace], metaspace),
+        "Strip, Replace and bare Metaspace": ([precompiled, strip, {**replace, "content": "▁"}], metaspace),
+        "Lowercase, Replace and WhitespaceSplit": ([{"type": "Lowercase"}, precompiled, replace], split),
+    }
+    return [case(name, "unigram", {"tokenizer.json": {
+        **file, "normalizer": {"type": "Sequence", "normalizers": steps}, "pre_tokenizer": splitter}})
+        for name, (steps, splitter) in ways.items()]
 
 
 def variants() -> list[dict[str, Any]]:
@@ -144,7 +170,9 @@ def variants() -> list[dict[str, Any]]:
         changes[mode + " without the prompt"] = {**prompt, **pooling(pooling_mode=mode, include_prompt=False)}
     return [*(case(name, "wordpiece", files) for name, files in changes.items()),
             case("as saved", "unigram", {}), case("lowered first", "unigram", lower),
-            case("without the prompt", "unigram", {**prompt, **pooling(include_prompt=False)})]
+            case("without the prompt", "unigram", {**prompt, **pooling(include_prompt=False)}),
+            case("saved with do_lower_case", "wordpiece", changes["lowered first"], save_again=True),
+            *sentencepiece_variants()]
 
 
 if __name__ == "__main__":

@@ -21,17 +21,10 @@ type file struct {
 		Lstrip, Rstrip, Normalized bool
 		SingleWord                 bool `json:"single_word"`
 	} `json:"added_tokens"`
-	Normalizer struct {
-		Type      string
-		Clean     bool  `json:"clean_text"`
-		Chinese   bool  `json:"handle_chinese_chars"`
-		Strip     *bool `json:"strip_accents"`
-		Lowercase bool
-		Charsmap  []byte `json:"precompiled_charsmap"`
-	}
-	Splitter splitter `json:"pre_tokenizer"`
-	Template template `json:"post_processor"`
-	Model    struct {
+	Normalizer normalizer
+	Splitter   splitter `json:"pre_tokenizer"`
+	Template   template `json:"post_processor"`
+	Model      struct {
 		Type         string
 		Vocab        json.RawMessage
 		Unknown      string `json:"unk_token"`
@@ -40,15 +33,6 @@ type file struct {
 		Longest      int    `json:"max_input_chars_per_word"`
 		ByteFallback bool   `json:"byte_fallback"`
 	}
-}
-
-type splitter struct {
-	Type          string
-	Pretokenizers []splitter
-	Replacement   string
-	AddBlank      *bool  `json:"add_prefix_space"`
-	Scheme        string `json:"prepend_scheme"`
-	Split         *bool
 }
 
 type template struct {
@@ -78,8 +62,7 @@ func Compile(tokenizer []byte) (c Config, t Tables, err error) {
 	case m.Type == "WordPiece", m.Type == "" && m.Longest > 0:
 		pieces, err = f.wordPiece(&c)
 	case m.Type == "Unigram", m.Type == "" && m.UnknownID != nil:
-		pieces, err = f.unigram(&c)
-		t.Charsmap = f.Normalizer.Charsmap
+		pieces, err = f.unigram(&c, &t)
 	default:
 		err = fmt.Errorf("the model is %.30q, want WordPiece or Unigram", m.Type)
 	}
@@ -97,10 +80,8 @@ func Compile(tokenizer []byte) (c Config, t Tables, err error) {
 }
 
 func (f *file) wordPiece(c *Config) (map[string]entry, error) {
-	n := f.Normalizer
-	if n.Type != "BertNormalizer" || f.Splitter.Type != "BertPreTokenizer" {
-		return nil, fmt.Errorf("WordPiece comes after %.30q and %.30q, "+
-			"want BertNormalizer and BertPreTokenizer", n.Type, f.Splitter.Type)
+	if err := f.beforeWordPiece(c); err != nil {
+		return nil, err
 	}
 	var ids map[string]int32
 	if err := json.Unmarshal(f.Model.Vocab, &ids); err != nil {
@@ -110,8 +91,7 @@ func (f *file) wordPiece(c *Config) (map[string]entry, error) {
 	if !has {
 		return nil, errors.New("the vocabulary has no unknown token")
 	}
-	*c = Config{Unknown: unknown, Clean: n.Clean, Chinese: n.Chinese, Lower: n.Lowercase,
-		Strip: *cmp.Or(n.Strip, &n.Lowercase), Prefix: f.Model.Prefix, Longest: f.Model.Longest}
+	c.Unknown, c.Prefix, c.Longest = unknown, f.Model.Prefix, f.Model.Longest
 	pieces := make(map[string]entry, len(ids))
 	for piece, id := range ids {
 		pieces[piece] = entry{id: id}
@@ -119,13 +99,11 @@ func (f *file) wordPiece(c *Config) (map[string]entry, error) {
 	return pieces, nil
 }
 
-func (f *file) unigram(c *Config) (map[string]entry, error) {
-	switch {
-	case f.Normalizer.Type != "Precompiled" && f.Normalizer.Type != "":
-		return nil, fmt.Errorf("the normaliser of Unigram is %.30q, want Precompiled", f.Normalizer.Type)
-	case !f.Splitter.splitsAtBlanks():
-		return nil, errors.New("the pre-tokeniser of Unigram is not WhitespaceSplit and then Metaspace")
-	case f.Model.ByteFallback || f.Model.UnknownID == nil:
+func (f *file) unigram(c *Config, t *Tables) (map[string]entry, error) {
+	if err := f.beforeUnigram(c, t); err != nil {
+		return nil, err
+	}
+	if f.Model.ByteFallback || f.Model.UnknownID == nil {
 		return nil, errors.New("the model has byte_fallback, or no unknown token")
 	}
 	var list [][2]any
@@ -141,18 +119,8 @@ func (f *file) unigram(c *Config) (map[string]entry, error) {
 		}
 		pieces[piece], lowest = entry{int32(id), score}, min(lowest, score)
 	}
-	*c = Config{Unigram: true, Unknown: *f.Model.UnknownID, Penalty: lowest - 10}
+	c.Unigram, c.Unknown, c.Penalty = true, *f.Model.UnknownID, lowest-10
 	return pieces, nil
-}
-
-func (s splitter) splitsAtBlanks() bool {
-	if s.Type != "Sequence" || len(s.Pretokenizers) != 2 {
-		return false
-	}
-	meta, yes := s.Pretokenizers[1], true
-	return s.Pretokenizers[0].Type == "WhitespaceSplit" && meta.Type == "Metaspace" &&
-		meta.Replacement == blank && cmp.Or(meta.Scheme, "always") == "always" &&
-		*cmp.Or(meta.AddBlank, &yes) && *cmp.Or(meta.Split, &yes)
 }
 
 // special reads the tokens around a text, and the added ones.

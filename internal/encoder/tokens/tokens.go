@@ -33,6 +33,7 @@ type Config struct {
 
 	// Unigram:
 	Penalty float64 `json:"penalty,omitempty"` // the score of an unknown character
+	Spaces  Spaces  `json:"spaces,omitzero"`
 }
 
 // Added is a token that is found before a text is split into words, such as [SEP].
@@ -73,6 +74,9 @@ func New(c Config, t Tables, ids int) (*Tokeniser, error) {
 	if slices.Min(named) < 0 || int(slices.Max(named)) >= ids || len(c.Added) > maxAdded {
 		return nil, fmt.Errorf("the special tokens are not among the model's %d", ids)
 	}
+	if !slices.Contains([]string{"", " ", blank}, c.Spaces.Repeated) {
+		return nil, errors.New("repeated spaces are not replaced by one")
+	}
 	v := vocabulary{t.Pieces, t.Entries}
 	if err := v.check(ids); err != nil {
 		return nil, err
@@ -97,7 +101,7 @@ func (t *Tokeniser) normalise(text string) string {
 		text = lower(text)
 	}
 	if t.Unigram {
-		return t.charsmap.normalise(text)
+		return t.Spaces.normalise(t.charsmap.normalise(text))
 	}
 	return t.normaliseAsBert(text)
 }

@@ -1,17 +1,54 @@
 package tokens
 
 import (
+	"iter"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
 // blank marks the beginning of a word.
 const blank = "▁"
 
+// Spaces says how Unigram treats white space. With the zero value, it only separates words.
+type Spaces struct {
+	TrimEnd  bool   `json:"trim_end,omitempty"` // whether white space at the end is dropped
+	Repeated string `json:"repeated,omitempty"` // replaces two or more spaces; empty: nothing does
+	// whether each space begins a word, even an empty one, and other white space is part of a word
+	Keep bool `json:"keep,omitempty"`
+}
+
+func (s Spaces) normalise(text string) string {
+	if s.TrimEnd {
+		text = strings.TrimRightFunc(text, unicode.IsSpace)
+	}
+	if s.Repeated == "" {
+		return text
+	}
+	var b strings.Builder
+	for {
+		before, after, found := strings.Cut(text, "  ")
+		b.WriteString(before)
+		if !found {
+			return b.String()
+		}
+		b.WriteString(s.Repeated)
+		text = strings.TrimLeft(after, " ")
+	}
+}
+
+// fields yields the parts of a text that each begin with a word. Within them, blank begins one.
+func (s Spaces) fields(text string) iter.Seq[string] {
+	if !s.Keep || text == "" {
+		return strings.FieldsSeq(text)
+	}
+	return slices.Values([]string{strings.ReplaceAll(text, " ", blank)})
+}
+
 // appendUnigrams appends the pieces of a text's words, until ids is longer than most.
 func (t *Tokeniser) appendUnigrams(ids []int32, text string, most int) []int32 {
-	for field := range strings.FieldsSeq(text) {
+	for field := range t.Spaces.fields(text) {
 		for word := range strings.SplitSeq(strings.TrimPrefix(field, blank), blank) {
 			if len(ids) > most {
 				return ids
