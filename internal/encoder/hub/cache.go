@@ -3,12 +3,8 @@ package hub
 import (
 	"cmp"
 	"context"
-	"crypto/sha1"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -17,65 +13,109 @@ import (
 	"time"
 
 	"choir.example/internal/encoder"
+	"choir.example/internal/pause"
 	"choir.example/internal/platform/lockdir"
 )
 
 // model is one model in the cache:
 //
-//	models--OWNER--MODEL/refs/main              the commit
-//	models--OWNER--MODEL/blobs/HASH             a file; HASH.incomplete while it comes
+//	models--OWNER--MODEL/refs/REVISION          the commit of a branch or tag
+//	models--OWNER--MODEL/blobs/HASH             a file, or a link into the store of all models
 //	models--OWNER--MODEL/snapshots/COMMIT/FILE  a link to the blob
 //	models--OWNER--MODEL/.no_exist/COMMIT/FILE  empty: the model has no such file
 //	.locks/models--OWNER--MODEL/HASH.lock
 type model struct {
 	Config
-	name     string
+	name     string // without the revision
+	revision string
 	dir      string
-	commit   string // empty until the cache or the hub has told it
+	commit   string // empty until the name, the cache or the hub has told it
 	client   *http.Client
 	progress func(done, total uint64)
+	waited   time.Duration // for a busy hub
 }
 
 func newModel(c Config, name string, progress func(done, total uint64)) *model {
 	c.Patience = cmp.Or(c.Patience, time.Minute)
-	return &model{Config: c, name: name, progress: progress, client: newClient(),
-		dir: filepath.Join(c.Cache, "models--"+strings.Replace(name, "/", "--", 1))}
+	if c.Wait == nil {
+		c.Wait = func(ctx context.Context, d time.Duration, _ error) error { return pause.For(ctx, d) }
+	}
+	name, revision, _ := strings.Cut(name, "@")
+	return &model{Config: c, name: name, revision: cmp.Or(revision, "main"), progress: progress,
+		dir:    filepath.Join(c.Cache, "models--"+strings.Replace(name, "/", "--", 1)),
+		client: newClient()}
 }
+
+func (m *model) ref() string { return filepath.Join(m.dir, "refs", m.revision) }
 
 func (m *model) snapshot() string { return filepath.Join(m.dir, "snapshots", m.commit) }
 
-// isUsable reports whether the cache has the files that no model lacks, and then takes its commit.
-func (m *model) isUsable() bool {
-	ref, _ := os.ReadFile(filepath.Join(m.dir, "refs", "main")) // none is no commit
-	m.commit = strings.TrimSpace(string(ref))
-	complete := commitPattern.MatchString(m.commit)
-	for _, file := range []string{"config.json", "modules.json", tokenizerFile, weightsFile} {
-		complete = complete && exists(filepath.Join(m.snapshot(), file))
-	}
-	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
-	complete = complete && !errors.Is(encoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
-	if !complete {
-		m.commit = ""
-	}
-	return complete
+func (m *model) hasSnapshot() bool { return m.has(".") }
+
+// has reports whether the snapshot has a file.
+func (m *model) has(file string) bool {
+	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
 }
 
-// remember makes the commit the meaning of the model's name.
+// readRef takes the commit from the name or the cache, if one of them has it. An incomplete model
+// keeps its commit, too: with another, Python would no longer find the files that it has fetched.
+func (m *model) readRef() error {
+	if commitPattern.MatchString(m.revision) {
+		m.commit = m.revision
+		return nil
+	}
+	ref, err := os.ReadFile(m.ref())
+	m.commit = strings.TrimSpace(string(ref))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err == nil && !commitPattern.MatchString(m.commit):
+		return &DamagedError{Files: []string{"refs/" + m.revision}, Paths: []string{m.ref()}}
+	}
+	return err
+}
+
+// isUsable reports whether the cache has the files that no model lacks.
+func (m *model) isUsable() bool {
+	hasTokeniser := m.has(tokenizerFile) ||
+		m.has(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
+	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
+	return hasTokeniser && m.has("config.json") && m.has("modules.json") && m.has(weightsFile) &&
+		!errors.Is(encoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
+}
+
+// remember makes the commit the meaning of a branch or tag that has none in the cache.
 func (m *model) remember() error {
-	refs := filepath.Join(m.dir, "refs")
-	return cmp.Or(os.MkdirAll(refs, 0o777),
-		os.WriteFile(filepath.Join(refs, "main"), []byte(m.commit), 0o666))
+	if m.revision == m.commit {
+		return nil
+	}
+	return create(m.ref(), m.commit)
+}
+
+// create writes a file unless it exists.
+func create(path, content string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	_, err = f.WriteString(content)
+	return cmp.Or(err, f.Close())
 }
 
 // needIfAny is need for a file that a model may lack. The cache remembers if it does.
 func (m *model) needIfAny(ctx context.Context, file string) error {
 	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
-	if filepath.IsLocal(file) && exists(mark) && !exists(filepath.Join(m.snapshot(), file)) {
+	if filepath.IsLocal(file) && exists(mark) && !m.has(file) {
 		return &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
 	}
 	err := m.need(ctx, file)
-	if errors.Is(err, fs.ErrNotExist) && os.MkdirAll(filepath.Dir(mark), 0o777) == nil {
-		_ = os.WriteFile(mark, nil, 0o666) // without it, the hub is asked again
+	if errors.Is(err, fs.ErrNotExist) {
+		_ = create(mark, "") // without it, the hub is asked again
 	}
 	return err
 }
@@ -85,7 +125,7 @@ func (m *model) need(ctx context.Context, file string) error {
 	if !fs.ValidPath(file) || !filepath.IsLocal(file) {
 		return fmt.Errorf("it names the file %.60q, which is outside its folder", file)
 	}
-	if m.commit != "" && exists(filepath.Join(m.snapshot(), file)) {
+	if m.has(file) {
 		return nil
 	}
 	if m.Offline {
@@ -95,11 +135,13 @@ func (m *model) need(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	m.commit = cmp.Or(m.commit, e.commit)
-	if err := m.store(ctx, e); err != nil {
-		return fmt.Errorf("%w of %s: %v", ErrUnreachable, file, err)
+	m.commit = e.commit
+	err = m.store(ctx, e)
+	_, damaged := errors.AsType[*DamagedError](err)
+	if err == nil || damaged || errors.Is(err, errTooLarge) {
+		return err
 	}
-	return nil
+	return fmt.Errorf("%w of %s: %v", ErrUnreachable, file, err) // not %w: it may be fs.ErrNotExist
 }
 
 // store links a file to its blob, which it fetches unless the cache has it.
@@ -119,17 +161,26 @@ func (m *model) store(ctx context.Context, e entry) error {
 	if exists(link) {
 		return nil
 	}
-	if !exists(blob) {
+	// A broken link to the blob works again once the blob is back. Any other is in the way.
+	if isBrokenLink(blob) {
+		return &DamagedError{Files: []string{e.file}, Paths: []string{blob}}
+	}
+	existed := exists(blob)
+	if !existed {
 		if err := m.download(ctx, e, blob); err != nil {
 			return err
 		}
 	}
-	_ = os.Remove(link) // a link whose blob had been deleted
 	target, err := filepath.Rel(filepath.Dir(link), blob)
-	if err != nil || os.Symlink(target, link) != nil {
-		return os.Rename(blob, link) // as Python does where there are no links
+	switch {
+	case isBrokenLink(link):
+		return &DamagedError{Files: []string{e.file}, Paths: []string{link}}
+	case err == nil && os.Symlink(target, link) == nil, exists(link):
+		return nil
+	case existed: // there are no links here, and other snapshots may need the blob
+		return m.download(ctx, e, link)
 	}
-	return nil
+	return os.Rename(blob, link) // as Python does where there are no links
 }
 
 // awaitLock waits while another program fetches the same file.
@@ -150,49 +201,9 @@ func awaitLock(ctx context.Context, path string) (unlock func(), _ error) {
 	}
 }
 
-// Verify checks the files in a folder of Fetch against the hashes that name their blobs. It removes
-// damaged blobs, so the next Fetch gets them again.
-func Verify(folder string) error {
-	var damaged []string
-	err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
-		blob, _ := filepath.EvalSymlinks(path) // a broken link names no hash
-		hash := filepath.Base(blob)
-		isRead := filepath.Ext(path) == ".json" || filepath.Base(path) == weightsFile
-		if err != nil || !isRead || !hashPattern.MatchString(hash) {
-			return err
-		}
-		if has, err := hashOf(blob, len(hash)); err != nil || has == hash {
-			return err
-		}
-		damaged = append(damaged, filepath.Base(path))
-		// A snapshot without this link is not complete, whichever file it lacks besides.
-		return cmp.Or(os.Remove(blob), os.RemoveAll(filepath.Join(folder, tokenizerFile)))
-	})
-	if len(damaged) > 0 {
-		return fmt.Errorf("%w: the cache's %s was damaged", ErrUnreachable, strings.Join(damaged, ", "))
-	}
-	return err
-}
-
-// hashOf returns a file's hash of that many digits: git's id of a small file, or the SHA-256 of a
-// large one.
-func hashOf(path string, digits int) (string, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	h := sha256.New()
-	if digits == 2*sha1.Size {
-		info, err := f.Stat()
-		if err != nil {
-			return "", err
-		}
-		h = sha1.New()
-		fmt.Fprintf(h, "blob %d\x00", info.Size())
-	}
-	_, err = io.Copy(h, f)
-	return hex.EncodeToString(h.Sum(nil)), err
+func isBrokenLink(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil && !exists(path)
 }
 
 func exists(path string) bool {

@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha1"
 	"crypto/sha256"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -20,7 +22,6 @@ import (
 	"choir.example/internal/encoder"
 	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/encoder/hub"
-	"choir.example/internal/testutil/tier"
 )
 
 const (
@@ -34,6 +35,10 @@ type mirror struct {
 	hub.Config
 	files fstest.MapFS
 	serve http.HandlerFunc // replaces the storage's answer; may be nil
+	// answers in place of the hub if it returns true; may be nil
+	intercept func(http.ResponseWriter, *http.Request) bool
+	name      string // that is fetched
+	waits     []time.Duration
 
 	mu     sync.Mutex // guards what follows
 	asked  []string   // files, of the hub
@@ -41,7 +46,7 @@ type mirror struct {
 }
 
 func newMirror(t *testing.T) *mirror {
-	m := &mirror{files: encodertest.Folder(1)}
+	m := &mirror{files: encodertest.Folder(1), name: name}
 	m.files["modeling.py"] = &fstest.MapFile{Data: []byte("print()")}
 	storage := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "" {
@@ -55,11 +60,17 @@ func newMirror(t *testing.T) *mirror {
 		m.whole(w, r)
 	}))
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		m.answer(w, r, storage.URL)
+		if m.intercept == nil || !m.intercept(w, r) {
+			m.answer(w, r, storage.URL)
+		}
 	}))
 	t.Cleanup(storage.Close)
 	t.Cleanup(front.Close)
 	m.Config = hub.Config{Endpoint: front.URL, Token: "secret", Cache: t.TempDir()}
+	m.Wait = func(_ context.Context, d time.Duration, _ error) error {
+		m.waits = append(m.waits, d)
+		return nil
+	}
 	return m
 }
 
@@ -74,7 +85,7 @@ func (m *mirror) whole(w http.ResponseWriter, r *http.Request) {
 }
 
 func (m *mirror) answer(w http.ResponseWriter, r *http.Request, storage string) {
-	rest, known := strings.CutPrefix(r.URL.Path, "/"+name+"/resolve/")
+	rest, known := strings.CutPrefix(r.URL.EscapedPath(), "/"+name+"/resolve/")
 	_, file, _ := strings.Cut(rest, "/")
 	m.note(&m.asked, file)
 	f, h := m.files[file], w.Header()
@@ -90,7 +101,7 @@ func (m *mirror) answer(w http.ResponseWriter, r *http.Request, storage string) 
 		http.Redirect(w, r, storage, http.StatusFound)
 	case r.URL.RawQuery == "":
 		h.Set("X-Repo-Commit", commit)
-		http.Redirect(w, r, r.URL.Path+"?cached", http.StatusTemporaryRedirect)
+		http.Redirect(w, r, r.URL.EscapedPath()+"?cached", http.StatusTemporaryRedirect)
 	default:
 		h.Set("Etag", fmt.Sprintf(`W/"%x"`, sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(f.Data), f.Data))))
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(f.Data))
@@ -98,7 +109,7 @@ func (m *mirror) answer(w http.ResponseWriter, r *http.Request, storage string) 
 }
 
 func (m *mirror) fetch(t *testing.T) (string, error) {
-	return hub.Fetch(t.Context(), m.Config, name, func(_, _ uint64) {})
+	return hub.Fetch(t.Context(), m.Config, m.name, func(_, _ uint64) {})
 }
 
 func (m *mirror) mustFetch(t *testing.T) string {
@@ -189,6 +200,10 @@ func TestRefusalsCostNoWeights(t *testing.T) {
 		"HF_TOKEN":             func(m *mirror) { m.Token = "" },
 		"at most":              func(m *mirror) { m.files["modules.json"].Data = make([]byte, 2<<20) },
 		"no model.safetensors": func(m *mirror) { delete(m.files, weights) },
+		`the model is "BPE"`: func(m *mirror) {
+			m.files["tokenizer.json"].Data = []byte(`{"model":{"type":"BPE"}}`)
+		},
+		"neither tokenizer.json nor vocab.txt": func(m *mirror) { delete(m.files, "tokenizer.json") },
 		"outside its folder": func(m *mirror) {
 			f := m.files["modules.json"]
 			f.Data = bytes.Replace(f.Data, []byte("1_Pooling"), []byte("../../up"), 1)
@@ -218,7 +233,7 @@ func TestDownloadResumes(t *testing.T) {
 	}
 	m.serve = nil
 	m.mustFetch(t)
-	if want := []string{"", "bytes=1000-", "bytes=1000-"}; !slices.Equal(m.ranges, want) {
+	if want := []string{"", "bytes=1000-"}; !slices.Equal(slices.Compact(m.ranges), want) {
 		t.Errorf("ranges %q, want %q", m.ranges, want)
 	}
 }
@@ -230,35 +245,122 @@ func TestWrongBytesAreNotKept(t *testing.T) {
 	}
 	m.mustFail(t, "hash")
 	m.serve = nil
-	folder := m.mustFetch(t)
-	if err := hub.Verify(folder); err != nil {
+	if err := hub.Verify(m.mustFetch(t)); err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range []string{weights, "1_Pooling/config.json"} {
-		path := filepath.Join(folder, file)
-		if _, err := os.Readlink(path); err != nil {
-			tier.Unsupported(t, "without links, no blob names a file's hash")
-		}
-		if err := os.WriteFile(path, []byte("rot"), 0o600); err != nil {
+}
+
+func TestFetchTakesAVocabularyForATokeniser(t *testing.T) {
+	m := newMirror(t)
+	delete(m.files, "tokenizer.json")
+	const vocabulary = "[PAD]\n[UNK]\n[CLS]\n[SEP]\n[MASK]\n我\nmy\n"
+	m.files["vocab.txt"] = &fstest.MapFile{Data: []byte(vocabulary)}
+	for _, m.Offline = range []bool{false, true} {
+		folder, err := m.fetch(t)
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := hub.Verify(folder); err == nil {
-			t.Errorf("damage to %s goes unnoticed", file)
+		file, err := encoder.Convert(os.DirFS(folder), encoder.Int8)
+		if err != nil {
+			t.Fatal(err)
 		}
-		m.mustFetch(t)
+		e, _ := encoder.Open(file) // Convert has opened it
+		if ids, _ := e.Tokenise("My我的"); !slices.Equal(ids, []int32{2, 6, 5, 1, 3}) {
+			t.Errorf("got the tokens %v", ids)
+		}
 	}
+}
+
+// revisions makes the hub know only these revisions, as they stand in an address.
+func (m *mirror) revisions(known ...string) {
+	m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+		if slices.Contains(known, strings.Split(r.URL.EscapedPath(), "/")[4]) {
+			return false
+		}
+		w.WriteHeader(http.StatusNotFound)
+		return true
+	}
+}
+
+func TestNamesPinRevisions(t *testing.T) {
+	for revision, escaped := range map[string]string{
+		commit: commit, "v1.5": "v1.5", "refs/pr/7": "refs%2Fpr%2F7",
+	} {
+		m := newMirror(t)
+		m.name = name + "@" + revision
+		m.revisions(escaped, commit)
+		m.mustFetch(t)
+		ref, _ := os.ReadFile(m.path("refs", revision))
+		if (string(ref) == commit) == (revision == commit) {
+			t.Errorf("refs/%s is %q", revision, ref)
+		}
+		m.Offline = true
+		m.mustFetch(t)
+		m.name = name
+		m.mustFail(t, "HF_HUB_OFFLINE") // main has no meaning yet
+	}
+
+	m, other := newMirror(t), strings.Repeat("f", 40)
+	m.name = name + "@" + other
+	m.mustFail(t, "answers with revision 0123456789ab, want ffffffffffff")
+	m.revisions("main")
+	m.mustFail(t, "no such model in revision "+other)
+	if left := contents(t, m.Cache); len(left) > 0 {
+		t.Errorf("the cache has %v", left)
+	}
+	for _, revision := range []string{"", "..", "a/../b", "/a", "a/", "a/.", "a@b", `a\b`} {
+		if hub.IsName(name + "@" + revision) {
+			t.Errorf("%q is a revision", revision)
+		}
+	}
+}
+
+func TestTheTokenFileIsForPrivateModels(t *testing.T) {
+	m := newMirror(t)
+	m.Token, m.TokenFile = "", filepath.Join(t.TempDir(), "token")
+	m.mustFail(t, "401")
+	write(t, m.TokenFile, "expired")
+	m.mustFail(t, "401")
+	write(t, m.TokenFile, "secret\n")
+	m.mustFetch(t)
+
+	m.Cache, m.Token = t.TempDir(), "another"
+	m.mustFail(t, "401")
+
+	m.Token = ""
+	m.intercept = func(_ http.ResponseWriter, r *http.Request) bool { // makes the model public
+		if r.Header.Get("Authorization") != "" {
+			t.Error("a public model's hub got the token")
+		}
+		r.Header.Set("Authorization", "Bearer secret")
+		return false
+	}
+	m.mustFetch(t)
 }
 
 func TestFromEnvironment(t *testing.T) {
 	env := map[string]string{"HOME": "h", "HF_ENDPOINT": "https://m/", "HF_TOKEN": "t\n",
 		"HF_HUB_OFFLINE": "true"}
-	for _, step := range [][2]string{{"", "h/.cache/huggingface/hub"},
-		{"XDG_CACHE_HOME", "x/huggingface/hub"}, {"HF_HOME", "x/hub"}, {"HF_HUB_CACHE", "x"}} {
-		env[step[0]] = "x"
+	for _, step := range [][4]string{ // a variable, its value, the cache, the token's file
+		{"", "", "h/.cache/huggingface/hub", "h/.cache/huggingface/token"},
+		{"XDG_CACHE_HOME", "x", "x/huggingface/hub", "x/huggingface/token"},
+		{"XDG_CACHE_HOME", "~/x", "h/x/huggingface/hub", "h/x/huggingface/token"},
+		{"HF_HOME", "x/~", "x/~/hub", "x/~/token"},
+		{"HF_HOME", "$HOME/${HOME}/$UNSET", "h/h/$UNSET/hub", "h/h/$UNSET/token"},
+		{"HF_HOME", "~no such user", "", ""},
+		{"HF_HOME", "~", "h/hub", "h/token"},
+		{"HUGGINGFACE_HUB_CACHE", "~/old", "h/old", "h/token"},
+		{"HF_HUB_CACHE", "~/new", "h/new", "h/token"},
+		{"HF_TOKEN_PATH", "~/key", "h/new", "h/key"},
+		{"HF_HUB_DISABLE_IMPLICIT_TOKEN", "1", "h/new", ""},
+		{"HOME", "", "", ""},
+	} {
+		env[step[0]] = step[1]
 		want := hub.Config{Endpoint: "https://m", Token: "t", Offline: true,
-			Cache: filepath.FromSlash(step[1])}
-		if got := hub.FromEnvironment(func(key string) string { return env[key] }); got != want {
-			t.Errorf("with %s: got %+v, want %+v", step[0], got, want)
+			Cache: filepath.FromSlash(step[2]), TokenFile: filepath.FromSlash(step[3])}
+		got := hub.FromEnvironment(func(key string) string { return env[key] })
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("with %s=%s: got %+v, want %+v", step[0], step[1], got, want)
 		}
 	}
 }

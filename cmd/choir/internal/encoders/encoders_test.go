@@ -2,7 +2,11 @@ package encoders
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
@@ -80,6 +85,53 @@ func TestCacheFollowsTheFolder(t *testing.T) {
 	_, _, err := Resolve(t.Context(), quiet, first, filepath.Dir(folder))
 	if err == nil || !strings.Contains(err.Error(), "has the digest") {
 		t.Errorf("another encoder of that name: %v", err)
+	}
+}
+
+func TestTheHintRepairsADamagedCache(t *testing.T) {
+	ownCaches(t)
+	commit, files := strings.Repeat("c", 40), encodertest.Folder(1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		f := files[strings.TrimPrefix(r.URL.Path, "/acme/tiny/resolve/"+commit+"/")]
+		if f == nil {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("X-Repo-Commit", commit)
+		w.Header().Set("Etag", fmt.Sprintf("%x", sha256.Sum256(f.Data)))
+		_, _ = w.Write(f.Data)
+	}))
+	defer server.Close()
+	t.Setenv("HF_ENDPOINT", server.URL)
+	t.Setenv("HF_HUB_OFFLINE", "")
+	given := schemaWith("acme/tiny@" + commit)
+	want := resolved(t, given, "")
+
+	weights := filepath.Join(os.Getenv("HF_HUB_CACHE"), "models--acme--tiny", "snapshots", commit,
+		"model.safetensors")
+	if _, err := os.Readlink(weights); err != nil {
+		tier.Unsupported(t, "without links, no blob names a file's hash")
+	}
+	if err := os.WriteFile(weights, []byte("rot"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := Resolve(t.Context(), quiet, given, "")
+	hinted, is := err.(*cli.Hinted)
+	if !is {
+		t.Fatalf("got %v, want a hint", err)
+	}
+	_, path, _ := strings.Cut(hinted.Hint, " delete ")
+	if err := os.Remove(strings.TrimSuffix(path, ", and repeat the command")); err != nil {
+		t.Fatal(hinted.Hint, err)
+	}
+	if got := resolved(t, given, ""); got.Digest() != want.Digest() {
+		t.Errorf("got %+v, want %+v", got.Columns[0], want.Columns[0])
+	}
+}
+
+func TestARevisionKeepsItsLanguage(t *testing.T) {
+	if !IsEnglish(Supported[0]+"@refs/pr/1") || IsEnglish(Multilingual+"@v1") {
+		t.Error("the revision hides the model")
 	}
 }
 

@@ -8,10 +8,12 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoder"
 	"choir.example/internal/encoder/hub"
+	"choir.example/internal/pause"
 )
 
 // Supported lists the models that are checked against sentence-transformers.
@@ -23,6 +25,7 @@ const Multilingual = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v
 
 // IsEnglish reports whether an encoder is known to read only English.
 func IsEnglish(name string) bool {
+	name, _, _ = strings.Cut(name, "@")
 	full := fullName(name)
 	return full != "" && full != Multilingual
 }
@@ -101,15 +104,25 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 func fetch(ctx context.Context, t *cli.Terminal, name string) (string, error) {
 	meter := cli.NewMeter(t.Err, "fetch "+name)
 	defer meter.Finish()
-	return hub.Fetch(ctx, hub.FromEnvironment(os.Getenv), name, meter.Bytes)
+	c := hub.FromEnvironment(os.Getenv)
+	c.Wait = func(ctx context.Context, d time.Duration, cause error) error {
+		fmt.Fprintf(t.Err, "fetch %s: %v; trying again in %v\n", name, cause, d)
+		return pause.For(ctx, d)
+	}
+	return hub.Fetch(ctx, c, name, meter.Bytes)
 }
 
-// hinted adds the cure to an error of read.
+// hinted adds a hint to an error of read.
 func hinted(err error) error {
 	var has *cli.Hinted
+	var damaged *hub.DamagedError
 	switch {
 	case errors.As(err, &has):
 		return cli.WithHint(err, has.Hint)
+	case errors.As(err, &damaged):
+		return cli.WithHint(err, "other programs share this cache, so choir deletes nothing in it; "+
+			"to download the file again, delete "+strings.Join(damaged.Paths, " and ")+
+			", and repeat the command")
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, hub.ErrUnreachable):

@@ -1,0 +1,157 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// entry is what the hub says of a file.
+type entry struct {
+	file, commit, hash string
+	size               int64 // negative while it is not known
+}
+
+var errTooLarge = errors.New("is too large")
+
+func (e *entry) checkSize(size int64) error {
+	if limit := limitOf(e.file); size > limit {
+		return fmt.Errorf("its %s %w, want at most %d MiB", e.file, errTooLarge, limit>>20)
+	}
+	return nil
+}
+
+// newClient returns a client that sends the token only to the scheme, host and port of the first
+// request. Go's own rule also trusts other ports and subdomains.
+func newClient() *http.Client {
+	return &http.Client{CheckRedirect: func(next *http.Request, via []*http.Request) error {
+		if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host {
+			next.Header.Del("Authorization")
+		}
+		switch {
+		case next.Method == http.MethodHead && next.Response.Header.Get("X-Linked-Size") != "":
+			return http.ErrUseLastResponse // this answer describes the file; its storage does not
+		case len(via) >= 10:
+			return errors.New("too many redirects")
+		}
+		return nil
+	}}
+}
+
+func (m *model) request(
+	ctx context.Context, method, file string, from int64,
+) (*http.Response, error) {
+	revision := url.PathEscape(cmp.Or(m.commit, m.revision))
+	address, err := url.JoinPath(m.Endpoint, m.name, "resolve", revision, file)
+	if err != nil {
+		return nil, errors.New("HF_ENDPOINT is no address")
+	}
+	r, err := http.NewRequestWithContext(ctx, method, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("User-Agent", "choir")
+	r.Header.Set("Accept-Encoding", "identity")
+	if m.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+m.Token)
+	}
+	if from > 0 {
+		r.Header.Set("Range", fmt.Sprintf("bytes=%d-", from))
+	}
+	answer, err := m.client.Do(r)
+	var failed *url.Error
+	if errors.As(err, &failed) {
+		err = failed.Err // the address of a redirect may be signed, and is long
+	}
+	return answer, err
+}
+
+// ask returns a file's entry. The error is fs.ErrNotExist if the model has no such file.
+func (m *model) ask(ctx context.Context, file string) (entry, error) {
+	var answer *http.Response
+	err := m.retry(ctx, func() (err error) {
+		answer, err = m.head(ctx, file)
+		return err
+	})
+	if err != nil {
+		return entry{}, fmt.Errorf("%w of %s: %w", ErrUnreachable, file, err)
+	}
+	switch code := answer.StatusCode; {
+	case code == http.StatusNotFound && m.hasSnapshot() && // and not the revision or the model
+		cmp.Or(answer.Header.Get("X-Error-Code"), "EntryNotFound") == "EntryNotFound":
+		return entry{}, &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
+	case code >= 400:
+		if err := m.logIn(code); err != nil {
+			return entry{}, err
+		}
+		return m.ask(ctx, file)
+	}
+	e, err := readEntry(file, answer)
+	if err == nil && m.commit != "" && e.commit != m.commit {
+		err = fmt.Errorf("%w of %s: the hub answers with revision %.12s, want %.12s", ErrUnreachable,
+			file, e.commit, m.commit)
+	}
+	return e, err
+}
+
+// head returns an answer that describes a file, or says that it is missing or private.
+func (m *model) head(ctx context.Context, file string) (*http.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.Patience)
+	defer cancel()
+	answer, err := m.request(ctx, http.MethodHead, file, 0)
+	if err != nil {
+		return nil, err
+	}
+	answer.Body.Close()
+	switch code := answer.StatusCode; {
+	case code == http.StatusNotFound, code == http.StatusUnauthorized, code == http.StatusForbidden:
+	case code >= 400:
+		return nil, &statusError{code, answer.Header}
+	}
+	return answer, nil
+}
+
+// logIn takes the token from its file after the hub has refused a request, or else returns the
+// refusal. So a mirror of public models never sees that token, and an expired one does not block
+// them.
+func (m *model) logIn(code int) error {
+	if m.Token == "" && m.TokenFile != "" {
+		token, err := os.ReadFile(m.TokenFile)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("read the hub's token: %w", err)
+		}
+		m.Token = strings.TrimSpace(string(token))
+		if m.Token != "" {
+			return nil
+		}
+	}
+	return fmt.Errorf("there is no such folder, and the hub has no such model in revision %.40s or "+
+		"wants an HF_TOKEN that may read it (%d %s)", cmp.Or(m.commit, m.revision), code,
+		http.StatusText(code))
+}
+
+func readEntry(file string, answer *http.Response) (entry, error) {
+	e, h := entry{file: file, size: answer.ContentLength}, answer.Header
+	e.hash = strings.Trim(strings.TrimPrefix(cmp.Or(h.Get("X-Linked-Etag"), h.Get("Etag")), "W/"), `"`)
+	if linked, err := strconv.ParseInt(h.Get("X-Linked-Size"), 10, 64); err == nil {
+		e.size = linked
+	}
+	if e.size == 0 { // a proxy's length of the empty body; no file of an encoder is empty
+		e.size = -1
+	}
+	for hop := answer; hop != nil && e.commit == ""; hop = hop.Request.Response {
+		e.commit = hop.Header.Get("X-Repo-Commit")
+	}
+	if !commitPattern.MatchString(e.commit) || !hashPattern.MatchString(e.hash) {
+		return e, fmt.Errorf("%w of %s: the answer lacks its commit or hash, so it is no hub's",
+			ErrUnreachable, file)
+	}
+	return e, e.checkSize(e.size)
+}
