@@ -32,12 +32,14 @@ func TestMLflow(t *testing.T) {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("USER", "ada")
 			env.Setenv("SERVER", server)
+			env.Setenv("FORBIDDEN", strings.Replace(server, "127.0.0.1", "localhost", 1))
 			examples, err := filepath.Abs("../../examples")
 			env.Setenv("EXAMPLES", examples)
 			return err
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"ports": ports(t), "fill": fill, "until": until, "capture": capture, "runs": mlflowRuns},
+			"ports": ports(t), "fill": fill, "until": until, "capture": capture, "runs": mlflowRuns,
+			"workspace": mlflowWorkspace},
 	})
 }
 
@@ -50,7 +52,8 @@ func startMLflow(t *testing.T, python string) string {
 	}
 	defer log.Close()
 	cmd := exec.Command(python, "-m", "mlflow", "server", "--host", "127.0.0.1", "--port", port,
-		"--workers", "1", "--backend-store-uri", "sqlite:///mlflow.db")
+		"--workers", "1", "--backend-store-uri", "sqlite:///mlflow.db", "--enable-workspaces",
+		"--allowed-hosts", "127.0.0.1:"+port)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
 	cmd.Env = []string{"HOME=" + dir, "PATH=" + os.Getenv("PATH"), "MLFLOW_DISABLE_TELEMETRY=true",
 		"MLFLOW_MODEL_CATALOG_URI=", "MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false"}
@@ -80,7 +83,19 @@ func startMLflow(t *testing.T, python string) string {
 	}
 }
 
-// runs EXPERIMENT prints the runs on $SERVER, the newest first. Each metric has all its values.
+// workspace NAME creates a workspace on $SERVER.
+func mlflowWorkspace(ts *testscript.TestScript, _ bool, args []string) {
+	reply, err := http.Post(ts.Getenv("SERVER")+"/api/3.0/mlflow/workspaces", "application/json",
+		strings.NewReader(fmt.Sprintf(`{"name": %q}`, args[0])))
+	ts.Check(err)
+	defer reply.Body.Close()
+	if reply.StatusCode >= http.StatusMultipleChoices {
+		ts.Fatalf("create a workspace: %s", reply.Status)
+	}
+}
+
+// runs EXPERIMENT prints the runs in $MLFLOW_WORKSPACE on $SERVER, the newest first. Each metric
+// has all its values.
 func mlflowRuns(ts *testscript.TestScript, _ bool, args []string) {
 	ask := func(path, body string, into any) {
 		method := map[bool]string{true: "GET", false: "POST"}[body == ""]
@@ -88,6 +103,7 @@ func mlflowRuns(ts *testscript.TestScript, _ bool, args []string) {
 			strings.NewReader(body))
 		ts.Check(err)
 		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("X-MLFLOW-WORKSPACE", ts.Getenv("MLFLOW_WORKSPACE"))
 		reply, err := http.DefaultClient.Do(req)
 		ts.Check(err)
 		defer reply.Body.Close()

@@ -76,6 +76,9 @@ func (d *delivery) open(ctx context.Context) error {
 	if d.run != nil {
 		return nil
 	}
+	if err := d.server.checkWorkspaces(ctx); err != nil {
+		return err
+	}
 	experiment, err := d.experiment(ctx)
 	if err != nil {
 		return err

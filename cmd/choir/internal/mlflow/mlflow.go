@@ -168,8 +168,7 @@ func (r *Run) deliver(ctx context.Context, d *delivery) {
 		r.settle(e, err)
 		if e.status != running {
 			if err == nil {
-				r.page = fmt.Sprintf("%s/#/experiments/%s/runs/%s", r.url, d.run.Info.Experiment,
-					d.run.Info.ID)
+				r.page = d.server.page(d.run.Info.Experiment, d.run.Info.ID)
 			}
 			return
 		}

@@ -130,6 +130,7 @@ func TestTheEndSurvivesOneError(t *testing.T) {
 
 func TestCredentialsAreSentAndNeverPrinted(t *testing.T) {
 	const basic = "Basic YWRhOnNlY3JldA==" // ada:secret
+	ownHome(t)
 	for _, c := range []struct{ url, user, password, token, want string }{
 		{"http://tracker.invalid", "", "", "", ""},
 		{"http://tracker.invalid", "", "", "secret\n", "Bearer secret"},
@@ -156,6 +157,25 @@ func TestCredentialsAreSentAndNeverPrinted(t *testing.T) {
 		if _, err := (Flag{&url}).Server(); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", url, err)
 		}
+	}
+}
+
+// Such a server ignores the header, so the run would be visible outside its workspace.
+func TestAServerWithoutWorkspacesGetsNoRun(t *testing.T) {
+	t.Setenv("MLFLOW_WORKSPACE", "risk")
+	for _, status := range []int{http.StatusNotFound, http.StatusOK} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &faulty{fault: func(r *http.Request) (*http.Response, error) {
+				if strings.HasPrefix(r.URL.Path, "/api/3.0/") {
+					return reply(status, `{"workspaces_enabled": false}`), nil
+				}
+				return nil, nil
+			}}
+			said, _ := train(t, "http://tracker.invalid", f, 2)
+			if f.created != 0 || !strings.Contains(said, "--enable-workspaces") {
+				t.Errorf("%d runs: %s", f.created, said)
+			}
+		})
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 
 // Flag is --mlflow.
 type Flag struct {
-	MLflow *string `name:"mlflow" help:"Report settings, metrics and the model's digest to this MLflow server. It reads MLFLOW_EXPERIMENT_NAME or _ID, and MLFLOW_TRACKING_TOKEN, or _USERNAME and _PASSWORD." placeholder:"URL"`
+	MLflow *string `name:"mlflow" help:"Report settings, metrics and the model's digest to this MLflow server. It reads MLFLOW_WORKSPACE, MLFLOW_EXPERIMENT_NAME or _ID, and the credentials and certificates of MLflow's own client." placeholder:"URL"`
 }
 
 // Server is an MLflow server, and an experiment on it.
@@ -27,6 +27,7 @@ type Server struct {
 	url              string // without credentials
 	user, password   string
 	token            string
+	workspace        string // empty for the server's default
 	experiment, byID string // its name, or else its id
 	client           *http.Client
 }
@@ -43,20 +44,43 @@ func (f Flag) Server() (*Server, error) {
 		return nil, cli.Usage("--mlflow wants a server's address, such as http://localhost:5000", "")
 	}
 	s := &Server{
-		user: os.Getenv("MLFLOW_TRACKING_USERNAME"), password: os.Getenv("MLFLOW_TRACKING_PASSWORD"),
+		workspace:  strings.TrimSpace(os.Getenv("MLFLOW_WORKSPACE")),
 		token:      strings.TrimSpace(os.Getenv("MLFLOW_TRACKING_TOKEN")),
 		experiment: os.Getenv("MLFLOW_EXPERIMENT_NAME"),
-		byID:       cmp.Or(os.Getenv("MLFLOW_EXPERIMENT_ID"), "0"), // MLflow's Default
+		byID:       os.Getenv("MLFLOW_EXPERIMENT_ID"),
 		// A redirect would turn a POST into a GET, or carry credentials elsewhere.
 		client: &http.Client{Timeout: requestTimeout,
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }},
 	}
+	switch {
+	case s.experiment != "" || s.byID != "":
+	case s.workspace == "":
+		s.byID = "0" // MLflow's Default
+	default:
+		s.experiment = "Default" // experiment 0 belongs to the default workspace
+	}
+	if u.Scheme == "https" {
+		s.client.Transport, err = tlsTransport()
+		if err != nil {
+			return nil, err
+		}
+	}
+	s.user, s.password = readLogin()
 	if password, ok := u.User.Password(); ok {
 		s.user, s.password = u.User.Username(), password
 	}
 	u.User = nil
 	s.url = strings.TrimRight(u.String(), "/")
 	return s, nil
+}
+
+// page returns the address of a run's page.
+func (s *Server) page(experiment, run string) string {
+	page := fmt.Sprintf("%s/#/experiments/%s/runs/%s", s.url, experiment, run)
+	if s.workspace != "" {
+		page += "?workspace=" + url.QueryEscape(s.workspace)
+	}
+	return page
 }
 
 const (
@@ -67,14 +91,24 @@ const (
 // refusal is an answer other than 200. It leaves out the server's text, which may quote
 // credentials.
 type refusal struct {
-	call   string
-	status int
+	call      string
+	status    int
+	workspace string
 }
 
 func (r *refusal) Error() string {
 	text := fmt.Sprintf("%s: %d %s", r.call, r.status, http.StatusText(r.status))
-	if r.status == http.StatusUnauthorized || r.status == http.StatusForbidden {
-		text += "; check MLFLOW_TRACKING_TOKEN, or MLFLOW_TRACKING_USERNAME and _PASSWORD"
+	const credentials = "MLFLOW_TRACKING_TOKEN, MLFLOW_TRACKING_USERNAME and _PASSWORD, or " +
+		"~/.mlflow/credentials"
+	switch {
+	case r.status == http.StatusUnauthorized:
+		text += "; check " + credentials
+	case r.status == http.StatusForbidden:
+		text += "; check that the server's --allowed-hosts has the host and port of this address, " +
+			"and the permissions of the user in " + credentials
+	case r.status == http.StatusNotFound && r.workspace != "":
+		text += fmt.Sprintf("; check that the server has the workspace %.80q of MLFLOW_WORKSPACE, "+
+			"and that an MLFLOW_EXPERIMENT_ID belongs to it", r.workspace)
 	}
 	return text
 }
@@ -89,17 +123,46 @@ type object = map[string]any
 
 // call posts a body to the REST API, or without one gets the path, and decodes the reply.
 func (s *Server) call(ctx context.Context, path string, body object, reply any) error {
+	return s.callVersion(ctx, "2.0", path, body, reply)
+}
+
+// checkWorkspaces returns an error if a workspace is set and the server has none. An older server
+// would ignore the header, and put the run among everybody's.
+func (s *Server) checkWorkspaces(ctx context.Context) error {
+	if s.workspace == "" {
+		return nil
+	}
+	var info struct {
+		Enabled bool `json:"workspaces_enabled"`
+	}
+	err := s.callVersion(ctx, "3.0", "server-info", nil, &info)
+	if refusedWith(err, http.StatusNotFound) { // the route of earlier servers
+		err = s.callVersion(ctx, "3.0", "server-features", nil, &info)
+	}
+	if refusedWith(err, http.StatusNotFound) || err == nil && !info.Enabled {
+		return errors.New("it has no workspaces; start it with --enable-workspaces, or unset " +
+			"MLFLOW_WORKSPACE")
+	}
+	return err
+}
+
+func (s *Server) callVersion(
+	ctx context.Context, version, path string, body object, reply any,
+) error {
 	method, text := http.MethodGet, []byte(nil)
 	if body != nil {
 		method = http.MethodPost
 		text, _ = json.Marshal(body) // texts and finite numbers
 	}
-	req, err := http.NewRequestWithContext(ctx, method, s.url+"/api/2.0/mlflow/"+path,
+	req, err := http.NewRequestWithContext(ctx, method, s.url+"/api/"+version+"/mlflow/"+path,
 		bytes.NewReader(text))
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if s.workspace != "" {
+		req.Header.Set("X-MLFLOW-WORKSPACE", s.workspace)
+	}
 	if s.user != "" && s.password != "" { // as in MLflow's own client, these come before a token
 		req.SetBasicAuth(s.user, s.password)
 	} else if s.token != "" {
@@ -112,7 +175,7 @@ func (s *Server) call(ctx context.Context, path string, body object, reply any) 
 	defer answer.Body.Close()
 	name, _, _ := strings.Cut(path, "?")
 	if answer.StatusCode != http.StatusOK {
-		return &refusal{name, answer.StatusCode}
+		return &refusal{name, answer.StatusCode, s.workspace}
 	}
 	if json.NewDecoder(io.LimitReader(answer.Body, maxReply)).Decode(reply) != nil {
 		return fmt.Errorf("%s: the answer is not MLflow's", name)
