@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"choir.example/internal/boosterfile"
+	"choir.example/model/internal/boosters"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
@@ -33,6 +34,9 @@ type ONNXSource struct {
 	// Unmatched is called for each column with categories that only the model knows, or that only the
 	// schema lists. It may be nil.
 	Unmatched func(column string, onlyModel, onlySchema []string)
+	// Warn is called if the file has unknown keys or an untested version, with which the model may
+	// give other predictions than the original. It may be nil.
+	Warn func(warning string)
 	// Dir is the file's folder, for external data; nil forbids them. Use the FS of an os.Root, so
 	// that links cannot lead out of the folder.
 	Dir fs.FS
@@ -54,17 +58,29 @@ func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
 		if err != nil {
 			return nil, err
 		}
+		from.warn(func() []string { return boosters.Untested(file) })
 		return from.model(g)
 	}
 	g, err := onnxfile.Read(file, from.Dir)
 	if err != nil {
 		return nil, err
 	}
+	from.warn(func() []string { return importer.Untested(g) })
 	m, err := from.model(g)
 	if err != nil {
 		return nil, fmt.Errorf("import ONNX graph: %w", err)
 	}
 	return m, nil
+}
+
+// warn looks for warnings only if the caller wants them: that may read the whole file again.
+func (from ONNXSource) warn(find func() []string) {
+	if from.Warn == nil {
+		return
+	}
+	for _, warning := range find() {
+		from.Warn(warning)
+	}
 }
 
 func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {

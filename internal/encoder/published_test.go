@@ -23,6 +23,9 @@ func TestPublishedEncoders(t *testing.T) {
 	}
 	for _, want := range r.Encoders {
 		t.Run(want.Name, func(t *testing.T) {
+			if warnings := Untested(os.DirFS(want.Folder)); warnings != nil {
+				t.Errorf("warnings: %q", warnings)
+			}
 			exact := converted(t, os.DirFS(want.Folder), Float32)
 			small := converted(t, os.DirFS(want.Folder), Int8)
 			for i, text := range r.Mixed {

@@ -1,6 +1,7 @@
 package internal_test
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -24,7 +25,7 @@ func TestVariantsOfNetworks(t *testing.T) {
 			err = os.WriteFile(path, body, 0o600)
 		}
 		if err == nil {
-			m, err = modelfile.Read(path)
+			m, err = modelfile.Read(path, io.Discard)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
+	"choir.example/model/internal/boosters"
 	"choir.example/model/predict"
 )
 
@@ -29,9 +30,23 @@ type sample struct {
 	Answers [][]float64
 }
 
-func samples(t testing.TB) (all []sample) {
+// samples returns those of make.py, and then those of releases.py.
+func samples(t testing.TB) []sample {
 	t.Helper()
-	file, err := os.Open(filepath.Join(samplesDir(), "samples.json.gz"))
+	all := readSamples(t, filepath.Join(samplesDir(), "samples.json.gz"))
+	if len(all) < 24 {
+		t.Fatalf("%d samples", len(all))
+	}
+	for _, name := range []string{"xgboost-2.1.4", "xgboost-3.4.1", "lightgbm-3.3.5",
+		"lightgbm-4.7.0"} {
+		all = append(all, readSamples(t, "testdata/"+name+".json.gz")...)
+	}
+	return all
+}
+
+func readSamples(t testing.TB, path string) (all []sample) {
+	t.Helper()
+	file, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +55,7 @@ func samples(t testing.TB) (all []sample) {
 	if err == nil {
 		err = json.NewDecoder(text).Decode(&all)
 	}
-	if err != nil || len(all) < 24 {
+	if err != nil || len(all) == 0 {
 		t.Fatalf("%d samples: %v", len(all), err)
 	}
 	return all
@@ -171,6 +186,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file string, i int) {
 		s := all[uint(i)%uint(len(all))]
 		s.File = file
+		boosters.Untested([]byte(file))
 		if release, err := s.release(); err == nil {
 			_, _ = release.Predict(s.Rows[0], predict.Options{}) // it must only not panic
 		}

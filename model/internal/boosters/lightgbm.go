@@ -155,7 +155,12 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 		for _, v := range list {
 			categories = append(categories, fmt.Sprint(v))
 		}
+		// A boolean column reaches the trees as 0 or 1, which are pandas' codes for this list.
+		booleans := slices.Equal(categories, []string{"false", "true"})
 		fits := func(feature int) bool {
+			if bound[feature].Boolean {
+				return booleans && ranges[feature][0] != '['
+			}
 			found := bound[feature].Match(categories)
 			return slices.ContainsFunc(found, func(at int) bool { return at >= 0 })
 		}
@@ -172,7 +177,10 @@ func (b *booster) readFeatures(head section, rest string, columns []classic.Colu
 			return fmt.Errorf("the model knows the categories %.40q; make their column a category, and "+
 				"spell them so", categories[:min(len(categories), 5)])
 		}
-		b.features[at].categories, at = categories, at+1
+		if !bound[at].Boolean {
+			b.features[at].categories = categories
+		}
+		at++
 	}
 	return nil
 }

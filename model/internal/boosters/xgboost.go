@@ -25,7 +25,7 @@ type xgbLearner struct {
 		Name    string
 		Model   xgbModel
 		Dart    struct{ Model xgbModel } `json:"gbtree"`
-		Weights []float32                `json:"weight_drop"`
+		Weights []float32                `json:"weight_drop"` // beside Dart, in XGBoost 3.2 and earlier
 	} `json:"gradient_booster"`
 	Parameters struct {
 		Base     string `json:"base_score"`
@@ -37,11 +37,12 @@ type xgbLearner struct {
 }
 
 type xgbModel struct {
-	Trees  []xgbTree
-	Scores []int `json:"tree_info"`        // that each tree adds to
-	Rounds []int `json:"iteration_indptr"` // the first tree of each round
-	Cats   struct{ Enc []xgbCategories }
-	Sizes  struct {
+	Trees   []xgbTree
+	Weights []float32 `json:"weight_drop"`      // of DART's trees, in XGBoost 3.4
+	Scores  []int     `json:"tree_info"`        // that each tree adds to
+	Rounds  []int     `json:"iteration_indptr"` // the first tree of each round
+	Cats    struct{ Enc []xgbCategories }
+	Sizes   struct {
 		Parallel int `json:"num_parallel_tree,string"`
 	} `json:"gbtree_model_param"`
 }
@@ -85,13 +86,14 @@ func readXGBoost(file []byte, columns []classic.Column) (*booster, error) {
 		return nil, damaged(xgboost, err.Error())
 	}
 	l, b := &whole.Learner, &booster{}
-	m, weights := &l.Booster.Model, l.Booster.Weights
+	m := &l.Booster.Model
 	switch {
 	case l.Booster.Name == "dart":
 		m = &l.Booster.Dart.Model
 	case l.Booster.Name != "gbtree":
 		return nil, unsupported(xgboost, "the booster "+l.Booster.Name)
 	}
+	weights := slices.Concat(l.Booster.Weights, m.Weights) // a file has at most one of them
 	switch n := len(m.Trees); {
 	case l.Parameters.Targets > 1:
 		return nil, unsupported(xgboost, "several targets")

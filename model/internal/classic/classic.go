@@ -37,6 +37,7 @@ type Column struct {
 	Categories []string // if the value is an index among them
 	// for each category, the number that the graph gets; nil if it gets the index
 	Numbers []float32
+	Boolean bool // whether the value is 0 for false and 1 for true
 }
 
 // Model is an imported graph. It gives logits or numbers. With two classes and one output, that is

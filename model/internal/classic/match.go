@@ -13,7 +13,8 @@ import (
 
 // Match returns the place of each of the column's categories among a model's keys; -1 for none.
 // The spelling decides. Without that, a category gets the only key that equals it as a node reads
-// texts, or else the only one that is the same number. So several categories may share a key.
+// texts, or else the only one that is the same number or boolean. So several categories may
+// share a key.
 func (c Column) Match(keys []string) []int {
 	const several = -1
 	found, open := slices.Repeat([]int{-1}, len(c.Categories)), make([]int, len(c.Categories))
@@ -50,9 +51,13 @@ var (
 	anyNumber   = regexp.MustCompile(`^[-+.\deE]+$`)
 )
 
-// byValue spells all forms of a number alike. Whole numbers keep digits that a float64 would lose.
+// byValue spells all forms of a number alike, and Python's True and False as JSON does. Whole
+// numbers keep digits that a float64 would lose.
 func byValue(text string) string {
 	text = tidy(text)
+	if strings.EqualFold(text, "true") || strings.EqualFold(text, "false") {
+		return strings.ToLower(text)
+	}
 	if parts := wholeNumber.FindStringSubmatch(text); parts != nil {
 		return parts[1] + parts[2]
 	}

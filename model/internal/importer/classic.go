@@ -42,7 +42,8 @@ func (in Input) values() []classic.Column {
 	columns := make([]classic.Column, in.Shape[0])
 	for _, c := range in.Columns {
 		for i := range c.Width {
-			columns[c.At+i] = classic.Column{Name: c.Name, Categories: c.Categories, Numbers: c.Numbers}
+			columns[c.At+i] = classic.Column{Name: c.Name, Categories: c.Categories,
+				Numbers: c.Numbers, Boolean: c.Boolean}
 		}
 	}
 	return columns

@@ -26,6 +26,7 @@ type Column struct {
 	Name       string
 	At, Width  int
 	IDs        bool      // whether it holds ids
+	Boolean    bool      // whether it holds 0 for false and 1 for true
 	Categories []string  // of a category, whose feature is its index here
 	Numbers    []float32 // that the graph knows the categories by; nil if by their indices
 	Largest    int       // of its ids; 0 if unknown

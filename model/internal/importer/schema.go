@@ -81,7 +81,8 @@ func InputOf(s *data.Schema) Input {
 			continue
 		}
 		column := Column{Name: c.Name, At: at, Width: data.WidthOf(s, c),
-			IDs: c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence}
+			Boolean: c.Kind == data.Boolean,
+			IDs:     c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence}
 		if c.Kind == data.ID || c.Kind == data.Sequence {
 			column.Largest = int(c.Max)
 		}

@@ -1,7 +1,9 @@
 package onnxfile
 
 import (
+	"fmt"
 	"iter"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -33,6 +35,29 @@ func (r *reader) fields(b []byte) iter.Seq[field] {
 			}
 			b = b[tag+size:]
 			if !yield(f) {
+				return
+			}
+		}
+	}
+}
+
+// knownFields has the field numbers of the main messages in onnx 1.24.
+var knownFields = map[string][]protowire.Number{
+	"ModelProto":     {1, 2, 3, 4, 5, 6, 7, 8, 14, 20, 25, 26},
+	"GraphProto":     {1, 2, 5, 10, 11, 12, 13, 14, 15, 16},
+	"NodeProto":      {1, 2, 3, 4, 5, 6, 7, 8, 9, 10},
+	"AttributeProto": {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 13, 14, 15, 20, 21, 22, 23},
+	"TensorProto":    {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 16},
+}
+
+// message is fields for one of the main messages. It notes the unknown fields.
+func (r *reader) message(name string, b []byte) iter.Seq[field] {
+	return func(yield func(field) bool) {
+		known := knownFields[name]
+		for f := range r.fields(b) {
+			if !slices.Contains(known, f.number) {
+				r.unknown.Add(fmt.Sprintf("%s.%d", name, f.number))
+			} else if !yield(f) {
 				return
 			}
 		}

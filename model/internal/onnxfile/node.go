@@ -102,7 +102,7 @@ func (n *Node) constant() *Tensor {
 
 func (r *reader) node(b []byte) Node {
 	n := Node{Attributes: map[string]Attribute{}, Metadata: map[string]string{}}
-	for f := range r.fields(b) {
+	for f := range r.message("NodeProto", b) {
 		switch f.number {
 		case 1:
 			n.Inputs = append(n.Inputs, r.string(f))
@@ -135,7 +135,7 @@ func (r *reader) node(b []byte) Node {
 func (r *reader) attribute(b []byte) (name string, a Attribute) {
 	r.reserve(32)
 	var floats []byte
-	for f := range r.fields(b) {
+	for f := range r.message("AttributeProto", b) {
 		switch f.number {
 		case 1:
 			name = r.string(f)

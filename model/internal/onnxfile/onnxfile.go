@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+
+	"choir.example/internal/untested"
 )
 
 const (
@@ -27,12 +29,15 @@ const Unknown = -1
 // A Graph is the content of an ONNX file. Callers must not change it.
 type Graph struct {
 	Producer  string // the program that wrote the file
+	IRVersion int64  // of the file format
 	Metadata  map[string]string
 	Opsets    map[string]int64 // versions by domain; "" is the standard one
 	Inputs    []Value          // without those that have a constant
 	Outputs   []Value
 	Nodes     []Node             // in the file's order, without Constant nodes
 	Constants map[string]*Tensor // initialisers, and the outputs of Constant nodes
+
+	UnknownFields untested.Keys // that the file has, and the known onnx.proto lacks
 }
 
 // A Value is an input or an output of a graph.
@@ -54,6 +59,7 @@ type reader struct {
 	room     int64            // bytes that external data may still take
 	listRoom int              // integers and strings that may still be read
 	taken    map[string]int64 // bytes read from each file of external data
+	unknown  untested.Keys
 }
 
 func (r *reader) fail(err error) {
@@ -74,14 +80,17 @@ func Read(file []byte, dir fs.FS) (*Graph, error) {
 	if r.err != nil {
 		return nil, fmt.Errorf("read ONNX file: %w", r.err)
 	}
+	g.UnknownFields = r.unknown
 	return g, nil
 }
 
 func (r *reader) model(b []byte) *Graph {
 	g := &Graph{Metadata: map[string]string{}, Opsets: map[string]int64{},
 		Constants: map[string]*Tensor{}}
-	for f := range r.fields(b) {
+	for f := range r.message("ModelProto", b) {
 		switch f.number {
+		case 1:
+			g.IRVersion = r.int(f)
 		case 2:
 			g.Producer = r.string(f)
 		case 7: // a second graph is merged into the first, as protobuf wants it
@@ -141,7 +150,7 @@ func (r *reader) entry(b []byte) (key, value string) {
 }
 
 func (r *reader) graph(g *Graph, b []byte) {
-	for f := range r.fields(b) {
+	for f := range r.message("GraphProto", b) {
 		switch f.number {
 		case 1:
 			r.add(g, r.node(r.bytes(f)))

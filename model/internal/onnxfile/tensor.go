@@ -71,7 +71,7 @@ func (r *reader) tensor(b []byte) (name string, t *Tensor) {
 	var raw []byte
 	var external bool
 	where := map[string]string{}
-	for f := range r.fields(b) {
+	for f := range r.message("TensorProto", b) {
 		switch f.number {
 		case 1:
 			dims = r.ints(dims, f)

@@ -17,7 +17,7 @@ func TestTrainingTellsOfEpochs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	network, err := source.Network(set)
+	network, err := source.Network(set, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package central
 
 import (
 	"fmt"
+	"io"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
@@ -52,7 +53,7 @@ func (l *loader) retailForm() (form string, values int, err error) {
 	if modelfile.IsArchitecture(l.Model) {
 		return "", l.lengthOr(20), nil // refused later, when the data are known
 	}
-	spec, err := modelfile.ArchitectureFlags{Spec: l.Model}.Read()
+	spec, err := modelfile.ArchitectureFlags{Spec: l.Model}.Read(io.Discard) // Network warns
 	if err != nil {
 		return "", 0, err
 	}

@@ -3,6 +3,7 @@ package central
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -32,9 +33,9 @@ type Set struct {
 	redraw  func(epoch int) // draws new negatives; nil if there are none
 }
 
-// Network compiles the architecture and checks that it fits the data.
-func (s Source) Network(set *Set) (*model.Network, error) {
-	spec, err := s.spec(set)
+// Network compiles the architecture and checks that it fits the data. Warnings go to talk.
+func (s Source) Network(set *Set, talk io.Writer) (*model.Network, error) {
+	spec, err := s.spec(set, talk)
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +66,9 @@ func (s Source) Network(set *Set) (*model.Network, error) {
 }
 
 // spec is the architecture that --model names.
-func (s Source) spec(set *Set) (model.Spec, error) {
+func (s Source) spec(set *Set, talk io.Writer) (model.Spec, error) {
 	if !modelfile.IsArchitecture(s.Model) {
-		return modelfile.ArchitectureFlags{Spec: s.Model}.Read()
+		return modelfile.ArchitectureFlags{Spec: s.Model}.Read(talk)
 	}
 	switch {
 	case s.Model == model.WideDeepName && set.Schema != nil:

@@ -3,6 +3,7 @@ package compression
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -146,7 +147,7 @@ func TestImages(t *testing.T) {
 			t.Fatalf("%+v: %+v, %q, %v", want, r, talk, err)
 		}
 		for _, v := range r.Variants {
-			m, err := modelfile.Read(v.File)
+			m, err := modelfile.Read(v.File, io.Discard)
 			if err != nil || m.Variant != v.Name || want.student == "" && !*v.Passes {
 				t.Errorf("%+v: %+v, %v", want, v, err)
 			}

@@ -2,6 +2,7 @@ package compression
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -66,7 +67,7 @@ func TestStudentOffersRepeatsIfRowsAndTeacherDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := modelfile.Read(r.Variants[2].File)
+	m, err := modelfile.Read(r.Variants[2].File, io.Discard)
 	if err != nil || !m.Network.Repeats() || !strings.Contains(talk, "repeat") {
 		t.Errorf("no repeats: %v; %s", err, talk)
 	}

@@ -82,6 +82,10 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 		return nil, cli.WithHint(errors.New("there is no folder "+folder),
 			"name a folder of sentence-transformers, or a model such as "+Supported[0])
 	}
+	for _, warning := range encoder.Untested(os.DirFS(folder)) {
+		fmt.Fprintf(t.Err, "warning: encoder %s: %s; vectors may differ from the original's\n",
+			s.name, warning)
+	}
 	cache := userCache()
 	if file := cache.byFolder(folder); file != nil {
 		return file, nil

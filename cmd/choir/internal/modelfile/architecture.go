@@ -3,6 +3,7 @@ package modelfile
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -19,8 +20,8 @@ type ArchitectureFlags struct {
 	Outputs int    `help:"With a name: the number of outputs, one for each class, or 1. Default: the architecture's own." placeholder:"N"`
 }
 
-// Read reads the architecture that the flags name.
-func (f ArchitectureFlags) Read() (model.Spec, error) {
+// Read reads the architecture that the flags name. Warnings go to talk.
+func (f ArchitectureFlags) Read(talk io.Writer) (model.Spec, error) {
 	_, err := os.Stat(f.Spec)
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {
 		if f.Input != nil || f.Outputs != 0 {
@@ -28,7 +29,7 @@ func (f ArchitectureFlags) Read() (model.Spec, error) {
 				cli.Usage("--input and --outputs need the name of an architecture; a file has its own", "")
 		}
 		if IsFile(f.Spec) {
-			m, err := Read(f.Spec)
+			m, err := Read(f.Spec, talk)
 			if err != nil {
 				return model.Spec{}, err
 			}

@@ -3,6 +3,7 @@ package modelfile
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -20,13 +21,15 @@ const Suffix = ".safetensors"
 func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImported(name) }
 
 // Read reads what choir train, choir model pull or choir model export wrote, or another program's
-// ONNX graph. A network without a schema has a variant, too.
-func Read(path string) (*model.Model, error) { return ReadWith(path, &encoders.Files{}) }
+// ONNX graph. A network without a schema has a variant, too. Warnings go to talk.
+func Read(path string, talk io.Writer) (*model.Model, error) {
+	return ReadWith(path, &encoders.Files{}, talk)
+}
 
 // ReadWith is Read, and adds the encoders that the file carries to files.
-func ReadWith(path string, files *encoders.Files) (*model.Model, error) {
+func ReadWith(path string, files *encoders.Files, talk io.Writer) (*model.Model, error) {
 	if IsImported(path) {
-		return readONNX(path, model.ONNXSource{})
+		return readONNX(path, model.ONNXSource{Warn: warnTo(talk, path)})
 	}
 	body, err := os.ReadFile(path)
 	if err != nil {

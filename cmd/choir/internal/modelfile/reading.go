@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/original"
+	"choir.example/internal/boosterfile"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -19,7 +20,8 @@ const probedBytes = 256 << 20
 // the schema: if the model stays the same, the names did not count. What is too costly to try, or
 // cannot be tried, counts as taken by position.
 func reading(path string, from model.ONNXSource, m *model.Model) original.Reading {
-	r := original.Reading{Codes: from.Codes, Converted: IsONNX(path)}
+	r := original.Reading{Codes: from.Codes, Converted: IsONNX(path),
+		XGBoost: boosterKind(path) == boosterfile.XGBoost}
 	if m.Schema.Image != nil {
 		return r
 	}

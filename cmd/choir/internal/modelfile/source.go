@@ -26,18 +26,20 @@ import (
 func IsONNX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".onnx") }
 
 // IsImported reports whether an argument names an ONNX file, or one of XGBoost or LightGBM.
-func IsImported(name string) bool {
+func IsImported(name string) bool { return IsONNX(name) || boosterKind(name) != boosterfile.Other }
+
+func boosterKind(name string) boosterfile.Kind {
 	info, err := os.Stat(name)
-	if IsONNX(name) || err != nil || !info.Mode().IsRegular() { // a look would use up a pipe
-		return IsONNX(name)
+	if err != nil || !info.Mode().IsRegular() { // a look would use up a pipe
+		return boosterfile.Other
 	}
 	f, err := os.Open(name)
 	if err != nil {
-		return false
+		return boosterfile.Other
 	}
 	defer f.Close()
 	head, _ := io.ReadAll(io.LimitReader(f, boosterfile.HeadBytes)) // an error recurs later
-	return boosterfile.KindOf(head) != boosterfile.Other
+	return boosterfile.KindOf(head)
 }
 
 // Source holds the flags that say which rows a model file is for. Each may be empty.
@@ -124,7 +126,9 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 		return nil, table{}, err
 	}
 	from := model.ONNXSource{Schema: schema, Rows: rows.rows, Positive: s.Positive, Codes: s.Codes}
-	m, found, err := readAndMatch(path, from)
+	first := from // later imports of the file do not repeat its warnings
+	first.Warn = warnTo(t.Err, path)
+	m, found, err := readAndMatch(path, first)
 	rows.reading.Codes, rows.unmatched = s.Codes, found
 	if err == nil && s.Answers != "" && s.Codes == nil {
 		m, rows.reading.Codes = s.withCodes(t, path, from, m, rows)
@@ -160,7 +164,7 @@ func (s Source) warnOfClasses(w io.Writer, label *data.Column) {
 
 // complete reads a file that holds its own schema.
 func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, error) {
-	m, err := ReadWith(path, s.Encoders)
+	m, err := ReadWith(path, s.Encoders, t.Err)
 	if err == nil {
 		err = s.Encoders.Cover(m.Schema)
 	}
@@ -214,6 +218,14 @@ func (s Source) read(
 	}
 	rowsfile.PrintSkipped(t, skipped)
 	return all, err
+}
+
+// warnTo returns a function that prints the warnings of a file's import.
+func warnTo(talk io.Writer, path string) func(string) {
+	return func(warning string) {
+		fmt.Fprintf(talk, "warning: %s: %s; predictions may differ from the original's\n", path,
+			warning)
+	}
 }
 
 // readONNX imports a file. Its external data must lie in its folder.

@@ -11,8 +11,8 @@ import (
 
 // cause guesses why some rows differ, and gives the cure. The surest guesses come first.
 func (c *comparison) cause(differing []int) string {
-	return cmp.Or(c.otherOutputs(), c.otherRows(), c.otherOrder(differing), c.oneColumn(differing),
-		c.spelling(""), c.codes(),
+	return cmp.Or(c.otherOutputs(), c.otherRows(), c.otherOrder(differing), c.sparse(differing),
+		c.oneColumn(differing), c.spelling(""), c.codes(),
 		"check that the answers are unrounded, and in the order of the rows and the schema's "+
 			"classes; that the graph has all of the model's preprocessing; and that the schema has its "+
 			"columns and categories in the model's order. If onnxruntime differs too, the converter "+

@@ -17,12 +17,13 @@ type Reading struct {
 	ByPlace   []string // those of which it gets the place in the schema's list
 	InOrder   bool     // whether it gets the columns in the schema's order, and not by their names
 	Converted bool     // whether a converter has written its file
+	XGBoost   bool     // whether the file is XGBoost's own
 }
 
 // Doubts names the columns that a foreign model may have known otherwise than it gets them. Only
 // the original's answers can tell.
 func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
-	var names, words, gaps []string
+	var names, words, gaps, zeros []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
 		names = append(names, in.Name)
 		byPlace := slices.Contains(r.ByPlace, in.Name)
@@ -31,6 +32,10 @@ func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
 			all = append(all, "column "+in.Name+": "+how)
 		case byPlace && !in.spellsNumbers():
 			words = append(words, in.Name)
+		}
+		// A sparse matrix has no column names.
+		if r.XGBoost && r.InOrder && slices.ContainsFunc(rows, in.isZero) {
+			zeros = append(zeros, in.Name)
 		}
 		at := slices.IndexFunc(rows, func(row data.Row) bool { return math.IsNaN(row[in.at]) })
 		switch inputs := m.Schema.Inputs(); {
@@ -55,6 +60,7 @@ func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
 		"schema's list; list them as its encoder numbered them, which is usually sorted")
 	of(gaps, "some values are missing, and converters may lose what trees have learnt from gaps; "+
 		"check such rows with --answers")
+	of(zeros, "some values are 0; if the model was trained on a sparse matrix, "+sparseAdvice)
 	return all
 }
 

@@ -2,6 +2,7 @@ package modelcmd
 
 import (
 	"fmt"
+	"io"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -76,7 +77,7 @@ func (c *describeCommand) encoders() (all []encoderView, _ error) {
 		return nil, nil
 	}
 	var files encoders.Files
-	m, err := modelfile.ReadWith(c.Spec, &files)
+	m, err := modelfile.ReadWith(c.Spec, &files, io.Discard) // Run has read it before
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +95,7 @@ func describeNetwork(n *model.Network) description {
 
 // Run describes an architecture.
 func (c *describeCommand) Run(t *cli.Terminal) error {
-	spec, err := c.Read()
+	spec, err := c.Read(t.Err)
 	if err != nil {
 		return err
 	}

@@ -178,7 +178,7 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 
 func (c *exportCommand) file(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Schema == "" && !c.Given() {
-		return modelfile.ReadWith(c.Name, &c.encoders)
+		return modelfile.ReadWith(c.Name, &c.encoders, t.Err)
 	}
 	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
 		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &c.encoders}.Load(ctx, t, c.Name)

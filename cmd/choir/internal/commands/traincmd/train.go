@@ -154,7 +154,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *Command) descend(
 	ctx context.Context, t *cli.Terminal, source central.Source, set *central.Set,
 ) (*model.Model, *central.Result, trained, error) {
-	network, err := source.Network(set)
+	network, err := source.Network(set, t.Err)
 	how := c.training()
 	if err := cmp.Or(err, c.checkSteps(how.Steps(set))); err != nil {
 		return nil, nil, trained{}, err

@@ -1,0 +1,51 @@
+package original
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"choir.example/model/data"
+)
+
+const sparseAdvice = "XGBoost took zeros as missing values. Train it on a dense array, or write " +
+	"zeros as empty fields in the validation rows and in every row to predict"
+
+// isZero reports whether the model gets 0 for this column of a row.
+func (in input) isZero(row data.Row) bool {
+	value := row[in.at]
+	if !in.coded || math.IsNaN(value) || int(value) >= len(in.Categories) {
+		return value == 0
+	}
+	code, err := strconv.ParseFloat(in.Categories[int(value)], 64)
+	return err == nil && code == 0
+}
+
+// sparse finds a model that gives the original's predictions once zeros are missing values.
+func (c *comparison) sparse(differing []int) string {
+	const maxRows = 50
+	differing = differing[:min(len(differing), maxRows)]
+	inputs := inputsOf(c.scorer.Model.Schema, c.Codes)
+	var rows []data.Row
+	for _, at := range differing {
+		row := slices.Clone(c.Rows[at])
+		for _, in := range inputs {
+			if in.Kind != data.ID && in.isZero(row) {
+				row[in.at] = math.NaN()
+			}
+		}
+		rows = append(rows, row)
+	}
+	got, _ := c.serve(rows) // if the model refuses these rows, zeros are not the cause
+	fixed := 0
+	for i := range got {
+		if c.same(got[i], c.want[differing[i]]) {
+			fixed++
+		}
+	}
+	if 4*fixed < 3*len(differing) {
+		return ""
+	}
+	return "the predictions agree if zeros count as missing, so the model was probably trained on " +
+		"a sparse matrix, where " + sparseAdvice
+}
