@@ -1,17 +1,34 @@
 package plot
 
-import "strings"
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
 
-// fileColours are colours for white paper.
-const fileColours = `:root{--ink:#1c2126;--card:#fff;--rule:#c9c6bd;--bad:#b91c1c;--c0:#0b6e99;--c1:#b4530a;--c2:#4d7c0f;--c3:#7c3aed;--c4:#be185d;--c5:#0f766e;--c6:#854d0e;--c7:#475569}
-svg{background:#fff}
-`
+// paperColours replaces the style sheet's variables by colours for white paper.
+var paperColours = strings.NewReplacer(
+	"var(--ink)", "#1c2126", "var(--card)", "#fff", "var(--rule)", "#c9c6bd", "var(--bad)", "#b91c1c",
+	"var(--c0)", "#0b6e99", "var(--c1)", "#b4530a", "var(--c2)", "#4d7c0f", "var(--c3)", "#7c3aed",
+	"var(--c4)", "#be185d", "var(--c5)", "#0f766e", "var(--c6)", "#854d0e", "var(--c7)", "#475569")
+
+var (
+	viewBox        = regexp.MustCompile(`viewBox="0 0 (\S+) (\S+)"`)
+	styleAttribute = regexp.MustCompile(`style="[^"]*"`)
+)
 
 // File makes a complete SVG file from the svg element that an SVG method returned. It looks as the
-// element does in a page with light colours.
+// element does in a page with light colours. Programs other than browsers know little CSS, so the
+// file has literal colours, and its size, font and background are plain SVG.
 func File(svg string) string {
 	open, rest, _ := strings.Cut(svg, ">")
-	return `<?xml version="1.0" encoding="UTF-8"?>` + "\n" + strings.Replace(open, "<svg ",
-		`<svg xmlns="http://www.w3.org/2000/svg" `, 1) +
-		"><style>" + fileColours + Style + "</style>" + rest + "\n"
+	attributes := `xmlns="http://www.w3.org/2000/svg" font-family="sans-serif" font-size="12" `
+	if size := viewBox.FindStringSubmatch(open); size != nil {
+		attributes += fmt.Sprintf(`width="%s" height="%s" `, size[1], size[2])
+	}
+	return `<?xml version="1.0" encoding="UTF-8"?>` + "\n" +
+		strings.Replace(open, "<svg ", "<svg "+attributes, 1) +
+		"><style>" + paperColours.Replace(shapeStyle) + "</style>" +
+		`<rect width="100%" height="100%" fill="#fff"/>` +
+		styleAttribute.ReplaceAllStringFunc(rest, paperColours.Replace) + "\n"
 }

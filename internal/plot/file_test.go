@@ -4,12 +4,11 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
-	"regexp"
 	"strings"
 	"testing"
 )
 
-// A file is XML in the SVG name space, and defines every colour that it uses.
+// A file is XML in the SVG name space, with literal colours and a size.
 func TestFile(t *testing.T) {
 	c := Chart{Title: `a > b & "c"`, Marks: []Mark{{2, "x"}}, Levels: []Level{{"l", 1}}}
 	for range 10 {
@@ -32,9 +31,13 @@ func TestFile(t *testing.T) {
 			}
 		}
 	}
-	for _, m := range regexp.MustCompile(`var\((--\w+)\)`).FindAllStringSubmatch(file, -1) {
-		if !strings.Contains(file, m[1]+":#") {
-			t.Errorf("%s is not set", m[1])
+	for _, want := range []string{".s0{stroke:#0b6e99}", ".k7{fill:#475569}",
+		` width="400" height="`} {
+		if !strings.Contains(file, want) {
+			t.Errorf("the file lacks %s", want)
 		}
+	}
+	if strings.Contains(file, "var(") || strings.Contains(file, "height:auto") {
+		t.Errorf("the file has CSS that only browsers know:\n%s", file)
 	}
 }

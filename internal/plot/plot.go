@@ -109,7 +109,11 @@ const Colours = 8
 
 // Style is the style sheet that a page with charts needs.
 const Style = `.chart{width:100%;max-width:36rem;height:auto;font:12px system-ui,sans-serif}
-.chart .axis{stroke:var(--rule);fill:none}.chart .grid{stroke:var(--rule);opacity:.5}
+` + shapeStyle
+
+// shapeStyle is the part of Style that files need, too.
+const shapeStyle = `.chart .axis{stroke:var(--rule);fill:none}
+.chart .grid{stroke:var(--rule);opacity:.5}
 .chart text{fill:var(--ink)}.chart .line{fill:none;stroke-width:2}
 ` + colours + `.chart .band{stroke:none;fill-opacity:.16}
 .chart .level{stroke-width:1.5;stroke-dasharray:6 4}.chart .tick{stroke:var(--ink)}
