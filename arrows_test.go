@@ -22,7 +22,7 @@ const module = "choir.example/"
 var base = []string{"internal/canon", "internal/capability", "internal/errkind", "internal/family",
 	"internal/doubt", "internal/placeholder",
 	"internal/format", "internal/imagefile", "internal/boosterfile", "internal/intcodec",
-	"internal/unmatched", "internal/untested",
+	"internal/unmatched", "internal/untested", "internal/inputs",
 	"internal/mechanism", "internal/safetensors", "internal/textvalue",
 	"internal/metrics", "internal/pause", "internal/platform", "internal/plot", "internal/protocol",
 	"internal/raw", "internal/setting", "internal/timezone"}

@@ -48,6 +48,12 @@ type Result struct {
 	Notes         []string     `json:"notes,omitempty"`      // advice on how training ended
 
 	Groups GroupCount `json:"groups,omitzero"` // zero unless updates are masked
+
+	// SHA-256 of each input, by a key such as data.path: data, schema, encoder, first model, and the
+	// trainer's code. It is nil if the run has none of them, or began without recording them
+	Inputs map[string]string `json:"inputs,omitempty"`
+	// of the choir command that finished the run; Run leaves it empty
+	Version string `json:"version,omitempty"`
 }
 
 // Ended reports whether Final belongs to the last round. It does not if nothing was measured or the

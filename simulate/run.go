@@ -104,6 +104,9 @@ func Check(x Experiment, cfg RunConfig) error {
 // error. Both fidelities diverge in the same round, with the same message.
 func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	t, err := newTrial(x, cfg)
+	if err == nil {
+		err = t.identifyInputs()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("experiment %s: %w", x.Name, err)
 	}

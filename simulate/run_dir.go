@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,7 @@ import (
 	"slices"
 
 	"choir.example/internal/platform/lockdir"
+	"choir.example/privacy/seal"
 	"choir.example/simulate/federation"
 )
 
@@ -27,7 +29,8 @@ const (
 	federationDir  = "federation"
 	testbedDir     = "lab"
 	lockFile       = ".lock"
-	failedStepFile = "lost.json" // in testbedDir
+	failedStepFile = "lost.json"   // in testbedDir
+	inputsFile     = "inputs.json" // in testbedDir
 )
 
 // Founded reports whether dir, a RunConfig.Dir, has coordinators and nodes with which their run can
@@ -59,7 +62,7 @@ func (t *trial) openRunDir() (*runDir, error) {
 		testbed:    filepath.Join(t.cfg.Dir, testbedDir), run: identity, resumed: Founded(t.cfg.Dir),
 		close: func() error { unlock(); return nil },
 	}
-	if err := s.prepare(t.cfg.Dir); err != nil {
+	if err := s.prepare(t.cfg.Dir, t.result.Inputs); err != nil {
 		unlock()
 		return nil, err
 	}
@@ -70,8 +73,9 @@ func (t *trial) openRunDir() (*runDir, error) {
 	return s, nil
 }
 
-// prepare refuses a directory with other content, and clears what an unfinished start left.
-func (s *runDir) prepare(dir string) error {
+// prepare refuses a directory with other content, and clears what an unfinished start left. For a
+// new run it records the digests of the inputs.
+func (s *runDir) prepare(dir string, inputs map[string]string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("run in %s: %w", dir, err)
@@ -83,8 +87,13 @@ func (s *runDir) prepare(dir string) error {
 	if i := slices.IndexFunc(entries, foreign); i >= 0 {
 		return fmt.Errorf("run in %s: it contains %s, which does not belong to a run; want a new or empty directory", dir, entries[i].Name())
 	}
-	if !s.resumed {
-		err = os.RemoveAll(s.testbed)
+	if s.resumed {
+		return os.MkdirAll(s.testbed, 0o700)
 	}
-	return errors.Join(err, os.MkdirAll(s.testbed, 0o700))
+	err = errors.Join(os.RemoveAll(s.testbed), os.MkdirAll(s.testbed, 0o700))
+	if err != nil || inputs == nil {
+		return err
+	}
+	record, _ := json.Marshal(inputs) // texts always encode
+	return seal.WriteFile(filepath.Join(s.testbed, inputsFile), record)
 }

@@ -12,12 +12,16 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"choir.example/internal/inputs"
 )
 
 // Snapshot is the state of a run after one of its rounds. A run that is resumed from it through
 // RunConfig.Start ends with the same model as one without a break, if the experiment's own parts
-// are the same. In fidelity system a snapshot has only the result; the rest is with coordinators
-// and nodes in RunConfig.Dir.
+// are the same. It is refused if its Result.Inputs have changed.
+//
+// In fidelity system a snapshot has only the result; the rest is with coordinators and nodes in
+// RunConfig.Dir.
 type Snapshot struct {
 	Round  int
 	Result Result // of the rounds so far
@@ -175,14 +179,21 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 	return s, nil
 }
 
-// identity identifies the run by its experiment and seed.
-func (t *trial) identity() (string, error) {
+// identity identifies the run by its experiment and seed. Where inputs have digests, which
+// identifyInputs compares, their paths do not count.
+func (t *trial) identity() (_ string, err error) {
 	x := *t.x
 	x.Personalise = nil // it changes no round
+	var settings any = &x
+	if t.result.Inputs != nil {
+		if settings, err = inputs.Settings(&x, t.result.Inputs, inputs.Unnamed); err != nil {
+			return "", err
+		}
+	}
 	b, err := json.Marshal(struct {
-		Experiment *Experiment
+		Experiment any
 		Seed       uint64
-	}{&x, t.cfg.Seed})
+	}{settings, t.cfg.Seed})
 	if err != nil {
 		return "", err
 	}

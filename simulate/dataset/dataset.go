@@ -106,6 +106,9 @@ type Dataset struct {
 	ValidationHas    [][]int32 // as TestHas
 	ValidationOwners []int32   // as TestOwners
 
+	// of the files that a Loader read, as in simulate.Result.Inputs; nil for other data
+	Digests map[string]string
+
 	// of the natural column's groups; nil if unknown or in the schema
 	names []string
 	// nil unless the examples have only their labels yet

@@ -1,6 +1,7 @@
 package dataset
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -69,9 +70,14 @@ func (l *Loader) LoadRows(s DataSettings, seed uint64) (*Dataset, error) {
 	}
 	one := l.loading(key)
 	one.once.Do(func() {
-		if one.set, one.err = entry.read(l, s, seed); one.err == nil {
-			one.err = one.set.Check()
+		digests, unreadable := entry.publishedDigests(s)
+		if one.set, one.err = entry.read(l, s, seed); one.err != nil {
+			return
 		}
+		if digests != nil {
+			one.set.Digests = digests
+		}
+		one.err = cmp.Or(unreadable, one.set.Check())
 	})
 	if one.err != nil {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", s.Name, one.err))

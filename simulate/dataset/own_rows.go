@@ -23,6 +23,7 @@ func rows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 	if own.format, own.how, err = s.Read.How(); err != nil {
 		return nil, setting.In("read", err)
 	}
+	digests := fileDigests(s, schema)
 	found, lines := &rowsWithOwners{schema: schema, natural: s.By}, []int(nil)
 	if found.all, lines, err = own.read(l, "path", s.Path); err != nil {
 		return nil, err
@@ -43,10 +44,16 @@ func rows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			found.owners, found.names = append(found.owners, more...), names
 		}
 	}
+	found.addRowDigests(digests)
 	if err := l.encode(schema, slices.Concat(found.all, found.test)); err != nil {
 		return nil, err
 	}
-	return found.divide(seed)
+	d, err := found.divide(seed)
+	if err != nil {
+		return nil, err
+	}
+	d.Digests = digests
+	return d, nil
 }
 
 // encode puts vectors in place of the texts of columns with an encoder.

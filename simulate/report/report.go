@@ -9,15 +9,15 @@ package report
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
-	"path/filepath"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
 
+	"choir.example/internal/inputs"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )
@@ -36,8 +36,8 @@ type Report struct {
 	doubts []string
 }
 
-// Doubts lists runs with the same setup and seed but different models. One of them counts, the
-// other is left out.
+// Doubts lists warnings: of runs with the same setup and seed but different models, of which only
+// one counts; of updates that were clipped; and of inputs that cannot be verified.
 func (r *Report) Doubts() []string { return r.doubts }
 
 // Setup is an experiment's settings with all runs of it, one for each seed.
@@ -47,31 +47,54 @@ type Setup struct {
 	values map[string]string
 }
 
-// New orders runs by experiment, then by changed settings, then by seed.
+// New orders runs by experiment, then by changed settings, then by seed. It tells data and trainers
+// apart by Result.Inputs, or by their paths if a result has none, and own parts by their types and
+// fields. It reads those fields, so no running experiment may write to them.
 func New(runs []Run) *Report {
+	r, names := &Report{}, inputNames(runs)
+	for _, s := range setupsOf(runs, names, false) {
+		if dirsDiffer(s.Runs) {
+			r.Setups = append(r.Setups, setupsOf(s.Runs, names, true)...)
+		} else {
+			r.Setups = append(r.Setups, s)
+		}
+	}
+	r.name()
+	slices.SortFunc(r.Setups, func(a, b *Setup) int { return natural(a.Label, b.Label) })
+	for _, s := range r.Setups {
+		s.Runs = slices.CompactFunc(s.Runs,
+			func(a, b Run) bool { return r.twice(s.Label, a.Result, b.Result) })
+		if slices.ContainsFunc(s.Runs, func(run Run) bool { return run.Result.Saturated > 0 }) {
+			r.doubts = append(r.doubts,
+				s.Label+": compression.range is too small, so updates were clipped; set a larger range")
+		}
+	}
+	r.warnOfInputs()
+	return r
+}
+
+// setupsOf groups runs by their settings and inputs, and with byDir by the trainer's directory.
+func setupsOf(runs []Run, names map[input]string, byDir bool) []*Setup {
 	bySetup := map[string]*Setup{}
 	for _, r := range runs {
-		values := flat(&r.Experiment)
+		digests := r.Result.Inputs
+		values := flat(&r.Experiment, digests,
+			func(key, path string) string { return names[input{key, digests[key], path}] })
 		values["fidelity"] = string(r.Result.Fidelity)
+		if byDir {
+			values["trainer.dir"] = r.Experiment.Trainer.Dir
+		}
 		key := keyOf(values)
 		if bySetup[key] == nil {
 			bySetup[key] = &Setup{values: values}
 		}
 		bySetup[key].Runs = append(bySetup[key].Runs, r)
 	}
-	r := &Report{}
 	for _, s := range bySetup {
 		slices.SortStableFunc(s.Runs,
 			func(a, b Run) int { return cmp.Compare(a.Result.Seed, b.Result.Seed) })
-		r.Setups = append(r.Setups, s)
 	}
-	r.name()
-	for _, s := range r.Setups {
-		s.Runs = slices.CompactFunc(s.Runs,
-			func(a, b Run) bool { return r.twice(s.Label, a.Result, b.Result) })
-	}
-	slices.SortFunc(r.Setups, func(a, b *Setup) int { return natural(a.Label, b.Label) })
-	return r
+	return slices.Collect(maps.Values(bySetup))
 }
 
 // twice reports whether two runs are the same run repeated.
@@ -87,44 +110,19 @@ func (r *Report) twice(label string, a, b *simulate.Result) bool {
 // Name returns the experiment's name.
 func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 
-// unlike has the keys that may differ between runs of one setup: seeds, and where a machine keeps
-// its data.
-var unlike = []string{"seeds", "data.path", "data.schema", "source"}
-
-// flat returns an experiment as dotted keys and values.
-func flat(x *simulate.Experiment) map[string]string {
-	b, err := json.Marshal(x)
+// flat returns an experiment as dotted keys and values, with names for its inputs. It leaves out
+// what may differ between runs of one setup.
+func flat(
+	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
+) map[string]string {
+	values, err := inputs.Settings(x, digests, name)
 	if err != nil {
 		panic(err) // numbers and texts always encode
 	}
-	var tree any
-	if err := json.Unmarshal(b, &tree); err != nil {
-		panic(err)
-	}
-	out := map[string]string{}
-	flatten("", tree, out)
-	for _, key := range unlike {
-		delete(out, key)
-	}
-	if file := out["data.test"]; file != "" {
-		out["data.test"] = filepath.Base(file)
-	}
-	return out
-}
-
-func flatten(key string, v any, into map[string]string) {
-	if m, ok := v.(map[string]any); ok {
-		for k, v := range m {
-			flatten(strings.TrimPrefix(key+"."+k, "."), v, into)
-		}
-		return
-	}
-	if text, ok := v.(string); ok {
-		into[key] = text
-		return
-	}
-	b, _ := json.Marshal(v) // b came from JSON
-	into[key] = string(b)
+	delete(values, "seeds")
+	delete(values, "source")
+	addOwnParts(x.Own, values)
+	return values
 }
 
 func keyOf(values map[string]string) string {

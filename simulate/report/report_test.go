@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/inputs"
 	"choir.example/internal/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
@@ -46,7 +47,13 @@ func TestSeedsAreOneSetup(t *testing.T) {
 	x, elsewhere := two(.1, 1), two(.1, 1)
 	x.Seeds, x.Data.Path = []uint64{0}, "/here"
 	elsewhere.Seeds, elsewhere.Data.Path = []uint64{1}, "/there"
-	r := New([]Run{run(elsewhere, 1, .2, .6), run(x, 0, .4, .5), run(two(.3, 1), 0, .1)})
+	faster := two(.3, 1)
+	faster.Data.Path = "/here"
+	runs := []Run{run(elsewhere, 1, .2, .6), run(x, 0, .4, .5), run(faster, 0, .1)}
+	for _, r := range runs {
+		r.Result.Inputs = map[string]string{"data.path": "the same"}
+	}
+	r := New(runs)
 	if len(r.Setups) != 2 || r.Setups[0].Label != "two learning_rate=0.1" ||
 		r.Setups[1].Label != "two learning_rate=0.3" {
 		t.Fatalf("%d setups: %+v", len(r.Setups), r.Setups)
@@ -375,7 +382,8 @@ func TestLabelsOfStrategies(t *testing.T) {
 		for _, s := range strategies {
 			x := simulate.Experiment{Name: "x"}
 			x.Strategy = s
-			r.Setups = append(r.Setups, &Setup{Runs: []Run{{Experiment: x}}, values: flat(&x)})
+			r.Setups = append(r.Setups, &Setup{Runs: []Run{{Experiment: x}},
+				values: flat(&x, nil, inputs.Unnamed)})
 		}
 		r.name()
 		if got := r.Setups[0].Label + ", " + r.Setups[1].Label; got != want {

@@ -59,6 +59,7 @@ func openDirectory(
 	case bytes.Equal(have, want):
 	case bytes.Equal(have, earlier): // its program knew only plain clipping
 		*x = *withClipping(*x, mechanism.PlainClipping)
+	case d.relocatedInputs(x, fidelity) != nil: // the run compares their content
 	default:
 		return nil, nil, nil, cli.WithHint(fmt.Errorf("%s contains another run", path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
@@ -119,11 +120,15 @@ func hasRun(path string) bool {
 	return err == nil
 }
 
-// experimentText writes everything that a run depends on: the experiment with the run's seed, and
-// the fidelity in a comment.
+// experimentText writes the settings of a run: the experiment with the run's seed, and the fidelity
+// in a comment.
 func experimentText(x *simulate.Experiment, fidelity simulate.Fidelity) ([]byte, error) {
 	text, err := yamlfile.Encode(*x)
-	return append([]byte(fmt.Sprintf("# run with --fidelity %s\n", fidelity)), text...), err
+	return append(fidelityLine(fidelity), text...), err
+}
+
+func fidelityLine(fidelity simulate.Fidelity) []byte {
+	return fmt.Appendf(nil, "# run with --fidelity %s\n", fidelity)
 }
 
 // withoutPersonal leaves out personalise: true, which changes no round. So the directories of
@@ -236,9 +241,9 @@ func (d *directory) describeStart(start *simulate.Snapshot, rounds int) string {
 	return "there is no snapshot yet, so it starts again"
 }
 
-// restore reads the snapshot and the rounds before it. With fidelity system, a snapshot is useless
-// without the coordinators and nodes.
-func (d *directory) restore() (*simulate.Snapshot, error) {
+// readSnapshot reads the snapshot; nil if there is none. With fidelity system, a snapshot is
+// useless without the coordinators and nodes.
+func (d *directory) readSnapshot() (*simulate.Snapshot, error) {
 	if d.system && !simulate.Founded(d.file(FederationName)) {
 		return nil, nil
 	}
@@ -250,18 +255,30 @@ func (d *directory) restore() (*simulate.Snapshot, error) {
 		return nil, err
 	}
 	defer f.Close()
-	cure := fmt.Sprintf("remove %s and %s; the run then starts again and gives the same result",
-		d.file(snapshotName), d.file(linesName))
 	s, err := simulate.ReadSnapshot(f)
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("%s: %w", f.Name(), err), cure)
+		return nil, cli.WithHint(fmt.Errorf("%s: %w", f.Name(), err), d.restartHint())
+	}
+	return s, nil
+}
+
+func (d *directory) restartHint() string {
+	return fmt.Sprintf("remove %s and %s; the run then starts again and gives the same result",
+		d.file(snapshotName), d.file(linesName))
+}
+
+// restore reads the snapshot and the rounds before it.
+func (d *directory) restore() (*simulate.Snapshot, error) {
+	s, err := d.readSnapshot()
+	if s == nil {
+		return nil, err
 	}
 	if d.points, err = readPoints(d.file(linesName)); err != nil {
-		return nil, cli.WithHint(err, cure)
+		return nil, cli.WithHint(err, d.restartHint())
 	}
 	if len(d.points) < s.Round {
 		return nil, cli.WithHint(fmt.Errorf("%s ends after round %d, but the snapshot is from round %d",
-			d.file(linesName), len(d.points), s.Round), cure)
+			d.file(linesName), len(d.points), s.Round), d.restartHint())
 	}
 	d.points = d.points[:s.Round]
 	return s, nil

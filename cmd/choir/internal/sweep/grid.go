@@ -28,8 +28,10 @@ type Flags struct {
 // Cell is one run of a sweep.
 type Cell struct {
 	Experiment simulate.Experiment    // with one seed
+	settings   [sha256.Size]byte      // digest of the experiment and the fidelity
 	dir        string                 // name of its directory in the sweep's
 	from       *experimentfile.Source // shared by all seeds
+	inputs     map[string]string      // digests, if FindRuns has computed them
 }
 
 // maxCells is the largest sweep. More cells are probably a mistake.
@@ -49,7 +51,7 @@ func (f *Flags) Cells(fidelity simulate.Fidelity) (all []Cell, err error) {
 	if err != nil {
 		return nil, err
 	}
-	names := map[string]bool{}
+	seen := map[[sha256.Size]byte]bool{}
 	for _, name := range experiments {
 		for _, combination := range combinations {
 			from := experimentfile.Flags{Experiment: name, Set: f.Set}.Source()
@@ -67,11 +69,12 @@ func (f *Flags) Cells(fidelity simulate.Fidelity) (all []Cell, err error) {
 					return nil, err
 				}
 				c.from = from
-				if names[c.dir] {
+				if seen[c.settings] {
 					return nil, cli.Usage(fmt.Sprintf("the sweep has %s %s with seed %d twice", x.Name,
-						combination.text, seed), "remove the value or the seed that is given twice")
+						combination.text, seed),
+						"remove the value or the seed that is given twice, or a flag that overrides another")
 				}
-				names[c.dir] = true
+				seen[c.settings] = true
 				if all = append(all, c); len(all) > maxCells {
 					return nil, cli.Usage(fmt.Sprintf("the sweep has more than %d cells", maxCells),
 						"use fewer values")
@@ -110,7 +113,7 @@ func seedsOf(x *simulate.Experiment, asked []uint64) []uint64 {
 }
 
 // newCell makes a cell. The name of its directory has the experiment, the values and the seed, and
-// a digest of everything that the run depends on.
+// a digest of all settings.
 func newCell(
 	x simulate.Experiment, seed uint64, fidelity simulate.Fidelity, values string,
 ) (Cell, error) {
@@ -124,7 +127,7 @@ func newCell(
 	if len(name) > 80 {
 		name = name[:80]
 	}
-	return Cell{Experiment: x,
+	return Cell{Experiment: x, settings: sum,
 		dir: fmt.Sprintf("%s_seed-%d_%s", name, seed, hex.EncodeToString(sum[:4]))}, nil
 }
 
@@ -206,7 +209,26 @@ func (f *Flags) combinations() ([]combination, error) {
 				"use fewer values")
 		}
 	}
+	for _, c := range all {
+		if err := c.checkKeys(); err != nil {
+			return nil, err
+		}
+	}
 	return all, nil
+}
+
+// checkKeys refuses a combination that sets a key twice, because only the last value would count.
+func (c combination) checkKeys() error {
+	flags := map[string]string{} // by key
+	for _, change := range c.changes {
+		key, _, _ := strings.Cut(change.Text, "=")
+		if key = strings.TrimSpace(key); flags[key] != "" {
+			return cli.Usage(fmt.Sprintf("%s and %s both set %s", flags[key], change.Flag, key),
+				fmt.Sprintf("give all its values in one flag: --grid %s=V1,V2", key))
+		}
+		flags[key] = change.Flag
+	}
+	return nil
 }
 
 // with returns the combination with one more change.

@@ -107,8 +107,14 @@ func WriteReport(dir string, r *report.Report) (f reportFiles, err error) {
 		return path
 	}
 	f.Page, f.Table = write(pageName, page.Bytes()), write("results.csv", table.Bytes())
+	taken := map[string]bool{} // labels that differ may give the same file name
 	for _, figure := range slices.Concat(r.Figures(), r.Grids(), r.Partitions()) {
-		f.Figures = append(f.Figures, write(figure.File+".svg", []byte(plot.File(figure.SVG))))
+		name := figure.File
+		for n := 2; taken[name]; n++ {
+			name = fmt.Sprintf("%s-%d", figure.File, n)
+		}
+		taken[name] = true
+		f.Figures = append(f.Figures, write(name+".svg", []byte(plot.File(figure.SVG))))
 	}
 	return f, err
 }

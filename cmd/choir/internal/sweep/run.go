@@ -28,6 +28,7 @@ type Run struct {
 	Fidelity   simulate.Fidelity
 	workers    int // 0 means one for each core
 	Loader     *dataset.Loader
+	Version    cli.Version
 	Dir        string // empty if no files are kept
 	Resume     bool
 	Model      bool // whether to keep the model in Dir
@@ -38,6 +39,8 @@ type Run struct {
 	Progress func(first int, p simulate.Point) // first is the first round of this process
 	Restored func(p simulate.Point)            // gets the rounds before that one; may be nil
 
+	inputs  map[string]string // digests of the present inputs; nil if they are not known yet
+	skipped bool              // whether Do found the run finished
 	points  []simulate.Point
 	picture *partition.Picture
 }
@@ -105,7 +108,7 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 	}
 	r, err := simulate.Run(ctx, o.Experiment, cfg)
 	if r == nil && o.Dir != "" {
-		err = errors.Join(err, d.abandon()) // it was refused, so there is nothing to continue
+		err = errors.Join(o.explainChange(err), d.abandon()) // it was refused before its next round
 	}
 	if errors.Is(err, federation.ErrFederation) && o.Dir != "" {
 		err = cli.WithHint(err,
@@ -115,7 +118,8 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 	if err != nil && (r == nil || r.Diverged == "") {
 		return nil, err
 	}
-	o.points = d.points
+	o.warnIfUnverified(r, talk)
+	r.Version, o.points = string(o.Version), d.points
 	p, failed := simulate.Picture(o.Experiment, simulate.RunConfig{Seed: cfg.Seed, Loader: o.Loader})
 	err = errors.Join(err, failed)
 	if failed == nil {
@@ -129,7 +133,16 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 
 // finished returns the result of a run that has already finished.
 func (o *Run) finished(r *simulate.Result, talk io.Writer) (*simulate.Result, error) {
-	fmt.Fprintf(talk, "%s: already finished\n", o.Dir)
+	if err := o.checkInputs(r); err != nil {
+		return nil, o.explainChange(err)
+	}
+	o.skipped = true
+	o.warnIfUnverified(r, talk)
+	by := ""
+	if r.Version != "" && r.Version != string(o.Version) {
+		by = " by choir " + r.Version
+	}
+	fmt.Fprintf(talk, "%s: already finished%s\n", o.Dir, by)
 	if err := r.Err(); err != nil {
 		return r, fmt.Errorf("experiment %s: %w", r.Name, err)
 	}

@@ -23,6 +23,7 @@ import (
 type Sweep struct {
 	Dir      string
 	Fidelity simulate.Fidelity
+	Version  cli.Version
 	Meter    *cli.Meter
 	Total    int // cells
 	rounds   int // of all cells
@@ -34,9 +35,11 @@ type Sweep struct {
 	finishedCells  int        // cells that are done or failed
 	finishedRounds int        // finished rounds
 	// finished rounds that took no time: from an earlier sweep, or after a target was reached
-	savedRounds int
-	Runs        []report.Run
-	Failed      []FailedCell
+	savedRounds  int
+	Runs         []report.Run
+	Failed       []FailedCell
+	Skipped      int // cells that were finished before
+	OtherVersion int // those of them that another version of choir finished
 }
 
 // FailedCell is a cell that did not finish.
@@ -129,7 +132,7 @@ func (s *Sweep) runCell(ctx context.Context, c Cell) {
 	behind := 0 // rounds
 	one := Run{
 		Experiment: c.Experiment, Fidelity: s.Fidelity, workers: s.workers, Loader: s.Loader,
-		Dir: filepath.Join(s.Dir, c.dir), Resume: true,
+		Dir: filepath.Join(s.Dir, c.dir), Resume: true, Version: s.Version, inputs: c.inputs,
 		Progress: func(first int, p simulate.Point) {
 			s.addRounds(p.Round-behind, max(first-1-behind, 0))
 			behind = p.Round
@@ -145,6 +148,12 @@ func (s *Sweep) runCell(ctx context.Context, c Cell) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.finishedCells++
+	if one.skipped {
+		s.Skipped++
+		if r.Version != string(s.Version) {
+			s.OtherVersion++
+		}
+	}
 	if err == nil || diverged {
 		var run *report.Run
 		if run, err = readRun(one.Dir); err == nil {

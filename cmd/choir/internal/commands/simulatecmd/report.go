@@ -27,7 +27,7 @@ func (reportCommand) Help() string {
 Unfinished runs are named and left out.
 
 With -o json it prints one object with the keys report, csv, figures (paths), setups (a list of
-setup, seeds, accuracy, least and most) and unfinished (paths).
+setup, seeds, accuracy, least and most), unfinished (paths) and warnings.
 
 Example: choir simulate report sweep-a sweep-b --out all`
 }
@@ -58,6 +58,7 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 		return cli.PrintJSON(t.Out, map[string]any{
 			"report": files.Page, "csv": files.Table, "figures": files.Figures, "setups": setupsFound(r),
 			"unfinished": append([]string{}, unfinished...),
+			"warnings":   append([]string{}, r.Doubts()...),
 		})
 	}
 	if err := printSetups(t.Out, r); err != nil {

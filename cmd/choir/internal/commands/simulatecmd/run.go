@@ -39,7 +39,7 @@ With --out, DIR gets these files: experiment.yaml, all settings of the run; roun
 rounds.csv, a line for each round; report.html; result.json; and model.safetensors, the last
 or best model, which choir model export takes. --resume continues a run that was stopped: from its
 last snapshot, or, with fidelity system, with its coordinators and nodes, which stay in DIR until
-the run has finished.
+the run has finished. It refuses a run whose data, first model or trainer have changed.
 
 If the numbers diverge, the run ends early and exits 1. It keeps the rounds before that one, and
 --resume does not try again.
@@ -53,6 +53,7 @@ With -o json it prints one object with the keys
   rounds_to: the first round that reached each accuracy of evaluation.rounds_to
   series: a list of round, accuracy, loss and model_digest of measured rounds
   report: the path of the page
+  inputs, version: the SHA-256 of each input, and choir's version
   privacy: epsilon, epsilon_pld, delta and noise_multiplier of a private run
   chance: true if the last model is no better than guessing by class frequency
   released_round, validated, validation, notes: with stop_early or release: best,
@@ -65,7 +66,7 @@ Example: choir simulate run quick --set local.learning_rate=0.05 --set rounds=30
 }
 
 // Run runs the experiment.
-func (c *runCommand) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.Resume && c.Out == "" {
 		return cli.Usage("--resume needs --out, the directory of the run", "")
 	}
@@ -80,7 +81,8 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	x.Seeds = []uint64{c.seed(t.Err, &x)}
 	loader := experimentfile.NewLoader(ctx, t)
 	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
-		Resume: c.Resume, Model: c.Out != "", Attach: loader.Attach, Loader: &loader.Loader}
+		Resume: c.Resume, Model: c.Out != "", Attach: loader.Attach, Loader: &loader.Loader,
+		Version: version}
 	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	x, err = simulate.Resolve(x,
 		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: early.Begin})

@@ -27,7 +27,8 @@ type sweepCommand struct {
 // Help is the text of --help.
 func (sweepCommand) Help() string {
 	return `Runs every combination of values with every seed; each run is a cell. Run the same command again
-after an interruption: finished cells are skipped and stopped ones continue. Cells with invalid
+after an interruption: finished cells are skipped and stopped ones continue. If their data, first
+model or trainer have changed, the sweep names the files and runs nothing. Cells with invalid
 settings are reported before the first one starts. Neither they nor cells that diverge stop the
 others, but the exit code is 1. choir simulate report shows the results at any time.
 
@@ -36,14 +37,15 @@ Jobs (JOB_COMPLETION_INDEX with JOB_COMPLETIONS) and Slurm arrays (SLURM_ARRAY_T
 share by themselves; deploy/kubernetes/sweep.yaml and deploy/slurm/sweep.sbatch are ready to use.
 Shares may write to one directory or to several: choir simulate report takes any number.
 
-With -o json it prints one object with the keys cells, share and done (counts), failed (a list of
-cell and reason), setups (as choir simulate report prints them) and report, the path of the page.
+With -o json it prints one object with the keys cells, share, done and skipped (counts), failed (a
+list of cell and reason), setups and warnings (as choir simulate report prints them) and report, the
+path of the page.
 
 Example: choir simulate sweep quick --grid local.learning_rate=0.03,0.1,0.3 --grid local.epochs=1,2 --seeds 0-2 --out rates`
 }
 
 // Run runs this machine's share.
-func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.Parallel < 0 || c.Parallel > 1024 {
 		return cli.Usage(fmt.Sprintf("--parallel is %d, want 1 to 1024", c.Parallel), "")
 	}
@@ -62,12 +64,15 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if share.Of > 1 {
 		fmt.Fprintf(t.Err, "%s: %d of %d cells (%s)\n", share, len(mine), len(all), share.From)
 	}
-	s := &sweep.Sweep{Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
+	s := &sweep.Sweep{Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity), Version: version,
 		Meter: cli.NewMeter(t.Err, "sweep"), Total: len(mine),
 		Loader: &experimentfile.NewLoader(ctx, t).Loader}
 	left := s.Check(ctx, mine, cli.NewStages(t.Err, "sweep"))
 	refused := len(s.Failed)
 	printFailed(t.Err, s.Failed)
+	if err := s.FindRuns(ctx, left); err != nil {
+		return err
+	}
 	s.Divide(c.Parallel, len(left))
 	s.Run(ctx, left)
 	s.Meter.Finish()
@@ -75,6 +80,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return cli.WithHint(fmt.Errorf("interrupted; %d of %d cells are finished", len(s.Runs),
 			len(mine)), "run the same command again to continue")
 	}
+	printSkipped(t.Err, s)
 	if err := c.answer(t.Out, s, len(all), len(mine)); err != nil {
 		return err
 	}
@@ -109,8 +115,9 @@ func (c *sweepCommand) answer(out io.Writer, s *sweep.Sweep, cells, share int) e
 	}
 	if c.JSON() {
 		return cli.PrintJSON(out, map[string]any{
-			"cells": cells, "share": share, "done": len(s.Runs),
+			"cells": cells, "share": share, "done": len(s.Runs), "skipped": s.Skipped,
 			"failed": append([]sweep.FailedCell{}, s.Failed...), "setups": setupsFound(r), "report": page,
+			"warnings": append([]string{}, r.Doubts()...),
 		})
 	}
 	if err := printSetups(out, r); err != nil || page == "" {
@@ -118,6 +125,18 @@ func (c *sweepCommand) answer(out io.Writer, s *sweep.Sweep, cells, share int) e
 	}
 	_, err := fmt.Fprintf(out, "page: %s\n", page)
 	return err
+}
+
+// printSkipped says how many cells were finished before.
+func printSkipped(w io.Writer, s *sweep.Sweep) {
+	if s.Skipped == 0 {
+		return
+	}
+	fmt.Fprintf(w, "skipped %d of %s: already finished", s.Skipped, format.Count(s.Total, "cell"))
+	if s.OtherVersion > 0 {
+		fmt.Fprintf(w, ", %d by another version of choir", s.OtherVersion)
+	}
+	fmt.Fprintln(w)
 }
 
 // printFailed prints why cells failed, each reason once.

@@ -1,0 +1,164 @@
+package sweep
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/format"
+	"choir.example/internal/inputs"
+	"choir.example/internal/mechanism"
+	"choir.example/simulate"
+)
+
+// FindRuns compares the cells' inputs with those of their earlier runs, and refuses the sweep if
+// any changed. A cell without a directory takes over a run of the same inputs at other paths.
+func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
+	entries, _ := os.ReadDir(s.Dir) // if it cannot be read, each cell reports that
+	found := map[string][]string{}  // directories by their name without the digest
+	for _, e := range entries {
+		found[withoutDigest(e.Name())] = append(found[withoutDigest(e.Name())], e.Name())
+	}
+	bySetup := map[*experimentfile.Source]map[string]string{}
+	var stale, changes []string
+	for i := range cells {
+		c := &cells[i]
+		similar := found[withoutDigest(c.dir)]
+		if similar == nil || ctx.Err() != nil {
+			continue
+		}
+		if _, known := bySetup[c.from]; !known {
+			// After an error the cell has no digests, and its run reports the error.
+			bySetup[c.from], _ = simulate.Inputs(c.Experiment,
+				simulate.RunConfig{Seed: c.Experiment.Seeds[0], Loader: s.Loader})
+		}
+		if c.inputs = bySetup[c.from]; c.inputs == nil {
+			continue
+		}
+		if !slices.Contains(similar, c.dir) {
+			s.takeOver(c, similar, cells)
+			continue
+		}
+		earlier := s.directory(c.dir).recordedInputs()
+		var changed *inputs.Changed
+		if earlier != nil && errors.As(inputs.Compare(&c.Experiment, earlier, c.inputs), &changed) {
+			stale, changes = append(stale, c.dir), append(changes, changed.Inputs...)
+		}
+	}
+	if stale == nil {
+		return nil
+	}
+	slices.Sort(changes)
+	const shown = 10
+	count := format.Count(len(stale), "cell")
+	if len(stale) > shown {
+		stale = append(stale[:shown], "…")
+	}
+	return cli.WithHint(fmt.Errorf("%s changed since %s ran in %s: %s",
+		strings.Join(slices.Compact(changes), ", "), count, s.Dir, strings.Join(stale, ", ")),
+		"choose another --out, or move the directories of these cells away to run them again")
+}
+
+// directory returns the directory of a cell, for reading.
+func (s *Sweep) directory(name string) *directory {
+	return &directory{path: filepath.Join(s.Dir, name), system: s.Fidelity == simulate.System}
+}
+
+// withoutDigest cuts the digest from the name of a cell's directory.
+func withoutDigest(name string) string { return name[:strings.LastIndexByte(name, '_')+1] }
+
+// takeOver gives a cell the first of the directories that has its run, with the same inputs at
+// other paths, and that belongs to no other cell.
+func (s *Sweep) takeOver(c *Cell, names []string, cells []Cell) {
+	for _, name := range names {
+		if maps.Equal(s.directory(name).relocatedInputs(&c.Experiment, s.Fidelity), c.inputs) &&
+			!slices.ContainsFunc(cells, func(other Cell) bool { return other.dir == name }) {
+			c.dir = name
+			return
+		}
+	}
+}
+
+// recordedInputs returns the digests in the run's result or snapshot. It returns nil if there are
+// none; opening the directory reports damaged files.
+func (d *directory) recordedInputs() map[string]string {
+	if r, _ := readResult(d.file(resultName)); r != nil {
+		return r.Inputs
+	}
+	if s, _ := d.readSnapshot(); s != nil {
+		return s.Result.Inputs
+	}
+	return nil
+}
+
+// relocatedInputs returns the recorded digests if the run's experiment differs from x only in the
+// paths of its inputs, and nil otherwise.
+func (d *directory) relocatedInputs(
+	x *simulate.Experiment, fidelity simulate.Fidelity,
+) map[string]string {
+	var earlier simulate.Experiment
+	text, _ := os.ReadFile(d.file(experimentName))
+	if !bytes.HasPrefix(text, fidelityLine(fidelity)) ||
+		yamlfile.Read(d.file(experimentName), &earlier) != nil {
+		return nil
+	}
+	// A trainer may read files without a digest from its directory. So a directory that still exists
+	// was not moved, and may be another experiment.
+	if earlier.Trainer.Dir != x.Trainer.Dir {
+		if _, err := os.Stat(earlier.Trainer.Dir); !errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+	}
+	digests := d.recordedInputs()
+	have, err1 := inputs.Settings(&earlier, digests, inputs.Unnamed)
+	want, err2 := inputs.Settings(withClipping(*x, mechanism.CalibratedClipping), digests,
+		inputs.Unnamed)
+	if err1 != nil || err2 != nil || !maps.Equal(have, want) {
+		return nil
+	}
+	return digests
+}
+
+// checkInputs returns an *inputs.Changed if a finished run read other inputs than there are now.
+func (o *Run) checkInputs(done *simulate.Result) (err error) {
+	if done.Inputs == nil {
+		return nil
+	}
+	now := o.inputs
+	if now == nil {
+		now, err = simulate.Inputs(o.Experiment,
+			simulate.RunConfig{Seed: o.Experiment.Seeds[0], Loader: o.Loader, Stage: o.Stage})
+		if err != nil {
+			return err
+		}
+	}
+	return inputs.Compare(&o.Experiment, done.Inputs, now)
+}
+
+// explainChange adds a hint to the error for changed inputs.
+func (o *Run) explainChange(err error) error {
+	if !errors.As(err, new(*inputs.Changed)) {
+		return err
+	}
+	return cli.WithHint(err,
+		fmt.Sprintf("choose another --out, or move %s away to run it again", o.Dir))
+}
+
+// warnIfUnverified says so if a run reads files, and began without recording their digests.
+func (o *Run) warnIfUnverified(r *simulate.Result, talk io.Writer) {
+	if r.Inputs == nil && len(inputs.Paths(&o.Experiment, nil)) > 0 {
+		fmt.Fprintf(talk, "%s: the inputs are unverified: the run has no digests of its files, "+
+			"so changes to them go unnoticed\n", o.Experiment.Name)
+	}
+}

@@ -1,0 +1,107 @@
+package dataset
+
+import (
+	"bufio"
+	"compress/gzip"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"choir.example/internal/inputs"
+	"choir.example/model/data"
+)
+
+// Files are hashed before they are read. If one changes in between, the next comparison then
+// reports a change; in the other order it would accept results of the old content.
+
+// publishedDigests returns the digests of a published data set. It returns nil for other data, and
+// for a pipe.
+func (e entry) publishedDigests(s DataSettings) (map[string]string, error) {
+	var paths []string
+	for _, name := range e.files {
+		if !exists(filepath.Join(s.Path, name)) {
+			name += ".gz"
+		}
+		paths = append(paths, filepath.Join(s.Path, name))
+	}
+	if e.files == nil && s.Schema == "" && inputs.IsFile(s.Path) {
+		paths = []string{s.Path}
+	}
+	if paths == nil {
+		return nil, nil
+	}
+	digest, err := inputs.Digest(func(w io.Writer) error {
+		for _, path := range paths {
+			n, err := copyUnzipped(w, path)
+			if err != nil {
+				return fmt.Errorf("%s: %w", path, err)
+			}
+			fmt.Fprint(w, n) // marks where the file ends
+		}
+		return nil
+	})
+	return map[string]string{inputs.Data: digest}, err
+}
+
+// copyUnzipped copies a file, and decompresses gzip.
+func copyUnzipped(w io.Writer, path string) (int64, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	r := bufio.NewReader(f)
+	if magic, _ := r.Peek(2); string(magic) != "\x1f\x8b" {
+		return io.Copy(w, r)
+	}
+	plain, err := gzip.NewReader(r)
+	if err != nil {
+		return 0, err
+	}
+	return io.Copy(w, plain)
+}
+
+// fileDigests returns the digests of a schema, of its encoders, and of the files of rows. It leaves
+// out what is spread over several files, such as images; addRowDigests adds that.
+func fileDigests(s DataSettings, schema *data.Schema) map[string]string {
+	digests, encoders := map[string]string{}, ""
+	plain := *schema
+	plain.Columns = slices.Clone(schema.Columns)
+	for i := range plain.Columns {
+		if c := &plain.Columns[i]; c.Encoder != "" {
+			encoders += fmt.Sprintln(c.Name, c.Digest)
+			c.Encoder, c.Digest, c.Dim = "", "", 0
+		}
+	}
+	digests[inputs.Schema] = inputs.Bytes(plain.Encode())
+	if encoders != "" {
+		digests[inputs.Encoder] = inputs.Bytes([]byte(encoders))
+	}
+	for key, path := range map[string]string{inputs.Data: s.Path, inputs.Test: s.Test} {
+		if inputs.IsFile(path) && schema.ImageInput() == "" {
+			digests[key], _ = inputs.File(path) // reading the rows reports the error
+		}
+	}
+	return digests
+}
+
+// addRowDigests adds the digests that fileDigests left out, from the rows and their owners.
+func (r *rowsWithOwners) addRowDigests(digests map[string]string) {
+	split := min(len(r.all), len(r.owners))
+	add := func(key string, rows []data.Row, owners []int32) {
+		if rows == nil || digests[key] != "" {
+			return
+		}
+		digests[key], _ = inputs.Digest(func(w io.Writer) error { // numbers always encode
+			for _, row := range rows {
+				_ = binary.Write(w, binary.LittleEndian, []float64(row))
+			}
+			return binary.Write(w, binary.LittleEndian, owners)
+		})
+	}
+	add(inputs.Data, r.all, r.owners[:split])
+	add(inputs.Test, r.test, r.owners[split:])
+}

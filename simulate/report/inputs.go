@@ -1,0 +1,123 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/internal/format"
+	"choir.example/internal/inputs"
+)
+
+// input is what a run read under a key of its experiment.
+type input struct {
+	key    string
+	digest string // empty if the run did not record it
+	path   string // empty if the experiment does not name it
+}
+
+// same reports whether two inputs have the same content. Without digests only paths can tell.
+func (a input) same(b input) bool {
+	return a.digest == b.digest && (a.digest != "" || a.path == b.path)
+}
+
+// inputNames names the inputs of all runs. Inputs get the same name if and only if they are the
+// same.
+func inputNames(runs []Run) map[input]string {
+	names := map[input]string{}
+	byKey := map[string][]input{}
+	for i := range runs {
+		digests := runs[i].Result.Inputs
+		for key, path := range inputs.Paths(&runs[i].Experiment, digests) {
+			in := input{key, digests[key], path}
+			if _, seen := names[in]; !seen {
+				names[in], byKey[key] = "", append(byKey[key], in)
+			}
+		}
+	}
+	for _, all := range byKey {
+		slices.SortFunc(all, func(a, b input) int { return cmp.Compare(a.path, b.path) })
+		for _, in := range all {
+			names[in] = all[slices.IndexFunc(all, in.same)].name(all)
+		}
+	}
+	return names
+}
+
+// name returns the shortest end of the path that no other content has. If other content was at the
+// same path, it adds the start of the digest.
+func (a input) name(all []input) string {
+	parts := strings.Split(filepath.ToSlash(a.path), "/")
+	suffix := ""
+	if a.path == "" || slices.ContainsFunc(all,
+		func(b input) bool { return b.path == a.path && !a.same(b) }) {
+		suffix = "@" + cmp.Or(a.digest[:min(8, len(a.digest))], "unverified")
+	}
+	for n := 1; n < len(parts); n++ {
+		end := strings.Join(parts[len(parts)-n:], "/")
+		if !slices.ContainsFunc(all, func(b input) bool {
+			return b.path != a.path && !a.same(b) &&
+				strings.HasSuffix("/"+filepath.ToSlash(b.path), "/"+end)
+		}) {
+			return end + suffix
+		}
+	}
+	return a.path + suffix
+}
+
+// trainerDirs returns the working directories of the runs' trainers, each once.
+func trainerDirs(runs []Run) (dirs []string) {
+	for i := range runs {
+		dirs = append(dirs, runs[i].Experiment.Trainer.Dir)
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
+}
+
+// dirsDiffer reports whether trainers in different directories made different models from one seed.
+// The directories then hold inputs that have no digest, such as the trainer's own data.
+func dirsDiffer(runs []Run) bool {
+	bySeed := map[uint64]*Run{}
+	for i := range runs {
+		r := &runs[i]
+		if other := bySeed[r.Result.Seed]; other != nil &&
+			other.Experiment.Trainer.Dir != r.Experiment.Trainer.Dir &&
+			other.Result.ModelDigest != r.Result.ModelDigest {
+			return true
+		}
+		bySeed[r.Result.Seed] = r
+	}
+	return false
+}
+
+// warnOfInputs lists what the report cannot verify about the origin of its runs.
+func (r *Report) warnOfInputs() {
+	unverified := 0
+	var versions []string
+	for _, s := range r.Setups {
+		for _, run := range s.Runs {
+			if run.Result.Inputs == nil && len(inputs.Paths(&run.Experiment, nil)) > 0 {
+				unverified++
+			}
+			versions = append(versions, cmp.Or(run.Result.Version, "not recorded"))
+		}
+		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
+			r.doubts = append(r.doubts, fmt.Sprintf(
+				"%s: the trainer ran in %d directories, such as %s and %s; its code is the same, "+
+					"but files that it reads by itself were not compared",
+				s.Label, len(dirs), dirs[0], dirs[1]))
+		}
+	}
+	if unverified > 0 {
+		r.doubts = append(r.doubts, fmt.Sprintf(
+			"unverified inputs in %s: without digests, only paths tell files apart, "+
+				"and changes to them go unnoticed", format.Count(unverified, "run")))
+	}
+	slices.Sort(versions)
+	if versions = slices.Compact(versions); len(versions) > 1 {
+		r.doubts = append(r.doubts,
+			"different versions of choir made these runs: "+strings.Join(versions, ", "))
+	}
+}
