@@ -18,24 +18,31 @@ import (
 const tritonClient = `
 import json, sys, numpy, tritonclient.grpc, tritonclient.http
 from tritonclient.utils import InferenceServerException, triton_to_np_dtype
-row = dict(argument.split("=") for argument in sys.argv[3:])
+token = {"authorization": "Bearer " + open(sys.argv[3]).read().strip()}
+row = dict(argument.split("=") for argument in sys.argv[4:])
 rows, read = [row, {**row, "pages": "1"}], {"FP64": float, "BOOL": json.loads, "BYTES": str}
 http = tritonclient.http.InferenceServerClient(sys.argv[1])
 grpc = tritonclient.grpc.InferenceServerClient(sys.argv[2])
-kinds = {i["name"]: i["datatype"] for i in http.get_model_metadata("visit")["inputs"]}
-assert kinds == {i.name: i.datatype for i in grpc.get_model_metadata("visit").inputs}
-assert [m["name"] for m in http.get_model_repository_index()] == ["visit"]
-assert [m.name for m in grpc.get_model_repository_index().models] == ["visit"]
+kinds = {i["name"]: i["datatype"] for i in http.get_model_metadata("visit", headers=token)["inputs"]}
+assert kinds == {i.name: i.datatype for i in grpc.get_model_metadata("visit", headers=token).inputs}
+assert [m["name"] for m in http.get_model_repository_index(headers=token)] == ["visit"]
+assert [m.name for m in grpc.get_model_repository_index(headers=token).models] == ["visit"]
 
-def ask(api, client, model="visit", tensors={}, **options):
+def ask(api, client, model="visit", tensors={}, headers=token, **options):
     inputs = [api.InferInput(name, [2], kinds[name]) for name in row]
     for i, name in zip(inputs, row):
         values = [read[kinds[name]](r[name]) for r in rows]
         i.set_data_from_numpy(numpy.array(values, triton_to_np_dtype(kinds[name])), **tensors)
-    return client.infer(model, inputs, **options).as_numpy("probability").ravel().tolist()
+    reply = client.infer(model, inputs, headers=dict(headers), **options)
+    return reply.as_numpy("probability").ravel().tolist()
 
 for api, client in (tritonclient.http, http), (tritonclient.grpc, grpc):
-    assert client.is_server_live() and client.is_server_ready() and client.is_model_ready("visit")
+    assert client.is_server_live() and client.is_server_ready()
+    assert client.is_model_ready("visit", headers=token)
+    try:
+        sys.exit(f"without the token it answers {ask(api, client, headers={})}")
+    except InferenceServerException as error:
+        assert "http.token" in error.message(), error
     try:
         sys.exit(f"an unknown model answers {ask(api, client, 'other')}")
     except InferenceServerException as error:
@@ -51,7 +58,8 @@ json.dump({
 }, sys.stdout)
 `
 
-// NVIDIA's client gets the answers of choir predict, over HTTP and over gRPC.
+// NVIDIA's client gets the answers of choir predict, over HTTP and over gRPC, from a node that
+// requires the token.
 func TestTritonClient(t *testing.T) {
 	tier.Python.Require(t)
 	t.Parallel()
@@ -60,7 +68,7 @@ func TestTritonClient(t *testing.T) {
 	s.bootstrap()
 	http, grpc := s.move("127.0.0.1:8080"), s.move("127.0.0.1:8090")
 	write(t, s.path("n1.yaml"), "name: n1\ndir: n1\nhttp: "+http+"\ngrpc: "+grpc+
-		"\nhealth: "+s.move("127.0.0.1:9201")+"\n")
+		"\nhealth: "+s.move("127.0.0.1:9201")+"\nrequire_token: true\n")
 	s.enrol("n1")
 	s.generate("n1", 1, 500)
 	s.submitText("visit",
@@ -73,7 +81,8 @@ func TestTritonClient(t *testing.T) {
 		want = append(want, decode[float64](t, strings.Fields(after)[0]))
 	}
 	ask := exec.CommandContext(t.Context(), program,
-		append([]string{"-c", tritonClient, http, grpc}, strings.Fields(session)...)...)
+		append([]string{"-c", tritonClient, http, grpc, s.path("n1/http.token")},
+			strings.Fields(session)...)...)
 	ask.Stderr = t.Output()
 	out, err := ask.Output()
 	if err != nil {

@@ -52,7 +52,7 @@ type Config struct {
 	// adapt releases to this node's rows, and serve that; nil: as their jobs say, but never in a
 	// private job or under a policy of differential privacy
 	Personalise *bool
-	// Report false keeps live quality, drift and the times of imports on the machine. nil is true.
+	// Report false keeps live quality, drift, import times and canary counts here. nil is true.
 	Report *bool
 	Poll   time.Duration // how long a poll waits for work, in [100 ms, 30 s]; default 20 s
 
@@ -63,6 +63,10 @@ type Config struct {
 	// Certificate and Key are PEM files for TLS on the prediction server; set both or neither. Beyond
 	// loopback the server requires the bearer token in Dir/http.token.
 	Certificate, Key string
+
+	// RequireToken makes the prediction server require the bearer token on loopback, too. Health
+	// probes and Node.Handler need none.
+	RequireToken bool
 
 	// Origins are the origins of web pages that may use the prediction server, separated by commas,
 	// such as https://shop.example. It refuses all other pages. Programs other than browsers send no
@@ -119,7 +123,10 @@ func (c Config) Validate() error {
 	return nil
 }
 
-const exactQueries = "exact"
+const (
+	exactQueries = "exact"
+	minPoll      = 100 * time.Millisecond
+)
 
 func (c Config) consent() training.Consent {
 	return training.Consent{Exact: c.Queries == exactQueries,
@@ -134,7 +141,7 @@ func (c Config) check() error {
 		return setting.Errorf("Name",
 			" is %q, want at most 63 of a-z, 0-9, ., _ and -, starting with a letter or digit", c.Name)
 	}
-	if c.Poll < 100*time.Millisecond || c.Poll > 30*time.Second {
+	if c.Poll < minPoll || c.Poll > 30*time.Second {
 		return setting.Errorf("Poll", " is %v, want 100ms to 30s", c.Poll)
 	}
 	if names := model.Variants(); !slices.Contains(names, c.Variant) {
@@ -217,7 +224,7 @@ func (c Config) server() inference.Config {
 	return inference.Config{Dir: c.Dir, HTTP: c.HTTP, GRPC: c.GRPC,
 		Certificate: c.Certificate,
 		Key:         c.Key,
-		Origins:     c.Origins}
+		Origins:     c.Origins, RequireToken: c.RequireToken}
 }
 
 // Deps are what a node needs and does not own.

@@ -9,5 +9,8 @@ dir: /var/lib/choir-node
 # Prediction server, for programs on this machine.
 http: 127.0.0.1:8080
 
+# Answer only programs that send the token from http.token in dir.
+# require_token: true
+
 # Loopback listener for /healthz, /readyz and /metrics.
 health: 127.0.0.1:9201

@@ -13,7 +13,7 @@ import (
 // Who may use the prediction server. On loopback every program on this machine may, but web pages
 // in a browser may not: browsers send the page's origin, and the server answers only the configured
 // ones. It checks the Host header, too, because an attacker's DNS may resolve a name to this
-// machine. Beyond loopback callers need the token.
+// machine. Callers need the token beyond loopback, and with Config.RequireToken on loopback, too.
 
 // admit refuses requests from callers without access, and answers a browser's preflight request. It
 // reports whether there is a request left to handle.
@@ -26,7 +26,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 	if !s.admitPage(w, r) {
 		return false
 	}
-	if s.open && !isProbe(r.URL.Path) && !s.token.opens(r) {
+	if (s.open || s.requireToken) && !isProbe(r.URL.Path) && !s.token.opens(r) {
 		// a probe learns no more than a connection tells
 		s.fail(w, r, failed(failedToken, errToken))
 		return false

@@ -23,6 +23,7 @@ type Config struct {
 	// PEM files for TLS; both or neither, and required beyond loopback
 	Certificate, Key string
 	Origins          string // origins of allowed web pages, separated by commas
+	RequireToken     bool   // callers on loopback need the token, too
 }
 
 // Deps are what a prediction server needs and does not own.

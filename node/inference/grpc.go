@@ -70,13 +70,13 @@ func (g *grpcServer) start() (stop func()) {
 	}
 }
 
-// admit requires the token beyond loopback, except for probes.
+// admit requires the token beyond loopback and with Config.RequireToken, except for probes.
 func (g *grpcServer) admit(
 	ctx context.Context, req any, call *grpc.UnaryServerInfo, answer grpc.UnaryHandler,
 ) (any, error) {
 	probe := call.FullMethod == inference.GRPCInferenceService_ServerLive_FullMethodName ||
 		call.FullMethod == inference.GRPCInferenceService_ServerReady_FullMethodName
-	if g.open && !probe {
+	if (g.open || g.requireToken) && !probe {
 		shown := metadata.ValueFromIncomingContext(ctx, "authorization")
 		if len(shown) != 1 || !g.token.isIn(shown[0]) {
 			if call.FullMethod == inference.GRPCInferenceService_ModelInfer_FullMethodName {

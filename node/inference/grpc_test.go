@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -286,6 +288,56 @@ func TestGRPCReadsGzip(t *testing.T) {
 	if err := c.ask(t.Context(), t, "ModelInfer", bomb,
 		&reply); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a small request that holds much: %v", err)
+	}
+}
+
+// With RequireToken, every route and method but the probes needs the token on loopback.
+func TestRequireTokenOnLoopback(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), HTTP: "127.0.0.1:0", GRPC: "127.0.0.1:0", RequireToken: true}
+	s, c := startGRPC(t, cfg, insecure.NewCredentials())
+	s.Swap(nodetest.Model(t, "toy", 1), 7, [32]byte{})
+	bearer := "Bearer " + string(s.token)
+
+	fill := strings.NewReplacer("{name}", "toy", "{version}", "7", "{table}", "toy", "{$}", "")
+	for _, route := range s.routes() {
+		path := fill.Replace(route.path)
+		for _, credentials := range []string{"", "Bearer wrong"} {
+			w := ask(s.http.Handler, route.method, path, nodetest.Request,
+				setHeader("Authorization", credentials))
+			refused := w.Code == http.StatusUnauthorized && strings.Contains(w.Body.String(), TokenFile)
+			if refused == strings.HasPrefix(path, "/v2/health/") {
+				t.Errorf("%s %s with %q: %d %s", route.method, path, credentials, w.Code, w.Body)
+			}
+		}
+	}
+	for name, w := range map[string]*httptest.ResponseRecorder{
+		"with the token": ask(s.http.Handler, "POST", inferPath, nodetest.Request,
+			setHeader("Authorization", bearer)),
+		"in the process": ask(s.Handler(), "POST", inferPath, nodetest.Request, nil),
+	} {
+		if w.Code != http.StatusOK {
+			t.Errorf("%s: %d %s", name, w.Code, w.Body)
+		}
+	}
+	w := ask(s.http.Handler, "POST", inferPath, nodetest.Request, func(r *http.Request) {
+		r.Host = "other.example"
+		r.Header.Set("Authorization", bearer)
+	})
+	if w.Code != http.StatusForbidden {
+		t.Errorf("with a foreign host: %d %s", w.Code, w.Body)
+	}
+
+	var reply map[string]any
+	for method, want := range map[string]codes.Code{"ServerLive": codes.OK, "ServerReady": codes.OK,
+		"ModelReady": codes.Unauthenticated, "ServerMetadata": codes.Unauthenticated,
+		"ModelMetadata": codes.Unauthenticated, "ModelInfer": codes.Unauthenticated} {
+		if err := c.ask(t.Context(), t, method, `{}`, &reply); status.Code(err) != want {
+			t.Errorf("%s: %v, want %v", method, err, want)
+		}
+	}
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", bearer)
+	if err := c.ask(ctx, t, "ModelInfer", grpcContents, &reply); err != nil {
+		t.Errorf("with the token: %v", err)
 	}
 }
 

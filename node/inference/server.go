@@ -41,6 +41,7 @@ type Server struct {
 	grpc            *grpcServer // nil if not configured
 	deps            Deps
 	open            bool     // reachable from other machines
+	requireToken    bool     // on loopback, too
 	origins         []string // of allowed web pages
 	token           token
 	recent          *recentPredictions
@@ -109,7 +110,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.open = !loopback
+	s.open, s.requireToken = !loopback, cfg.RequireToken
 	if s.origins, err = parseOrigins(cfg.Origins); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // TokenFile is a file in the node's directory with the bearer token. Feedback and rows need the
-// token, and beyond loopback every request does.
+// token. Beyond loopback, or with Config.RequireToken, all requests but health probes do.
 const TokenFile = "http.token"
 
 var errToken = errors.New("the bearer token is missing or wrong: send \"Authorization: Bearer …\" with the contents of " + TokenFile + " from the node's directory")

@@ -34,6 +34,9 @@ type File struct {
 	// and callers need the token from http.token in dir
 	HTTP string `yaml:"http"`
 	GRPC string `yaml:"grpc"` // host:port of the prediction server over gRPC
+	// require the token from http.token in dir on loopback, too. Without it, every program on this
+	// machine may ask for predictions, which can reveal a customer's purchases
+	RequireToken bool `yaml:"require_token"`
 	// origins of web pages that may ask for predictions, such as https://shop.example
 	Origins     []string `yaml:"origins"`
 	Certificate string   `yaml:"certificate"` // PEM file with the prediction server's TLS certificate
@@ -49,8 +52,8 @@ type File struct {
 	// adapt releases to this node's rows, and serve that; false always wins. Default: as each job
 	// says, but never for a private one; see docs/explanation/personal-models.md
 	Personalise *bool `yaml:"personalise"`
-	// tell coordinators live quality, drifted columns and the times of imports, as far as the rows'
-	// protection allows; true by default. See docs/explanation/live-quality.md
+	// tell coordinators live quality, drifted columns, the times of imports and canary counts, as far
+	// as the rows' protection allows; true by default. See docs/explanation/live-quality.md
 	Report *bool `yaml:"report"`
 	// exact: answer choir query with exact figures about groups of ten or more owners. Differences
 	// of answers can reveal rows, and quantiles show coordinators single values; see
@@ -168,7 +171,7 @@ func (f File) Config() node.Config {
 		f.Key, f.Variant
 	c.GRPC, c.Origins, c.ServeWorse = f.GRPC, strings.Join(f.Origins, ","), f.ServeWorse
 	c.Personalise, c.Report = f.Personalise, f.Report
-	c.Queries = f.Queries
+	c.Queries, c.RequireToken = f.Queries, f.RequireToken
 	c.Models, c.Keep = strings.Join(f.Models, ","), f.Keep
 	c.Hours, c.OnlyOnPower, c.Health, c.Poll = f.Hours, f.OnlyOnPower, f.Health, f.Poll
 	c.Memory, c.RoundRows, c.Erasures = f.Memory, f.RoundRows, f.Erasures
