@@ -41,6 +41,8 @@ type Report struct {
 	Incidents []Event `json:"incidents"`
 	Deleted   []Event `json:"deleted"`
 
+	OutsideRounds OutsideRounds `json:"outside_rounds"`
+
 	Acts    []oversight.Act `json:"acts"`            // of the period
 	Revoked []Event         `json:"revoked_persons"` // all up to the period's end
 
@@ -157,6 +159,7 @@ func New(records []audit.Record, from, to string) *Report {
 		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
 		Erasures: []oversight.Order{}, Recalls: []oversight.Order{},
 		Withdrawals: []Event{}, Successions: []Event{}, Unit: oversight.Unit,
+		OutsideRounds: newOutsideRounds(),
 	}}
 	r.maskings = Maskings{}
 	r.beginPeople(records)
@@ -185,11 +188,13 @@ func New(records []audit.Record, from, to string) *Report {
 		r.readFederation(record)
 		r.readFleet(record)
 		r.readJob(record)
+		r.readOutsideRounds(record)
 		if !r.inside {
 			r.first++
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
+	r.OutsideRounds.notePolicy() // the period may have no record
 	r.addNodes()
 	r.addOrders(records[:end])
 	r.Summary = r.summary()

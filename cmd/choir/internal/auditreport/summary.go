@@ -27,7 +27,7 @@ const mostNamed = 3
 func (r *reader) summary() []Finding {
 	return []Finding{
 		{Topic: "Policy", Section: "policy", Text: r.policyInForce()},
-		r.activity(), r.protection(), r.approvals(), r.spending(),
+		r.activity(), r.protection(), r.OutsideRounds.finding(), r.approvals(), r.spending(),
 		progress("Erasures", r.Erasures), progress("Recalls", r.Recalls),
 		{Topic: "Incidents", Section: "incidents", Attention: len(r.Incidents) > 0,
 			Text: counted(tally{len(r.Incidents), "incident"})},

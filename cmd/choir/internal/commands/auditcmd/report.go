@@ -26,8 +26,9 @@ type reportCommand struct {
 // Help is the text of --help.
 func (reportCommand) Help() string {
 	return `Verifies the audit log and writes one HTML page: jobs, purposes, who approved them,
-who took part, epsilon by round, node and period, erasures, recalls, withdrawals, incidents, and
-what was deleted. The page begins with a summary, which is printed too; "!" marks what to look at.
+who took part, what leaves nodes outside rounds, epsilon by round, node and period, erasures,
+recalls, withdrawals, incidents, and what was deleted. The page begins with a summary, which is
+printed too; "!" marks what to look at.
 The page has at most 1 MB, and says where it is shortened. -o json prints all.
 
 Example: choir audit report --from 2026-01-01 --to 2026-03-31 --out q1.html`
