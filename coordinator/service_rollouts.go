@@ -6,6 +6,7 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/canary"
+	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/state"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
@@ -126,7 +127,22 @@ func (c *Coordinator) judge(ctx context.Context, rel *choirv1.Release) canary.Ve
 	}
 	rel.Canary.Own = canary.Sum(reports, rel.Version)
 	rel.Canary.Before = canary.Sum(reports, rel.Canary.After)
+	r, _ := s.Release(rel.Model, rel.Version)
+	if !r.IsCanary() { // it has been promoted meanwhile
+		return canary.Verdict{}
+	}
+	nodes := c.facts(ctx, s).Nodes
+	if why := monitor.WhyNoCanaryCounts(s, r, nodes); why != "" {
+		// Counts that are older than the reason, or come from older nodes, are not shown.
+		rel.Canary.Own = &choirv1.ServingSum{Nodes: rel.Canary.Own.Nodes}
+		rel.Canary.Before = &choirv1.ServingSum{Nodes: rel.Canary.Before.Nodes}
+		rel.Canary.Objection = why + "; only --force promotes it"
+		return canary.Verdict{NoData: why}
+	}
 	v := canary.Compare(rel.Canary.Own, rel.Canary.Before)
+	if missing := monitor.MissingCanaryCounts(nodes); v.Unknown != "" && missing != "" {
+		v.Unknown += "; " + missing
+	}
 	rel.Canary.Objection = v.Worse + v.Unknown
 	return v
 }
@@ -136,6 +152,8 @@ func refusal(rel *choirv1.Release, v canary.Verdict) error {
 	reason := rpc.CanaryWorse
 	why := fmt.Sprintf("is worse than release %d: %s", rel.Canary.After, v.Worse)
 	switch {
+	case v.NoData != "":
+		reason, why = rpc.CanaryNoData, "cannot be evaluated: "+v.NoData
 	case v.Unknown != "":
 		reason, why = rpc.CanaryUnknown, "cannot be judged yet: "+v.Unknown
 	case v.Worse == "":

@@ -43,6 +43,27 @@ func (n *Node) withholds() bool {
 // mayTellOfRows reports whether findings about the rows may leave now.
 func (n *Node) mayTellOfRows() bool { return n.permission.Load().holds() && !n.withholds() }
 
+// mayReportRelease reports whether metrics of a release may leave now. Coordinators say whether a
+// release is protected only for the version that the last poll named.
+func (n *Node) mayReportRelease(model string, version uint64) bool {
+	p := n.permission.Load()
+	return p.holds() && p.figures && n.whyWithheld() == "" &&
+		p.asked[model] == version && !slices.Contains(p.protected, model)
+}
+
+// modelReports returns the releases that a poll names. Keeping an older release depends on the
+// rows, so the node reports that only while it knows that no officer's policy forbids metrics.
+func (n *Node) modelReports() []*choirv1.ModelReport {
+	p := n.permission.Load()
+	reports := n.releases.ModelReports(!p.holds() || !p.figures)
+	if !p.holds() && !n.trainer.HidesRows() { // operators would see a protected node for one poll
+		for _, m := range reports {
+			m.VerifiedOnly = false
+		}
+	}
+	return reports
+}
+
 // trainerStatus says what the trainer can reach, and who reads its last lines.
 func (n *Node) trainerStatus() string {
 	text := n.trainer.Programs.Describe()

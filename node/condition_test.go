@@ -1,16 +1,20 @@
 package node
 
 import (
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/present/rollout"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // withLiveFigure runs a test on a node that has measured its release on 90 new rows.
@@ -91,6 +95,99 @@ func TestMetricsShowLiveQuality(t *testing.T) {
 			if !strings.Contains(page, want) {
 				t.Errorf("no %s in\n%s", want, page)
 			}
+		}
+	})
+}
+
+// Canary counts leave under the same conditions as live quality.
+func TestCanaryCountsNeedPermission(t *testing.T) {
+	allowed := &choirv1.PollReply{Figures: true}
+	for name, c := range map[string]struct {
+		reply  *choirv1.PollReply
+		change func(*Node)
+		want   int64
+	}{
+		"allowed":               {allowed, func(*Node) {}, 1},
+		"cap or required masks": {&choirv1.PollReply{}, func(*Node) {}, 0},
+		"protected release": {&choirv1.PollReply{Figures: true, ProtectedModels: []string{"toy"}},
+			func(*Node) {}, 0},
+		"expired permission": {allowed, func(*Node) { time.Sleep(permissionLasts + time.Second) }, 0},
+		"report: false":      {allowed, func(n *Node) { n.cfg.Report = new(false) }, 0},
+		"policy":             {allowed, func(n *Node) { n.trainer.Policy.Updates = "masked" }, 0},
+		"private round":      {allowed, func(n *Node) { afterPrivateJob(n.trainer) }, 0},
+		"masked round": {allowed,
+			func(n *Node) { _ = n.sessions.Admit(&choirv1.RoundKey{Job: "old"}) }, 0},
+		"release that no poll named": {allowed, func(n *Node) {
+			m, _ := n.server.Model("toy")
+			n.server.Swap(m, 2, [32]byte{})
+		}, 0},
+	} {
+		withLiveFigure(t, func(*Config) {}, func(t *testing.T, n *Node) {
+			reply := proto.CloneOf(c.reply)
+			reply.Canaries = []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}
+			n.hear(t.Context(), n.request(nil), reply)
+			c.change(n)
+			n.server.Handler().ServeHTTP(httptest.NewRecorder(),
+				httptest.NewRequest("POST", "/v2/models/toy/infer", strings.NewReader(nodetest.Request)))
+			status, err := n.Status()
+			if err != nil {
+				t.Fatal(err)
+			}
+			sent := n.request(nil).Serving
+			if len(sent) != 1 || sent[0].Requests != c.want || status.Serving[0].Requests != c.want {
+				t.Errorf("%s: sends %v and shows %v, want %d requests", name, sent, status.Serving, c.want)
+			}
+		})
+	}
+}
+
+// A node that did not take a release because of its rows says so only with permission.
+func TestKeepingAnOlderReleaseNeedsPermission(t *testing.T) {
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, 200, good)
+		n := s.start()
+		defer n.Close()
+		s.release(t, n, bad, 2)
+		for _, c := range []struct {
+			reply *choirv1.PollReply
+			want  *choirv1.ModelReport
+		}{
+			{nil, &choirv1.ModelReport{Model: "toy", Version: 2}},
+			{&choirv1.PollReply{}, &choirv1.ModelReport{Model: "toy", Version: 2, VerifiedOnly: true}},
+			{&choirv1.PollReply{Figures: true},
+				&choirv1.ModelReport{Model: "toy", Version: 1, Offered: 2, Reason: rollout.DoesWorse}},
+		} {
+			if c.reply != nil {
+				n.hear(t.Context(), n.request(nil), c.reply)
+			}
+			req := n.request(nil)
+			if got := req.Report.Models[0]; !proto.Equal(got, c.want) {
+				t.Errorf("after the reply %v: %v, want %v", c.reply, got, c.want)
+			}
+			if c.reply == nil && req.WaitMs != 100 {
+				t.Errorf("the incomplete report stands for %d ms", req.WaitMs)
+			}
+		}
+	})
+}
+
+func TestStatusNamesPlainUpdatesOfAProtectedNode(t *testing.T) {
+	withLiveFigure(t, func(*Config) {}, func(t *testing.T, n *Node) {
+		afterPrivateJob(n.trainer)
+		day := time.Date(2030, 1, 7, 0, 0, 0, 0, time.UTC)
+		got := strings.Join(n.told([]Sent{
+			{Job: "open", Policy: "plain", Mechanism: "none", Time: day},
+			{Job: "private", Policy: "plain", Mechanism: "gaussian"},
+			{Job: "switched", Policy: "plain", Mechanism: "none"},
+			{Job: "switched", Policy: "masked", Mechanism: "none"},
+		}), "\n")
+		want := "no live quality, drift, import times or canary counts, because it has taken part in " +
+			"a masked or private job\nwhether its disk is nearly full, and when its hours begin\n" +
+			"in rounds, updates and evaluations that are computed from its rows; " +
+			"sent without masks or noise for open (last on 2030-01-07)"
+		if got != want {
+			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
 	})
 }

@@ -191,13 +191,12 @@ func (n *Node) openReleases() {
 		Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.BeforeChange = n.live.Settle
 	n.releases = releases.New(
-		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models(),
-			Silent: n.cfg.Report != nil && !*n.cfg.Report},
+		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
 		releases.Deps{
 			Server: n.server, Client: n.client, Witness: n.witness, Recalls: n.orders.Recalls,
 			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,
-			Rests: func() bool { return n.schedule.Rests() != "" },
-			Log:   n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
+			Rests: func() bool { return n.schedule.Rests() != "" }, MayReport: n.mayReportRelease,
+			Log: n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
 		})
 	n.orders.Obey[audit.OrderRecall] = n.releases.ObeyRecall
 }

@@ -40,6 +40,9 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 		Declined: n.sessions.Declines(), LastOrder: n.orders.LastHeard(),
 	}
 	req.Roster = n.member.KnownRoster()
+	if len(req.Versions) > 0 && !n.permission.Load().holds() { // the full report needs a reply first
+		req.WaitMs = uint64(minPoll.Milliseconds())
+	}
 	if len(finished) > 0 {
 		req.Done = finished[len(finished)-1]
 	}
@@ -140,7 +143,7 @@ func idle(reply *choirv1.PollReply) time.Duration {
 // report returns what operators see of the node.
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil,
-		Models: n.releases.ModelReports(), Damage: n.publicDamage(),
+		Models: n.modelReports(), Damage: n.publicDamage(),
 		Mended: len(mend.Notes(n.cfg.Dir)) > 0, OddColumns: n.oddColumns()}
 	if why := n.releaseTrouble(); why != nil {
 		r.Trouble = why.Public

@@ -2,23 +2,28 @@ package node
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"choir.example/internal/format"
+	"choir.example/internal/mechanism"
 	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // told lists for the owner all that a poll tells about the node's condition, a line for each part.
-func (n *Node) told() (lines []string) {
+// sent are the updates that have left the node.
+func (n *Node) told(sent []Sent) (lines []string) {
 	c := n.condition()
 	switch {
 	case c == nil:
 		return nil
 	case c.Withheld != "":
-		return []string{"nothing about its rows, because " + c.Withheld +
-			"; only whether its disk is nearly full, and when its hours begin"}
+		return []string{
+			"no live quality, drift, import times or canary counts, because " + n.explainWithheld(c),
+			"whether its disk is nearly full, and when its hours begin", toldInRounds(sent)}
 	}
 	lines = append(lines, fmt.Sprintf("that about %d %% of its disk is free", c.DiskFreePercent))
 	if c.RestsUntilMs > 0 {
@@ -31,6 +36,40 @@ func (n *Node) told() (lines []string) {
 		lines = append(lines, toldOfModel(m)...)
 	}
 	return lines
+}
+
+// explainWithheld returns the reason for a withheld condition. The reason that coordinators get
+// would suggest to the owner that all updates are protected, too.
+func (n *Node) explainWithheld(c *choirv1.Condition) string {
+	switch rules := n.trainer.Policy; {
+	case rules.Protects() || rules.Masks().On:
+		return "its policy requires masks or differential privacy"
+	case n.trainer.HidesRows():
+		return "it has taken part in a masked or private job"
+	}
+	return c.Withheld
+}
+
+// toldInRounds says that updates still leave, and names the jobs whose latest update had neither
+// masks nor noise.
+func toldInRounds(sent []Sent) string {
+	latest := map[string]Sent{}
+	for _, s := range sent {
+		if s.Question == "" { // a node that withholds metrics answers no more queries
+			latest[s.Job] = s
+		}
+	}
+	var plain []string
+	for _, job := range slices.Sorted(maps.Keys(latest)) {
+		if s := latest[job]; s.Policy == mechanism.Plain && s.Mechanism == "none" {
+			plain = append(plain, fmt.Sprintf("%s (last on %s)", job, s.Time.UTC().Format(time.DateOnly)))
+		}
+	}
+	const line = "in rounds, updates and evaluations that are computed from its rows"
+	if len(plain) == 0 {
+		return line
+	}
+	return line + "; sent without masks or noise for " + strings.Join(plain, ", ")
 }
 
 func toldOfTable(t *choirv1.TableCondition) string {

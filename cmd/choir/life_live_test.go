@@ -111,7 +111,7 @@ func TestProtectionStopsLiveFigures(t *testing.T) {
 			l.choir("job submit ./job.yaml")
 			l.jobs["k"] = lifeJob{}
 			time.Sleep(time.Minute)
-		}, "its rows are protected"},
+		}, "sent without masks or noise for j (last on"},
 		"a cap": {func(l *life, _ *lifeShop) { l.choir("cluster policy --epsilon 9 --context ./olga") },
 			"policy allows no figures"},
 		"required masks": {func(l *life, _ *lifeShop) {
@@ -134,6 +134,31 @@ func TestProtectionStopsLiveFigures(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The shops have been in no masked round, so only the officer's policy stops their counts.
+func TestRequiredMasksStopCanaryCounts(t *testing.T) {
+	tier.Long.Require(t)
+	liveStory(t, "", func(l *life, s *lifeShop) {
+		requests := func() int64 {
+			time.Sleep(time.Minute)
+			rows, _ := l.drawRows(5, 0, false)
+			l.ask(s, rows, false)
+			status, err := s.node.Status()
+			l.must(err)
+			return status.Serving[0].Requests
+		}
+		l.trainJob("canary", 2, "canary: 50%")
+		if requests() == 0 {
+			l.failf(rulePrinted, "the shop counts no requests")
+		}
+		l.choir("cluster policy --masks required --context ./olga")
+		if n := requests(); n != 0 {
+			l.failf(rulePrinted, "the shop reports %d requests under required masks", n)
+		}
+		l.refuses("model promote m", "nodes send no canary counts: an officer requires masks")
+		l.choir("model promote m --force")
+	})
 }
 
 // The shop is off during the masked job, so it protects nothing by itself.

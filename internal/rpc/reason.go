@@ -17,6 +17,7 @@ const (
 	NoRounds      = "NO_ROUNDS"
 	CanaryWorse   = "CANARY_WORSE"   // a canary does worse than the release before
 	CanaryUnknown = "CANARY_UNKNOWN" // too few answers tell how a canary does
+	CanaryNoData  = "CANARY_NO_DATA" // nodes may send no counts of a canary, so waiting does not help
 )
 
 // reasonDomain distinguishes choir's reasons from those of other software.

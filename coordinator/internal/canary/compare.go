@@ -27,6 +27,7 @@ const (
 type Verdict struct {
 	Worse   string // which figure is worse, and by how much; empty if none is
 	Unknown string // why it cannot be told yet; empty if it can
+	NoData  string // why nodes send no counts to compare; empty if they may
 }
 
 // Compare compares the sums of a canary with those of the release before, over the same time. If

@@ -16,9 +16,6 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// canaryPatience is how long a canary may gather feedback before it needs a decision.
-const canaryPatience = 7 * day
-
 // modelView is a model's overview, and what it is made from.
 type modelView struct {
 	*choirv1.ModelOverview
@@ -254,24 +251,6 @@ func (a *assessor) before(r state.Release) (state.Release, bool) {
 		}
 	}
 	return state.Release{}, false
-}
-
-// checkCanary counts from the first of the canaries that have followed each other.
-func (a *assessor) checkCanary(r state.Release) {
-	if !r.IsCanary() || r.Deleted {
-		return
-	}
-	began := a.Dates.of(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
-	if began == 0 || a.since(began) < canaryPatience {
-		return
-	}
-	cure := fmt.Sprintf("choir model promote %s, with --force if it cannot be judged", r.Model)
-	if kept, _ := a.State.Release(r.Model, r.Canary.After); !kept.Deleted {
-		cure += fmt.Sprintf("; or choir model rollback %s --to %d", r.Model, kept.Version)
-	}
-	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job, Cure: cure,
-		Text: fmt.Sprintf("release %d of %s is a canary; the other nodes have waited with release %d "+
-			"for %s", r.Version, r.Model, r.Canary.After, overview.Span(a.since(began)))})
 }
 
 // firstAfter returns the first published release after a version that fits; version 0 if none.

@@ -479,3 +479,47 @@ func TestConcernsAreBoundedAndSorted(t *testing.T) {
 		t.Errorf("n499 has %q", lines(own))
 	}
 }
+
+// A canary without counts raises an alert at once.
+func TestCanaryWithoutCounts(t *testing.T) {
+	withhold := func(w *world, gets bool, spare int) {
+		r, _ := w.State.Newest("buy")
+		for _, n := range w.Nodes {
+			if r.Gets(n.Name) != gets {
+				continue
+			}
+			if spare--; spare < 0 {
+				n.Condition.Withheld = "its rows are protected"
+			}
+		}
+	}
+	for want, change := range map[string]func(*world){
+		"counts: an officer requires masks":     func(w *world) { w.State.Policy.Masks.HideAmong = 2 },
+		"counts: an officer has capped epsilon": func(w *world) { w.State.Policy.Epsilon = "3" },
+		"of release 3: its job is masked":       func(w *world) { protect(w.job, masked) },
+		"of release 2: its job is masked or private": func(w *world) {
+			protect(w.submit("old", day, &choirv1.JobSpec{Model: "other"}), private)
+			w.State.Releases["buy"][1].Job = "old"
+		},
+		"no node with release 3 sends": func(w *world) { withhold(w, true, 0) },
+		"no node with release 2 sends": func(w *world) { withhold(w, false, 0) },
+		"":                             func(w *world) { withhold(w, true, 1); withhold(w, false, 1) },
+	} {
+		w := newWorld()
+		w.release("daily", time.Hour).Canary = state.Canary{Percent: 50, After: 2, Last: state.Digest{128}}
+		for _, n := range w.Nodes {
+			n.Report.Predicts = true
+		}
+		change(w)
+		got := ""
+		for _, c := range w.assess().Overview.Concerns {
+			if c.Kind == overview.Canary {
+				got = c.Text + "; " + c.Cure
+			}
+		}
+		fix := "choir model promote buy --force; or choir model rollback buy --to 2"
+		if !strings.Contains(got, want) || strings.HasSuffix(got, fix) != (want != "") {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

@@ -47,8 +47,8 @@ func Release(u *choirv1.Uptake) string {
 }
 
 // VerifiedNote explains the mark that Release gives to some versions.
-const VerifiedNote = "(verified): the node protects its rows and tells only which release it " +
-	"verified; it may serve an older one"
+const VerifiedNote = "(verified): the node protects its rows, or an officer's policy does. It " +
+	"tells only which release it verified, and may serve an older one"
 
 // Why explains a state. It is empty for a node that is current, unless that serves a smaller
 // variant than it wants.

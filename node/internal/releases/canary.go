@@ -32,11 +32,11 @@ func (f *Follower) CanarySums() (out []*choirv1.Serving) {
 
 // Servings returns the sums that may leave the node. That a release did worse here says something
 // about the node's rows. So a node that refused one reports like a node that serves it and gets no
-// requests. So does a node whose rows are protected, because the sums have no noise.
+// requests. So does a node that may report no metrics, because the sums have no noise.
 func (f *Follower) Servings() []inference.Serving {
 	all := f.Server.Servings()
 	for i, s := range all {
-		silent := f.Silent || f.Trainer.HidesRows()
+		silent := !f.MayReport(s.Model, s.Version)
 		if r := f.Evaluator.Refused(s.Model); r != nil && r.Release > s.Version {
 			silent, s.Version = true, r.Release
 		}

@@ -30,7 +30,6 @@ type Config struct {
 	Dir     string   // the node's directory
 	Variant string   // replaced by int8 or float32 if a release lacks it
 	Models  []string // nil: all
-	Silent  bool     // the owner lets no figures leave
 }
 
 // Deps are the collaborators of a Follower.
@@ -43,6 +42,8 @@ type Deps struct {
 	Trainer   *training.Trainer // runs external models, and knows whether rows are protected
 	Evaluator *compare.Evaluator
 	Rests     func() bool // reports whether the owner wants no work now
+	// reports whether metrics of a release may leave the node now
+	MayReport func(model string, version uint64) bool
 
 	Log      *slog.Logger
 	Refusals interface{ Inc() }                                 // counts refused releases

@@ -61,7 +61,8 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 	n.Follower = New(Config{Dir: dir, Variant: "float32"}, Deps{Server: server, Client: c, Witness: w,
 		Recalls: func() []*audit.Order { return nil }, Cache: blobs.NewCache(dir, box, true),
 		Trainer: trainer, Evaluator: evaluator, Log: log, Rests: func() bool { return false },
-		Refusals: prometheus.NewCounter(prometheus.CounterOpts{Name: "refusals"})})
+		MayReport: func(string, uint64) bool { return true },
+		Refusals:  prometheus.NewCounter(prometheus.CounterOpts{Name: "refusals"})})
 	p.T.Cleanup(func() { _ = n.Close() })
 	if len(s.Coordinators) > 0 {
 		n.takeRoster(s)

@@ -75,7 +75,7 @@ func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
 		file := s.Blobs[string(id[:])]
 		clear(s.Blobs) // it must not even try to download it
 		s.poll(t, n)
-		r := n.ModelReports()[0]
+		r := n.ModelReports(false)[0]
 		if r.Version != 1 || r.Offered != 2 || n.Trouble() != nil || n.Versions()["toy"] != 2 ||
 			!strings.Contains(r.Reason, "does not fit into the node's memory: it needs about") {
 			t.Errorf("reports %v, trouble %v, names %v", r, n.Trouble(), n.Versions())
@@ -118,11 +118,11 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 			enough = cure(t, n, "serves variant student of release 2 of toy: variant float32")
 			want := "serves variant student, because float32 does not fit into its memory: it needs " +
 				"about " + enough + " and has 48MiB"
-			if r := n.ModelReports()[0]; r.Reason != want || r.Offered != 0 {
+			if r := n.ModelReports(false)[0]; r.Reason != want || r.Offered != 0 {
 				t.Errorf("it reports %v, want %q", r, want)
 			}
 			n.Trainer.Policy.Epsilon = 8
-			if r := n.ModelReports()[0]; r.Reason != "" {
+			if r := n.ModelReports(false)[0]; r.Reason != "" {
 				t.Errorf("with protected rows it reports %v", r)
 			}
 			_ = n.Close()
@@ -131,8 +131,8 @@ func TestANodeTakesTheLargestVariantThatFits(t *testing.T) {
 		serves(t, n, student, 2) // without coordinators, too
 		s.poll(t, n)
 		serves(t, n, whole, 2)
-		if all := n.Shortages(); all != nil || n.ModelReports()[0].Reason != "" {
-			t.Errorf("the status still says %q, and the report %v", all, n.ModelReports())
+		if all := n.Shortages(); all != nil || n.ModelReports(false)[0].Reason != "" {
+			t.Errorf("the status still says %q, and the report %v", all, n.ModelReports(false))
 		}
 	})
 }
@@ -191,7 +191,7 @@ func TestMemoryHidesProtectedRows(t *testing.T) {
 			s.Add(t, other, 1)
 			tell := func() {
 				s.poll(t, n)
-				report := &choirv1.NodeReport{Models: n.ModelReports()}
+				report := &choirv1.NodeReport{Models: n.ModelReports(false)}
 				if err := n.pool().CheckModel(6<<20, 0); err != nil {
 					report.Trouble = err.Error()
 				}

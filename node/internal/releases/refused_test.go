@@ -99,7 +99,7 @@ func TestAComparisonDoesNotLowerTheVerifiedRelease(t *testing.T) {
 		defer n.Start(t.Context())()
 		change(t, n, store.Validation, 1)
 		time.Sleep(time.Hour)
-		if got := n.ModelReports()[0].Version; got != 3 {
+		if got := n.ModelReports(false)[0].Version; got != 3 {
 			t.Errorf("coordinators hear of release %d", got)
 		}
 	})

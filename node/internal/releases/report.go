@@ -52,8 +52,9 @@ func (f *Follower) Unserved() (texts []string) {
 	return texts
 }
 
-// ModelReports tells operators which releases the node serves, sorted by model.
-func (f *Follower) ModelReports() (reports []*choirv1.ModelReport) {
+// ModelReports tells operators which releases the node serves, sorted by model. With verifiedOnly,
+// any node reports like one whose rows are protected.
+func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelReport) {
 	if f.Server == nil {
 		return nil
 	}
@@ -72,18 +73,20 @@ func (f *Follower) ModelReports() (reports []*choirv1.ModelReport) {
 			offered[one.Model] = &one
 		}
 	}
+	verifiedOnly = verifiedOnly || f.Trainer.HidesRows()
 	for _, name := range slices.Sorted(maps.Keys(offered)) {
-		reports = append(reports, f.modelReport(name, offered[name], verified[name]))
+		reports = append(reports, f.modelReport(name, offered[name], verified[name], verifiedOnly))
 	}
 	return reports
 }
 
 // modelReport says which release of a model the node serves, and why not a newer one. That it kept
-// an older release says something about its rows. So where these are protected, it names the
+// an older release says something about its rows. So with verifiedOnly it names the
 // release that it verified, and no variant, which could tell the releases apart.
-func (f *Follower) modelReport(name string, newer *offer, verified uint64) *choirv1.ModelReport {
-	m := &choirv1.ModelReport{Model: name, VerifiedOnly: f.Trainer.HidesRows(),
-		Recalled: f.lostRecalls(name)}
+func (f *Follower) modelReport(
+	name string, newer *offer, verified uint64, verifiedOnly bool,
+) *choirv1.ModelReport {
+	m := &choirv1.ModelReport{Model: name, VerifiedOnly: verifiedOnly, Recalled: f.lostRecalls(name)}
 	_, m.Version = f.Server.Model(name)
 	if worse := f.Evaluator.Refused(name); worse != nil {
 		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)

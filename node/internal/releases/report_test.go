@@ -36,7 +36,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 				if !restarted {
 					s.offer(t, n, 2)
 				}
-				if r := n.ModelReports(); n.Trouble() != nil || !proto.Equal(r[0], c.want) {
+				if r := n.ModelReports(false); n.Trouble() != nil || !proto.Equal(r[0], c.want) {
 					t.Errorf("%d rows, epsilon %v, restarted %v: %v", c.rows, c.epsilon, restarted, r)
 				}
 				_ = n.Close()

@@ -25,7 +25,8 @@ func (promoteCommand) Help() string {
 	return `Gives the newest release to all nodes after a canary. Nodes report failed requests, latency, and how
 often they were right where the outcome is known. The command refuses a release that does worse than
 the one before, or about which too little is known. choir model show NAME prints these figures.
-Without any feedback it compares only failures and latency, and says so.
+Without any feedback it compares only failures and latency, and says so. Where nodes may send no
+such figures, as under an officer's cap or required masks, it needs --force.
 
 Example: choir model promote purchase`
 }
@@ -51,7 +52,7 @@ func (c *promoteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *promoteCommand) explain(ctx context.Context, f *client.Federation, err error) error {
 	hint := ""
 	switch {
-	case rpc.Reason(err) == rpc.CanaryWorse:
+	case rpc.Reason(err) == rpc.CanaryWorse, rpc.Reason(err) == rpc.CanaryNoData:
 		r, _ := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: c.Name})
 		hint = fmt.Sprintf("take it back with choir model rollback %s --to %d, or add --force", c.Name,
 			r.GetCanary().GetAfter())

@@ -156,7 +156,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 func (c *statusCommand) printTold(out io.Writer, lines []string) {
 	const shown = 3
 	if len(lines) > 0 {
-		fmt.Fprintln(out, "tells coordinators (report: false stops all that is about rows):")
+		fmt.Fprintln(out, "tells coordinators (report: false stops live metrics, but not rounds):")
 	}
 	for _, line := range lines {
 		if parts := strings.Split(line, "; "); !c.All && len(parts) > shown {

@@ -1,0 +1,81 @@
+package monitor
+
+import (
+	"fmt"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/present/overview"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// canaryPatience is how long a canary may gather feedback before it needs a decision.
+const canaryPatience = 7 * day
+
+// WhyNoCanaryCounts says why the coordinators cannot compare a canary with the release before,
+// however long they wait. It returns "" if nodes of both releases may send counts.
+func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
+	if why := WhyNoFigures(s); why != "" {
+		return "nodes send no canary counts: " + why
+	}
+	before, _ := s.Release(r.Model, r.Canary.After)
+	for _, one := range []state.Release{r, before} {
+		if why := whyProtected(s, one); why != "" {
+			return fmt.Sprintf("nodes send no canary counts of release %d: %s", one.Version, why)
+		}
+	}
+	for _, version := range []uint64{r.Version, r.Canary.After} {
+		withheld, others := withholding(nodes, func(node string) bool {
+			return r.Gets(node) == (version == r.Version)
+		})
+		if len(withheld) > 0 && others == 0 {
+			return fmt.Sprintf("no node with release %d sends canary counts: %s", version, withheld)
+		}
+	}
+	return ""
+}
+
+// MissingCanaryCounts says how many nodes withhold their counts and why, or "" if none does.
+func MissingCanaryCounts(nodes []Node) string {
+	withheld, _ := withholding(nodes, func(string) bool { return true })
+	return withheld.String()
+}
+
+// withholding counts the selected nodes that serve predictions: by reason those that withhold
+// metrics, and the others.
+func withholding(nodes []Node, selected func(node string) bool) (withheld tally, others int) {
+	withheld = tally{}
+	for _, n := range nodes {
+		switch why := n.Condition.GetWithheld(); {
+		case n.Revoked || !selected(n.Name) || n.Report != nil && !n.Report.Predicts:
+		case why != "":
+			withheld[why]++
+		default:
+			others++
+		}
+	}
+	return withheld, others
+}
+
+// checkCanary raises an alert for a canary that cannot be evaluated, or that has waited too long.
+// It counts from the first of the canaries that have followed each other.
+func (a *assessor) checkCanary(r state.Release) {
+	if !r.IsCanary() || r.Deleted {
+		return
+	}
+	problem := WhyNoCanaryCounts(a.State, r, a.Nodes)
+	fix := fmt.Sprintf("choir model promote %s --force", r.Model)
+	if problem == "" {
+		began := a.Dates.of(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
+		if began == 0 || a.since(began) < canaryPatience {
+			return
+		}
+		problem = fmt.Sprintf("the other nodes have waited with release %d for %s", r.Canary.After,
+			overview.Span(a.since(began)))
+		fix = fmt.Sprintf("choir model promote %s, with --force if it cannot be judged", r.Model)
+	}
+	if kept, _ := a.State.Release(r.Model, r.Canary.After); !kept.Deleted {
+		fix += fmt.Sprintf("; or choir model rollback %s --to %d", r.Model, kept.Version)
+	}
+	a.add(&choirv1.Concern{Kind: overview.Canary, Model: r.Model, Job: r.Job, Cure: fix,
+		Text: fmt.Sprintf("release %d of %s is a canary; %s", r.Version, r.Model, problem)})
+}
