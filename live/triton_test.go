@@ -23,7 +23,8 @@ row = dict(argument.split("=") for argument in sys.argv[4:])
 rows, read = [row, {**row, "pages": "1"}], {"FP64": float, "BOOL": json.loads, "BYTES": str}
 http = tritonclient.http.InferenceServerClient(sys.argv[1])
 grpc = tritonclient.grpc.InferenceServerClient(sys.argv[2])
-kinds = {i["name"]: i["datatype"] for i in http.get_model_metadata("visit", headers=token)["inputs"]}
+metadata = http.get_model_metadata("visit", headers=token)
+kinds = {i["name"]: i["datatype"] for i in metadata["inputs"]}
 assert kinds == {i.name: i.datatype for i in grpc.get_model_metadata("visit", headers=token).inputs}
 assert [m["name"] for m in http.get_model_repository_index(headers=token)] == ["visit"]
 assert [m.name for m in grpc.get_model_repository_index(headers=token).models] == ["visit"]

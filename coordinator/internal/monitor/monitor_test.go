@@ -506,7 +506,8 @@ func TestCanaryWithoutCounts(t *testing.T) {
 		"":                             func(w *world) { withhold(w, true, 1); withhold(w, false, 1) },
 	} {
 		w := newWorld()
-		w.release("daily", time.Hour).Canary = state.Canary{Percent: 50, After: 2, Last: state.Digest{128}}
+		w.release("daily", time.Hour).Canary = state.Canary{Percent: 50, After: 2,
+			Last: state.Digest{128}}
 		for _, n := range w.Nodes {
 			n.Report.Predicts = true
 		}
