@@ -95,8 +95,9 @@ func TestPartialErasuresAreCured(t *testing.T) {
 		l.switchOff(late)
 		l.switchOff(trainer)
 		l.expect(l.choir("data import --config ./n1.yaml --table late ./late.csv"),
-			"1 recognised from before the owner column, 1 row of erased customers blocked")
-		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 1 row without")
+			"1 recognised from before the owner column, 1 row of erased customers blocked, "+
+				"1 stored row of these customers erased")
+		l.expect(l.choir("data erase --config ./n1.yaml --ownerless --yes"), "erased 0 rows without")
 		l.write("n2.yaml", "%s\ntrainer: {command: [train], tables_only: true}\n", config)
 		l.switchOn(late)
 		l.switchOn(trainer)

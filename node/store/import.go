@@ -65,6 +65,8 @@ type Imported struct {
 	Named   int `json:"named,omitempty"`
 	Expired int `json:"expired"` // rows left out, because they are older than Keep allows
 	Blocked int `json:"blocked"` // rows left out, because their owner was erased
+	// stored copies of the blocked rows, which lacked their owner and were destroyed
+	Erased int `json:"erased,omitempty"`
 	// a warning about rows that count twice, with the cure; mostly empty
 	Overlap string `json:"overlap,omitempty"`
 	// what the schema has taken from the rows, if it has Grow
@@ -100,6 +102,9 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %s without an owner left out", format.Count(i.Skipped.NoOwner, "row"))
 	}
 	text += forgottenText(i.Expired, i.Blocked)
+	if i.Erased > 0 {
+		text += fmt.Sprintf(", %s of these customers erased", format.Count(i.Erased, "stored row"))
+	}
 	if len(i.Grown) > 0 {
 		text += "; " + i.Grown.String()
 	}
@@ -114,9 +119,9 @@ func (i Imported) String() string {
 // Without a key all rows count, but Import does nothing if a file with the same bytes was imported
 // before, except to bring back rows that Repair has dropped; it is an error if other settings give
 // that file other rows. A sheet of a workbook adds the rows that it does not share with the sheets
-// that were imported. Stored rows that lack an owner get it from equal rows of the file. A schema
-// with Grow takes the new categories and ranges of the rows that are stored, in the same commit.
-// The result says what happened.
+// that were imported. Stored rows that lack an owner get it from equal rows of the file, or are
+// destroyed if that owner was erased. A schema with Grow takes the new categories and ranges of the
+// rows that are stored, in the same commit. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	done, err := s.importFile(ctx, r, src)
 	s.noteIfRefused(ctx, src, done, err)
@@ -229,14 +234,18 @@ func (s *Store) load(
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
 	var done Imported
+	admitted := f.file.rows // a merge drops those that the table has
 	err = errors.Join(err, ctx.Err())
-	if err == nil && f.file.rows+f.gate.Expired+f.gate.Blocked == 0 {
+	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
 		err = noRows(f.from, src.Name, src.withoutTotals(skipped))
 	}
 	done.Skipped = skipped
-	if err == nil && f.file.rows > 0 {
+	if err == nil && admitted > 0 {
 		done, err = f.commit(ctx, digest(), skipped)
-	} else if err == nil && src.dry == nil {
+	} else if err == nil {
+		done.Erased, err = f.commitBlocked(ctx, digest(), skipped.Absent)
+	}
+	if err == nil && admitted == 0 && src.dry == nil {
 		hasRows := f.gate.Expired+f.gate.Blocked > 0
 		err = s.saveImportLog(ctx, func(c *change) { c.noteIdleFile(digest(), hasRows) })
 	}
@@ -271,6 +280,8 @@ type importWriter struct {
 	gate  *forget.Gate
 	part  Part    // of all rows; empty if keys or the file's digest deal them
 	keyed *upsert // nil without a key
+
+	blocked blockedRows
 
 	sheetWarnings []string // about rows that a sheet may share with others
 
@@ -314,8 +325,12 @@ func (f *importWriter) close() {
 
 // add adds one row.
 func (f *importWriter) add(line int, row data.Row) error {
+	blocked := f.gate.Blocked
 	admitted := f.gate.Admit(row, f.src.timing())
 	f.file.count(admitted)
+	if f.gate.Blocked > blocked {
+		return f.noteBlocked(row)
+	}
 	if !admitted {
 		return nil
 	}
@@ -354,7 +369,10 @@ func (f *importWriter) commit(
 	if err == nil {
 		err = f.judgeNews(&done)
 	}
-	unchanged := done.Added+done.Replaced+done.Recognised+done.Named == 0
+	if err == nil {
+		done.Erased, err = f.blocked.destroyCopies(ctx, skipped.Absent)
+	}
+	unchanged := done.Added+done.Replaced+done.Recognised+done.Named+done.Erased == 0
 	switch {
 	case err != nil:
 		return Imported{}, err
@@ -392,6 +410,9 @@ func (f *importWriter) commit(
 func (f *importWriter) merge(ctx context.Context, done *Imported) (added, old *record, err error) {
 	staged := f.file.to.record
 	old = f.c.base.state.importOf(staged.Digest, &f.src)
+	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
+		return nil, nil, err
+	}
 	switch {
 	case f.keyed != nil:
 		added, err = f.keyed.mergeFile(ctx, &f.file, done)

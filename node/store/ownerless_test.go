@@ -93,22 +93,19 @@ func TestRowsThatAreEqualByChanceGainNoOwners(t *testing.T) {
 	}
 }
 
-// The erased customer's rows stay without an owner, and go with the rest.
+// The erasure could not find the customer's rows, so the import that names them destroys them.
 func TestOwnersComeAfterAnErasure(t *testing.T) {
 	for _, values := range []int{3, 1e7} {
 		file := visits(0, 400, values)
 		f, s, add := lateOwner(t, file)
 		f.erase("u7")
-		if got := add(file); got.Named != 392 || got.Blocked != 8 {
+		if got := add(file); got.Named != 392 || got.Blocked != 8 || got.Erased != 8 {
 			t.Error(got)
 		}
 		if got := add(file); !got.Already {
 			t.Errorf("a third time: %s", got)
 		}
-		f.wantOwner("u7", 0, "rows")
-		o, err := f.FindOwnerless(t.Context())
-		f.ok(err)
-		f.ok(f.Erase(t.Context(), o))
+		f.wantOwner("u7", 0, "")
 		f.wantOwner("u8", 8, "")
 		if rows := s.List()[0].Rows; rows != 392 {
 			t.Errorf("%d rows are left", rows)

@@ -165,8 +165,11 @@ func (s *Schema) Validate() error {
 	}
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		// a key may stay in Ignore, where jobs have it; see WithoutKeys
-		if !Readable(c.Name) || seen[c.Name] || ignored[c.Name] && c.Kind != Key {
+		if ignored[c.Name] && c.Kind != Key { // jobs have a key there; see WithoutKeys
+			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
+				setting.Errorf("name", " %q is not unique: ignore lists it too; remove it there", c.Name)))
+		}
+		if !Readable(c.Name) || seen[c.Name] {
 			return columnError(i, fmt.Errorf("schema %s: column %d: %w", s.Name, i+1,
 				setting.Errorf("name", " %q is empty, padded or not unique", c.Name)))
 		}

@@ -1,0 +1,225 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/overlap"
+)
+
+// blockedRows are the rows of a file that tombstones keep out. The table may hold copies of them
+// from before it had its owner column, which the erasure could not find. A blocked row cannot give
+// its copy an owner, so the import destroys the copy.
+//
+// A copy is a stored row that lacks an owner, and has the key of a blocked row. If it has no key,
+// it has the values of one, and belongs to an import that the file overlaps.
+type blockedRows struct {
+	c    *change
+	keys map[keyindex.Key]bool
+	rows stagedRows // in an import that is never committed; rows.to is nil before the first row
+
+	// Set by compare: the rows that equal a stored one, the blocks in which their copies may be,
+	// and the combinations of columns that possible copies lack, as lacking names them.
+	stored marks
+	blocks []*block
+	kinds  map[string]bool
+}
+
+// noteBlocked remembers a row that a tombstone has kept out.
+func (f *importWriter) noteBlocked(row data.Row) error {
+	b := &f.blocked
+	if b.rows.to == nil {
+		b.c, b.keys = f.c, map[keyindex.Key]bool{}
+		b.rows.to = f.c.newImport(f.src.Name, DefaultShares())
+	}
+	if f.keyed != nil {
+		if key, ok := rowKeyOf(f.keyed.keys, row); ok {
+			b.keys[key] = true
+		}
+	}
+	if f.from.Check(row) != nil { // it has a new value, so no stored row equals it
+		return nil
+	}
+	return b.rows.add(row, Held)
+}
+
+// compare finds the blocked rows that the table may hold without their keys. It must run before the
+// admitted rows are merged, because only the whole file shows an overlap. Admitted rows are paired
+// first, so that a blocked row never takes the equal row of a guest. old is the earlier import of
+// the same bytes, or nil. The change must hold the lock.
+func (b *blockedRows) compare(
+	ctx context.Context, admitted *stagedRows, old *record, absent []string,
+) error {
+	if b.rows.rows == 0 {
+		return nil
+	}
+	keyed := b.c.schema.Keyed()
+	sameFile := old != nil && !keyed
+	blocks := slices.DeleteFunc(slices.Clone(b.c.base.state.inOrder()),
+		func(one *block) bool { return sameFile && one.owner != old.ID })
+	if err := b.findKinds(ctx, blocks); err != nil || len(b.kinds) == 0 {
+		return err
+	}
+	whole := func(each func(int, data.Row) error) error {
+		if err := admitted.each(each); err != nil {
+			return err
+		}
+		return b.rows.each(func(n int, row data.Row) error { return each(admitted.rows+n, row) })
+	}
+	m := &matching{c: b.c, file: whole, absent: absent, blocks: blocks, counts: everyRow,
+		skips: func(c *data.Column) bool { return c.Owner || c.Kind == data.Key },
+		trusts: func(v overlap.Verdict) bool { // as in naming.pair and upsert.adopt
+			return sameFile || v.Overlaps || v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
+		}}
+	b.stored = marks{}
+	overlapped := map[string]bool{}
+	err := m.run(ctx, func(n, stored uint64) error {
+		overlapped[b.c.base.state.block(stored>>16).owner] = true
+		if n >= uint64(admitted.rows) {
+			b.stored.add(n - uint64(admitted.rows))
+		}
+		return nil
+	})
+	b.blocks = slices.DeleteFunc(blocks, func(one *block) bool { return !overlapped[one.owner] })
+	return err
+}
+
+// findKinds notes which columns the stored rows lack that only their values can identify.
+func (b *blockedRows) findKinds(ctx context.Context, blocks []*block) error {
+	kindOf := unidentified(b.c.schema)
+	b.kinds = map[string]bool{}
+	v := &sieve{change: b.c, ctx: ctx} // damage is a gap of its own, and stops no import
+	return v.each(blocks, func(_ *block, rows *Batch) error {
+		for i := range rows.Len() {
+			if kind := kindOf(rows.Row(i)); kind != "" {
+				b.kinds[kind] = true
+			}
+		}
+		return nil
+	})
+}
+
+// unidentified returns a function that gives the result of lacking for a row with neither all its
+// owners nor a key, and "" for any other row.
+func unidentified(schema *data.Schema) func(data.Row) string {
+	owners, lacks, keyed := forget.OwnersOf(schema), lacking(schema), schema.Keyed()
+	return func(row data.Row) string {
+		if names, keyless := lacks(row); owners.Lacks(row) && keyless == keyed {
+			return string(names)
+		}
+		return ""
+	}
+}
+
+// destroyCopies runs after compare and the merge. It drops the blocked rows, makes the commit
+// destroy their copies, and returns the number of these.
+func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, error) {
+	if b.rows.to == nil {
+		return 0, nil
+	}
+	copies, err := b.equalRows(ctx, absent)
+	if err != nil {
+		return 0, err
+	}
+	b.c.dropImport(b.rows.to.record.ID)
+	if len(copies)+len(b.keys) == 0 {
+		return 0, nil
+	}
+	v := &sieve{change: b.c, ctx: ctx}
+	found, err := b.hideCopies(v, copies)
+	if err != nil || found == 0 {
+		return 0, err
+	}
+	b.c.destroy()
+	b.c.erases = true
+	_, err = v.removeRows(func(_ data.Row, m *Meta) bool { return m.Hidden&hiddenErased != 0 })
+	if err != nil {
+		return 0, err
+	}
+	return found, b.c.forgetWords(ctx)
+}
+
+// equalRows pairs blocked rows with stored rows that the merge has left without an owner, and
+// returns the latter as place<<16|index.
+func (b *blockedRows) equalRows(ctx context.Context, absent []string) (marks, error) {
+	copies, kindOf := marks{}, unidentified(b.c.schema)
+	if len(b.stored) == 0 {
+		return copies, nil
+	}
+	skipped := marks{}
+	for n := range uint64(b.rows.rows) {
+		if !b.stored.has(n) {
+			skipped.add(n)
+		}
+	}
+	for _, kind := range slices.SortedFunc(maps.Keys(b.kinds), fewerNames) {
+		m := &matching{c: b.c, file: b.rows.without(skipped), absent: absent, blocks: b.blocks,
+			counts: func(row data.Row, _ *Meta) bool { return kindOf(row) == kind },
+			skips:  namedIn(kind), trusts: func(overlap.Verdict) bool { return true }}
+		err := m.run(ctx, func(n, stored uint64) error {
+			skipped.add(n)
+			copies.add(stored)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return copies, nil
+}
+
+// hideCopies marks the equal rows as erased, and the rows that have a blocked key and lack an
+// owner. It returns their number.
+func (b *blockedRows) hideCopies(v *sieve, equal marks) (found int, err error) {
+	owners, keys := forget.OwnersOf(b.c.schema), data.NewKeys(b.c.schema)
+	hasBlockedKey := func(row data.Row) bool {
+		if keys == nil || !owners.Lacks(row) {
+			return false
+		}
+		key, ok := rowKeyOf(keys, row)
+		return ok && b.keys[key]
+	}
+	err = v.each(v.blocks(), func(one *block, rows *Batch) error {
+		before := found
+		for i := range rows.Len() {
+			if equal.has(one.place<<16|uint64(i)) || hasBlockedKey(rows.Row(i)) {
+				rows.Meta[i].Hidden |= hiddenErased
+				found++
+			}
+		}
+		if found == before {
+			return nil
+		}
+		return v.hide(rows)
+	})
+	return found, err
+}
+
+// commitBlocked ends the import of a file of which no row was admitted. It returns the number of
+// copies that it has destroyed.
+func (f *importWriter) commitBlocked(
+	ctx context.Context, digest string, absent []string,
+) (int, error) {
+	defer f.c.abort()
+	if f.gate.Blocked == 0 {
+		return 0, nil
+	}
+	if err := f.c.lock(ctx); err != nil {
+		return 0, err
+	}
+	f.c.schema = f.c.base.state.schema // blocked rows do not grow it
+	f.c.dropImport(f.file.to.record.ID)
+	old := f.c.base.state.importOf(digest, &f.src)
+	if err := f.blocked.compare(ctx, &f.file, old, absent); err != nil {
+		return 0, err
+	}
+	erased, err := f.blocked.destroyCopies(ctx, absent)
+	if err != nil || erased == 0 {
+		return 0, err
+	}
+	return erased, f.c.commit()
+}
