@@ -20,6 +20,8 @@ type exports interface {
 	Exports() (names []string, files []io.ReadSeeker, hows []CSV)
 	// Schema returns the schema that the files are to fit; nil to draft one.
 	Schema() *Schema
+	// Owner returns the column that a draft makes the owner; empty to recognise one, unless none.
+	Owner() (column string, none bool)
 }
 
 // chain drafts one schema for several files.
@@ -28,6 +30,9 @@ type chain struct {
 	want   DraftOptions
 	shops  []*export
 	shared []*shared // the columns of all files
+
+	owner   string // see exports.Owner
+	noOwner bool
 }
 
 // export is the file of one shop.
@@ -36,11 +41,12 @@ type export struct {
 	file io.ReadSeeker
 }
 
-// draftChain returns a schema that all files fit. Unlike the draft of one file it has its key, and
-// its Key is empty.
+// draftChain returns a schema that all files fit. Unlike the draft of one file it has its key and
+// its owner, and its Key is empty.
 func (f Format) draftChain(from exports, want DraftOptions) (out *Draft, err error) {
 	names, files, hows := from.Exports()
 	c := &chain{format: f, want: want}
+	c.owner, c.noOwner = from.Owner()
 	for i, name := range names {
 		c.shops = append(c.shops, &export{&drafting{name: name, how: hows[i]}, files[i]})
 	}
@@ -69,6 +75,9 @@ func (c *chain) draft() (*Draft, error) {
 		return nil, err
 	}
 	c.match()
+	if err := c.markOwner(); err != nil {
+		return nil, err
+	}
 	all, out, err := c.draftRows()
 	if err != nil {
 		return nil, err
@@ -79,7 +88,7 @@ func (c *chain) draft() (*Draft, error) {
 	if len(c.shops) == 1 {
 		out.How = c.shops[0].how
 	}
-	if err := c.setKey(all, out); err != nil {
+	if err := c.setOwnerAndKey(all, out); err != nil {
 		return nil, err
 	}
 	return out, nil

@@ -106,6 +106,7 @@ func (c *chain) pool(label *shared) *drafting {
 	spellers := make([]speller, len(c.shared))
 	for k, s := range c.shared {
 		s.all = d.add(s.name, len(c.shared))
+		s.all.owner = s.in[0] != nil && s.in[0].owner
 		spellers[k] = newSpeller(s, s == label)
 	}
 	for i, e := range c.shops {
@@ -206,7 +207,7 @@ func (c *chain) inherit(s *shared, label bool) {
 		}
 	})
 	switch {
-	case label:
+	case label, all.owner:
 	case numbers != nil && words != nil && !s.every((*observed).saysYesOrNo):
 		all.mixed = cmp.Or(all.mixed, "it holds numbers or dates in some files, and words in others")
 		s.clash = fmt.Sprintf("column %s holds numbers or dates in %s, but words in %s, so it is "+

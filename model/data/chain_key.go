@@ -304,21 +304,17 @@ func (c *chain) different(file int, columns []*shared, untilRepeat bool) int {
 
 // keyed returns a draft's schema with a key, and the columns that are then still ignored.
 func (c *chain) keyed(d *Draft, key []*shared) (*Schema, []Ignored) {
-	s, ignored := *d.Schema, slices.Clone(d.Ignored)
-	s.Columns, s.Ignore = slices.Clone(s.Columns), slices.Clone(s.Ignore)
+	s, ignored := d.Schema, d.Ignored
 	for _, one := range slices.Backward(key) {
-		if k := core.ColumnIndex(&s, one.name); k >= 0 {
+		s, ignored = c.withoutIgnoring(s, ignored, one)
+		if k := core.ColumnIndex(s, one.name); k >= 0 {
 			s.Columns[k] = one.all.asKey(s.Columns[k])
 			continue
 		}
-		names := append(c.otherNames(one), one.name)
-		s.Ignore = slices.DeleteFunc(s.Ignore, func(n string) bool { return slices.Contains(names, n) })
-		ignored = slices.DeleteFunc(ignored,
-			func(c Ignored) bool { return slices.Contains(names, c.Name) })
 		s.Columns = slices.Insert(s.Columns, 0,
 			Column{Name: one.name, Kind: Key, Key: true, Aliases: c.otherNames(one)})
 	}
-	return &s, ignored
+	return s, ignored
 }
 
 // asKey makes a feature a part of the key, which must tell all values apart. A list that is not

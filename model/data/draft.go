@@ -203,6 +203,11 @@ func (d *drafting) decideEach() error {
 	}
 	var doubts []error
 	for _, o := range d.columns {
+		if o.owner {
+			o.nodes, o.column = o == nodes, Column{Name: o.name}
+			o.withhold("ids of people")
+			continue
+		}
 		if o == nodes {
 			o.nodes, o.ignored = true, "it says which node holds the row"
 			continue
@@ -296,6 +301,9 @@ func (d *drafting) readTable(r io.Reader) error {
 		return err
 	}
 	defer t.close()
+	if err := checkWidth(t.header); err != nil {
+		return fmt.Errorf("%s:%d: %w", d.name, t.last, err)
+	}
 	if err := t.checkHeader(d.how.SkipBad > 0); err != nil {
 		return err
 	}
@@ -344,6 +352,24 @@ func (d *drafting) readTable(r io.Reader) error {
 		}
 		return line, nil, nil
 	})
+}
+
+// errTooWide ends the errors about a file with more columns than a schema can have.
+var errTooWide = fmt.Errorf("a schema has at most %d columns; export fewer, or write a schema "+
+	"with grow: true that lists only those you need", core.MaxColumns)
+
+// checkWidth refuses a header with too many names, before a draft spends time and memory on them.
+func checkWidth(header []string) error {
+	named := 0
+	for _, name := range header {
+		if name != "" {
+			named++
+		}
+	}
+	if named > core.MaxColumns {
+		return fmt.Errorf("the file has %d columns, but %w", named, errTooWide)
+	}
+	return nil
 }
 
 // each reads all rows and leaves out as many bad ones as allowed.

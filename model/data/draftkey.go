@@ -91,10 +91,15 @@ func (d *drafting) owner(s *Schema) string {
 		return ""
 	}
 	for _, o := range d.columns {
-		if h := o.header; h.Person && !h.Staff && !h.Name && o.personal != "" && !o.rounded &&
-			slices.Contains(s.Ignore, o.name) {
+		if o.identifiesCustomers() && !o.rounded && slices.Contains(s.Ignore, o.name) {
 			return o.name
 		}
 	}
 	return ""
+}
+
+// identifiesCustomers reports whether the column seems to say whose a row is.
+func (o *observed) identifiesCustomers() bool {
+	h := o.header
+	return h.Person && !h.Staff && !h.Name && o.personal != ""
 }

@@ -30,7 +30,9 @@ func (d *drafting) readObjects(r io.Reader) error {
 			return f.line, nil, err
 		}
 		d.line = f.line
-		if err = d.object(text); err != nil {
+		if err = d.object(text); errors.Is(err, errTooWide) { // no row is to blame
+			err = fmt.Errorf("%s:%d: %w", d.name, f.line, err)
+		} else if err != nil {
 			err = newBadRow(d.name, f.line, Fault{Err: err})
 		}
 		return f.line, nil, err
@@ -82,7 +84,7 @@ func (d *drafting) member(name string, v any) error {
 	at, known := d.byName[name]
 	if !known {
 		if len(d.columns) == core.MaxColumns {
-			return fmt.Errorf("it is one too many: a schema has at most %d columns", core.MaxColumns)
+			return fmt.Errorf("it is one too many: %w", errTooWide)
 		}
 		d.add(name, objectColumns)
 		at = len(d.columns) - 1

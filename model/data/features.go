@@ -43,7 +43,7 @@ func (d *drafting) features(label *observed, out *Draft) {
 	bare := !slices.ContainsFunc(others,
 		func(o *observed) bool { return o.ignored == "" && !o.oneDay })
 	for _, o := range d.columns {
-		if o.nodes && d.taped { // for choir try
+		if o.nodes && d.taped && !o.owner { // for choir try
 			o.listNodes(d.rows)
 		}
 		switch {

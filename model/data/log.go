@@ -81,6 +81,8 @@ func (d *drafting) customer(item *observed) *observed {
 	var found, others []*observed
 	for _, o := range d.columns {
 		switch {
+		case o.owner && o != item && o.repeats():
+			return o
 		case o == item || !o.repeats() || o.header.Staff:
 		case o.personal != "":
 			found = append(found, o)

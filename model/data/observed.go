@@ -71,6 +71,7 @@ type observed struct {
 	private  map[string]bool // words that only one person has
 	withheld bool            // whether some of its values are personal
 	nodes    bool            // whether it says which node holds the row
+	owner    bool            // whether the caller has named it as the owner
 
 	// In the file of a chain: all its values, and the number of the present row.
 	tape *tape

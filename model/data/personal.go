@@ -120,6 +120,9 @@ func (d *drafting) protectPeople() {
 			who = o
 		}
 	}
+	if at := slices.IndexFunc(d.columns, func(o *observed) bool { return o.owner }); at >= 0 {
+		who = d.columns[at]
+	}
 	if who == nil {
 		return
 	}

@@ -137,6 +137,9 @@ func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 	}
 	t.setHeader(header)
 	if s == nil {
+		if err := checkWidth(t.header); err != nil { // a row needs a page of each column
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
 		return t.typed.readAhead()
 	}
 	respell(t.header, s)

@@ -27,6 +27,7 @@ type exports struct {
 	files []io.ReadSeeker
 	hows  []data.CSV
 	given *data.Schema
+	owner string // see SchemaSource
 }
 
 func (e *exports) Exports() ([]string, []io.ReadSeeker, []data.CSV) {
@@ -42,7 +43,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 	if err != nil {
 		return nil, err
 	}
-	c, all := &Chain{Shops: slices.Clone(shops)}, &exports{names: fileNames(shops)}
+	c, all := &Chain{Shops: slices.Clone(shops)}, &exports{names: fileNames(shops), owner: from.Owner}
 	if from.Schema != "" {
 		if all.given, c.Text, err = from.given(); err != nil {
 			return nil, err
@@ -80,6 +81,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 		return nil, err
 	}
 	explain(t, d)
+	explainOwner(t, d, from.Owner)
 	printIgnored(t, d)
 	c.Text, err = draftText(d, all.names...)
 	return c, err

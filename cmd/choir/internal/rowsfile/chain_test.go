@@ -2,6 +2,7 @@ package rowsfile
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -54,7 +55,15 @@ type drafted struct {
 }
 
 // draftChain drafts a schema, and reads each file with the schema's text and the shop's spelling.
-func draftChain(t *testing.T, flags Flags, schema string, files ...string) (d drafted, err error) {
+func draftChain(t *testing.T, flags Flags, schema string, files ...string) (drafted, error) {
+	t.Helper()
+	return draftChainFrom(t, SchemaSource{Flags: &flags}, schema, files...)
+}
+
+// draftChainFrom is draftChain with further options. The label is back unless they name one.
+func draftChainFrom(
+	t *testing.T, source SchemaSource, schema string, files ...string,
+) (d drafted, err error) {
 	t.Helper()
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -68,7 +77,7 @@ func draftChain(t *testing.T, flags Flags, schema string, files ...string) (d dr
 	for i, text := range files {
 		shops = append(shops, shopsfile.Shop{File: write(fmt.Sprintf("%c.csv", 'a'+i), text)})
 	}
-	source := SchemaSource{Flags: &flags, Draft: data.DraftOptions{Label: "back", Assume: true}}
+	source.Draft = data.DraftOptions{Label: cmp.Or(source.Draft.Label, "back"), Assume: true}
 	if schema != "" {
 		source.Schema = write("own.yaml", schema)
 	}

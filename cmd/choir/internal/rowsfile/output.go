@@ -79,6 +79,7 @@ type SchemaSource struct {
 	Flags        *Flags
 	Schema       string // path of the user's schema; empty for a draft
 	Draft        data.DraftOptions
+	Owner        string // for DraftChain: the owner column, NoOwner, or empty to recognise one
 	Period       string // a column that a draft ignores unless it has times; may be empty
 	Encoder      string // for all text columns: a hub's model or a folder; may be empty
 	Out          string // directory in which the schema will lie
@@ -142,6 +143,9 @@ func (from SchemaSource) given() (*data.Schema, []byte, error) {
 	if label := from.Draft.Label; label != "" && label != s.Label {
 		return nil, nil, cli.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
 			s.Label), "leave out --label or --schema")
+	}
+	if err := from.checkOwner(s); err != nil {
+		return nil, nil, err
 	}
 	text, err := os.ReadFile(from.Schema)
 	if err == nil {

@@ -26,6 +26,7 @@ type Command struct {
 	Files   []string `arg:"" name:"file" help:"A file of rows for each shop, or a folder of them: CSV, JSON lines, Parquet or .xlsx, with or without gzip. A folder of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
 	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. Default: 10 nodes at random." placeholder:"COLUMN"`
+	Owner   string   `help:"The column with the customer's id, by which choir data erase finds rows, or none. No model reads it. Default: a column that the draft recognises." placeholder:"COLUMN"`
 	Out     string   `help:"Write the files into DIR. Default: the name of the file or folder with -try, or shops-try." placeholder:"DIR"`
 	Force   bool     `help:"Write over the files of an earlier try."`
 	Schema  string   `help:"Use this schema instead of drafting one, such as a corrected draft." placeholder:"FILE" type:"path"`
@@ -68,7 +69,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	chain, err := rowsfile.DraftChain(t, shops, rowsfile.SchemaSource{Format: c.Format,
-		Flags: &c.Flags, Schema: c.Schema, Encoder: c.Encoder, Out: out.Path(""),
+		Flags: &c.Flags, Schema: c.Schema, Owner: c.Owner, Encoder: c.Encoder, Out: out.Path(""),
 		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err

@@ -1,0 +1,64 @@
+package rowsfile
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/model/data"
+)
+
+// NoOwner is the value of --owner that asks for a schema without an owner column.
+const NoOwner = "none"
+
+func (e *exports) Owner() (column string, none bool) {
+	if e.owner == NoOwner {
+		return "", true
+	}
+	return e.owner, false
+}
+
+// ownerNames returns the names of a schema's owner columns.
+func ownerNames(s *data.Schema) (names []string) {
+	for _, c := range s.Columns {
+		if c.Owner {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// checkOwner returns an error if --owner contradicts the user's schema.
+func (from SchemaSource) checkOwner(s *data.Schema) error {
+	owners := ownerNames(s)
+	agrees := from.Owner == NoOwner && owners == nil || slices.Contains(owners, from.Owner)
+	if from.Owner == "" || agrees {
+		return nil
+	}
+	has := "the schema has no owner column"
+	if owners != nil {
+		has = "the schema's owner is " + strings.Join(owners, " and ")
+	}
+	return cli.Usage(fmt.Sprintf("--owner is %s, but %s", from.Owner, has),
+		"leave out --owner or --schema; in a schema, owner: true marks the owner column")
+}
+
+// explainOwner says which owner a draft has, on the terminal and in its comments.
+func explainOwner(t *cli.Terminal, d *data.Draft, flag string) {
+	owners := ownerNames(d.Schema)
+	if owners == nil {
+		if flag != NoOwner {
+			fmt.Fprintln(t.Err, "note: no owner column, so no customer can be erased; if a column "+
+				"identifies customers, name it with --owner COLUMN")
+		}
+		return
+	}
+	const note = "choir data show and choir data erase find a customer's rows by it"
+	owner, choice := owners[0], ""
+	if flag == "" && !d.Schema.Gathers() {
+		choice = "; --owner COLUMN names another, and --owner none sets none"
+	}
+	fmt.Fprintf(t.Err, "note: the owner column is %s: %s%s\n", owner, note, choice)
+	d.Notes[owner] = strings.TrimSuffix(note+"; "+d.Notes[owner], "; ")
+}

@@ -1,0 +1,94 @@
+package rowsfile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// recurring returns ids that have three rows each.
+func recurring(pattern string) func(int) string {
+	return func(i int) string { return fmt.Sprintf(pattern, 1000+i/3) }
+}
+
+func TestOwnerOfAChain(t *testing.T) {
+	// Each customer's three rows have all labels, so the id says nothing about the label.
+	customers := with("customer_id", recurring("C%d"))
+	two := with("account,user_id", recurring("A%[1]d,U%[1]d"))
+	unknown := with("card_ref,town", func(i int) string {
+		if i < 3 {
+			return "K1000,Kettlewell"
+		}
+		return recurring("K%d,")(i) + cycle("Leeds York")(i)
+	})
+	input := with("customer_id", cycle("C1 C2 C3"))
+	log := rows("customer_id,session_user,item,day", 600, func(i int) string {
+		return fmt.Sprintf("C%d,S%d,p%d,2026-03-%02d", i%30, i%25, i*i%41, 1+i/30)
+	})
+	for name, c := range map[string]struct {
+		flag, label, schema string
+		files               []string
+		owner, has, not     string // the last two: in the schema's text
+		said, refusal       string
+	}{
+		"recognised": {files: []string{customers}, owner: "customer_id",
+			has: "\n  - {name: customer_id, kind: id, hashed: true, owner: true}", not: "ignore",
+			said: "note: the owner column is customer_id"},
+		"numbers": {files: []string{with("Kundennummer", recurring("%d"))}, owner: "Kundennummer"},
+		"another name in one file": {files: []string{customers, with("Customer ID", recurring("D%d"))},
+			owner: "customer_id", has: "aliases: [Customer ID]", not: "ignore"},
+		"absent in one file": {files: []string{customers, labelled("yes no")},
+			said: "cannot be the owner: b.csv has no column customer_id"},
+		"guests": {files: []string{strings.Replace(customers, "C1000", "", 2)}, owner: "customer_id",
+			not: "owner: true, required", said: "column customer_id is empty in 2 rows"},
+		"also the key": {files: []string{rows("customer_id,total,back", 120, func(i int) string {
+			return fmt.Sprintf("C%d,%d.5,%v", 7000+3*i, i%50, i%3 == 0)
+		})}, owner: "customer_id", has: "owner: true, key: true"},
+		"two candidates": {files: []string{two}, owner: "user_id", said: `identified by "account"`},
+		"one of two":     {flag: "account", files: []string{two}, owner: "account"},
+		"none": {flag: NoOwner, files: []string{customers},
+			has: "# - {name: customer_id, owner: true}"},
+		"not recognised": {files: []string{unknown}, has: "Kettlewell", said: "--owner COLUMN"},
+		"named": {flag: "Card Ref", files: []string{unknown, unknown}, owner: "card_ref",
+			not: "Kettlewell"},
+		"an input":      {files: []string{input}, said: "the model reads it; --owner makes it"},
+		"a named input": {flag: "customer_id", files: []string{input}, owner: "customer_id"},
+		"a recommender": {label: "item", files: []string{log}, owner: "customer_id"},
+		"its other user": {flag: "session_user", label: "item", files: []string{log},
+			owner: "session_user", has: "by: session_user"},
+		"a recommender without": {flag: NoOwner, label: "item", files: []string{log},
+			refusal: "a recommender needs its customer as the owner"},
+		"unknown": {flag: "client", files: []string{customers},
+			refusal: `--owner: a.csv has no column "client" among customer_id, total, back`},
+		"the label": {flag: "back", files: []string{customers}, refusal: "back is the label"},
+		"named, and absent in one file": {flag: "customer_id",
+			files: []string{customers, labelled("yes no")}, refusal: "b.csv has no column customer_id"},
+		"against a schema": {flag: "customer_id", files: []string{customers},
+			schema: "name: t\nunit: row\nlabel: back\nignore: [customer_id]\ncolumns:\n" +
+				"  - {name: total, kind: numeric, max: 99}\n  - {name: back, kind: boolean}\n",
+			refusal: "--owner is customer_id, but the schema has no owner column"},
+		"an owner that is still ignored": {files: []string{customers},
+			schema: "name: t\nunit: row\nlabel: back\nignore: [customer_id]\ncolumns:\n" +
+				"  - {name: customer_id, owner: true}\n  - {name: back, kind: boolean}\n",
+			refusal: "ignore lists it too; remove it there"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			source := SchemaSource{Flags: &Flags{}, Owner: c.flag}
+			source.Draft.Label = c.label
+			d, err := draftChainFrom(t, source, c.schema, c.files...)
+			if err != nil || c.refusal != "" {
+				if err == nil || c.refusal == "" || !strings.Contains(err.Error(), c.refusal) {
+					t.Fatalf("got the error %v, want %q", err, c.refusal)
+				}
+				return
+			}
+			text := string(d.Text)
+			if got := strings.Join(ownerNames(d.Schema), " "); got != c.owner ||
+				!strings.Contains(text, c.has) || c.not != "" && strings.Contains(text, c.not) ||
+				!strings.Contains(d.said, c.said) {
+				t.Errorf("the owner is %q, want %q, with %q and %q, without %q:\n%s%s", got, c.owner,
+					c.has, c.said, c.not, d.said, text)
+			}
+		})
+	}
+}
