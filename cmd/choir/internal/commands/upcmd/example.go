@@ -39,9 +39,14 @@ type tensor struct {
 // exampleInputs is how many inputs an example has, beside the required ones.
 const exampleInputs = 4
 
-// predictExample asks a node's prediction server. It returns nil if no values can be made up.
+// exampleOwner is the made-up customer of an example. A node remembers each prediction, and one
+// without an owner would make every erasure partial.
+const exampleOwner = "example"
+
+// predictExample asks a node's prediction server. schema is the job's, and table the node's. It
+// returns nil if no values can be made up.
 func predictExample(
-	ctx context.Context, file localnode.File, model string, schema *data.Schema,
+	ctx context.Context, file localnode.File, model string, schema, table *data.Schema,
 ) (*example, error) {
 	if file.Certificate != "" { // the owner has set up a server for others
 		return nil, nil
@@ -54,20 +59,38 @@ func predictExample(
 	e := &example{}
 	for _, c := range schema.Columns {
 		i := slices.IndexFunc(known.Inputs, func(in tensor) bool { return in.Name == c.Name })
-		if i < 0 || c.Of != "" || c.Key || len(e.Inputs) >= exampleInputs && !c.Required {
+		if i < 0 || c.Of != "" || c.Key || c.Owner || len(e.Inputs) >= exampleInputs && !c.Required {
 			continue
 		}
 		if value := madeUp(c, known.Inputs[i].Datatype); value != nil {
 			e.Inputs = append(e.Inputs, tensor{c.Name, known.Inputs[i].Datatype, []int{1}, []any{value}})
 		}
 	}
-	if len(e.Inputs) == 0 {
+	if len(e.Inputs) == 0 && !schema.Gathers() { // a recommender needs only the owner
 		return nil, nil
 	}
+	e.Inputs = append(e.Inputs, madeUpOwners(table)...)
 	if err := ask(ctx, file, address+"/infer", map[string]any{"inputs": e.Inputs}, e); err != nil {
 		return nil, err
 	}
 	return e, nil
+}
+
+// madeUpOwners returns an input for each owner column. A node takes these also if the release does
+// not know them.
+func madeUpOwners(schema *data.Schema) (inputs []tensor) {
+	for _, c := range schema.Columns {
+		switch {
+		case !c.Owner:
+		case c.Hashed:
+			inputs = append(inputs, tensor{c.Name, "BYTES", []int{1}, []any{exampleOwner}})
+		case len(c.Categories) > 0:
+			inputs = append(inputs, tensor{c.Name, "BYTES", []int{1}, []any{c.Categories[0]}})
+		default:
+			inputs = append(inputs, tensor{c.Name, "INT64", []int{1}, []any{int64(c.Max)}})
+		}
+	}
+	return inputs
 }
 
 // madeUp returns a value that a column takes, or nil if the example does better without.

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/console"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/model/data"
 )
 
 // summary is what choir up prints when the start is done.
@@ -54,13 +55,23 @@ func (ch *chain) summarise(ctx context.Context, standing string) summary {
 			line.Rows += tableimport.RowsIn(table)
 		}
 		if i == 0 && line.Release > 0 {
-			if sum.Prediction, err = predictExample(ctx, s.config, ch.model, ch.schema); err != nil {
+			sum.Prediction, err = predictExample(ctx, s.config, ch.model, ch.schema, ch.schemaAt(s))
+			if err != nil {
 				ch.warn(fmt.Errorf("no first prediction: %w", err))
 			}
 		}
 		sum.Nodes = append(sum.Nodes, line)
 	}
 	return sum
+}
+
+// schemaAt returns the schema of a shop's table, which may have an owner that the job's lacks.
+func (ch *chain) schemaAt(s *shop) *data.Schema {
+	table, err := s.node.Tables().Find(ch.schema.Name)
+	if err != nil || table.Schema() == nil {
+		return ch.schema
+	}
+	return table.Schema()
 }
 
 func urlOf(file localnode.File) string {
