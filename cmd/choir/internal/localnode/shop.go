@@ -18,8 +18,23 @@ import (
 func (n *Flag) ChooseNode(t *cli.Terminal) error {
 	if shops := n.open(); shops != nil {
 		n.take(t, shops[0].Name)
+		n.byDefault = true
 	}
 	return nil
+}
+
+// OtherShops returns the flags of the shops that ChooseNode has passed over for the first one.
+func (n Flag) OtherShops() (others []Flag, err error) {
+	if !n.byDefault {
+		return nil, nil
+	}
+	_, shops, err := n.shops()
+	for _, s := range shops {
+		if s.Name != n.Node {
+			others = append(others, Flag{ContextFlag: n.ContextFlag, Node: s.Name})
+		}
+	}
+	return others, err
 }
 
 // ChooseNodeFor is ChooseNode for a file that is to be stored. Its name must say whose it is,

@@ -31,11 +31,19 @@ erasure. It warns if rows may be out of reach, and exits 1 if a table cannot be 
 backups still hold the rows, and no shared model changes. Personal models are destroyed, and
 trained again. See docs/how-to/retention.md.
 
+In the folder of choir up it acts on one shop. Without --node that is the first; if another shop
+holds the id, it erases nothing, names that shop and exits 1.
+
 Example: choir data erase --owner u247 --yes`
 }
 
 // Run erases a customer, or the rows without an owner.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
+	if !c.Ownerless {
+		if err := checkOtherShops(ctx, t, c.Flag, c.Owner, c.commandLine()); err != nil {
+			return fmt.Errorf("nothing was erased: %w", err)
+		}
+	}
 	name, o, err := find(ctx, t, c.Flag, c.OutputFlag, func(h localnode.Eraser) (*store.Owned, error) {
 		switch {
 		case c.Ownerless:
@@ -59,8 +67,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		"these answer until the node has trained its personal models again")
 	var whys, cures []string
 	for _, name := range o.Gaps() {
-		gap := oversight.GapOf(name)
-		whys, cures = append(whys, gap.Why), append(cures, gap.Cure)
+		whys, cures = append(whys, oversight.GapOf(name).Why), append(cures, gapFix(name, c.Node))
 	}
 	if len(whys) == 0 || c.Ownerless {
 		return nil
@@ -73,6 +80,15 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	// The other gaps are everyday ones, such as a guest's row, and scripts must go on beside them.
 	fmt.Fprintln(t.Err, "warning: "+partial)
 	return nil
+}
+
+// commandLine returns the command for a hint.
+func (c *eraseCommand) commandLine() string {
+	line := "choir data erase --owner " + cli.ShellWord(c.Owner)
+	if c.Yes {
+		line += " --yes"
+	}
+	return line
 }
 
 func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
@@ -93,5 +109,5 @@ func (c *eraseCommand) print(w io.Writer, node string, o *store.Owned) {
 	for _, model := range o.Predictions {
 		fmt.Fprintf(w, "model %s: %s\n", model.Name, format.Count(model.Count, "remembered prediction"))
 	}
-	printLimits(w, o)
+	printLimits(w, o, c.Node)
 }

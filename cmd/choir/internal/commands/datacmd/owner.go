@@ -58,14 +58,24 @@ func find(
 }
 
 // printLimits says which rows could not be searched and what to do about it, and what the
-// customer's tombstone keeps out.
-func printLimits(w io.Writer, o *store.Owned) {
+// customer's tombstone keeps out. shop is the value of --node.
+func printLimits(w io.Writer, o *store.Owned, shop string) {
 	for _, gap := range o.Gaps() {
-		fmt.Fprintf(w, "%s\n  cure: %s\n", gapText(gap, o), oversight.GapOf(gap).Cure)
+		fmt.Fprintf(w, "%s\n  cure: %s\n", gapText(gap, o), gapFix(gap, shop))
 	}
 	if o.Tombstone != nil {
 		fmt.Fprintln(w, tombstoneText(o.Tombstone))
 	}
+}
+
+// gapFix says how to close a gap. Some fixes end in a command, which without --node would act on
+// the first shop.
+func gapFix(gap, shop string) string {
+	fix := oversight.GapOf(gap).Cure
+	if shop != "" && (gap == audit.GapRows || gap == audit.GapDamage) {
+		fix += " --node " + shop
+	}
+	return fix
 }
 
 // gapText tells the node's owner more about a gap than an officer learns.

@@ -27,6 +27,9 @@ only as hashes, and so are texts unless their column keeps them. It names the mo
 learnt from the rows, for which it asks a coordinator about the whole node. The command works
 whether the node runs or not.
 
+In the folder of choir up it shows one shop. Without --node that is the first; if another shop
+holds the id, it names that shop and exits 1.
+
 Example: choir data show --owner u247`
 }
 
@@ -37,8 +40,10 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	elsewhere := checkOtherShops(ctx, t, c.Flag, c.Owner,
+		"choir data show --owner "+cli.ShellWord(c.Owner))
 	if c.JSON() {
-		return o.Err()
+		return errors.Join(o.Err(), elsewhere)
 	}
 	fmt.Fprintf(t.Out, "node %s holds %s of this owner\n", name, format.Count(o.Count(), "row"))
 	for _, table := range o.Tables {
@@ -47,9 +52,9 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	for _, model := range o.Predictions {
 		err = errors.Join(err, printOwned(t.Out, "remembered predictions of model", model))
 	}
-	printLimits(t.Out, o)
+	printLimits(t.Out, o, c.Node)
 	printTrainedModels(t.Out, name, o)
-	return errors.Join(err, o.Err())
+	return errors.Join(err, o.Err(), elsewhere)
 }
 
 // printOwned prints rows with their values.
