@@ -54,8 +54,11 @@ If the schema has a key, rows that the table has are skipped, and changed ones a
 a key all rows count: only the same file is skipped, and an overlap gives a warning. See docs/how-to/keys.md.
 
 Formats: csv has a header; jsonl has a JSON object in each line; text has a label, a tab and a
-text in each line; idx is the format of MNIST. Texts are stored only as hashed numbers.
-Parquet and .xlsx are known by their content. docs/reference/schema.md says which schema each format needs.
+text in each line; idx is the format of MNIST. Parquet and .xlsx are known by their content.
+docs/reference/schema.md says which schema each format needs.
+
+A text is stored as hashed numbers. If its column has keep: true or an encoder, the node stores the
+text itself, and choir data show prints it.
 
 PNG and JPEG files come in a folder with a subfolder for each class, or in a file of rows whose
 column image has their paths. The schema gives their size, such as image: [224, 224, 3].

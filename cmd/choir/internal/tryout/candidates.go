@@ -63,7 +63,8 @@ func (r *Result) JobFile(schema string) []byte {
 name: %q
 schema: %s
 # The job trains again this long after each run, with the rows that nodes have imported meanwhile.
-# A new model is served only if it is better on the newest rows. Without every, it trains once.
+# A new model is served if it is better on the newest rows. One that renews the statistics or takes
+# older rows back may be up to one standard error worse. Without every, the job trains once.
 every: 24h
 %s`, r.Best, shopsfile.ModelName(r.Label), schema, r.best.candidate.keys)
 }
