@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/monitor"
+	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -52,6 +53,7 @@ func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 	var wg sync.WaitGroup
 	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })
 	wg.Go(func() { facts.Dates = c.chronicle.Dates(s) })
+	wg.Go(func() { facts.Outlooks = c.outlooks(ctx, s) })
 	fleet := c.presence.Fleet(ctx, s)
 	names := slices.DeleteFunc(s.NodeNames(), func(n string) bool { return s.Nodes[n].Revoked })
 	var statuses []*choirv1.NodeStatus
@@ -61,9 +63,39 @@ func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 		facts.Nodes = append(facts.Nodes, monitor.Node{Condition: conditions[name].Decode()})
 	}
 	wg.Wait()
-	for i := range facts.Nodes {
-		facts.Nodes[i].NodeStatus = statuses[i]
+	untrained := c.neverTrained(s, statuses)
+	for i, name := range names {
+		facts.Nodes[i].NodeStatus, facts.Nodes[i].NeverTrained = statuses[i], untrained[name]
 	}
 	facts.Now = c.deps.Now()
 	return facts
+}
+
+// outlooks asks all coordinators once for each running job.
+func (c *Coordinator) outlooks(ctx context.Context, s *state.State) map[string]rounds.Outlook {
+	all := map[string]rounds.Outlook{}
+	for name, j := range s.Jobs {
+		if j.State == state.JobRunning && !j.IsQuery() {
+			all[name] = c.rounds.Outlook(ctx, s, j)
+		}
+	}
+	return all
+}
+
+// neverTrained returns the nodes that have missed all training rounds since their enrolment. It
+// reads the audit log only if an absent node may be among them.
+func (c *Coordinator) neverTrained(s *state.State, nodes []*choirv1.NodeStatus) map[string]bool {
+	suspect := func(n *choirv1.NodeStatus) bool { return n.Spent == 0 && !n.Present && !n.Resting }
+	if !slices.ContainsFunc(nodes, suspect) {
+		return nil
+	}
+	took, could, err := c.participation.Counts(s)
+	if err != nil {
+		c.deps.Log.Warn("the nodes' training rounds cannot be counted", "error", err)
+	}
+	found := map[string]bool{}
+	for name, n := range could {
+		found[name] = n > 0 && took[name] == 0
+	}
+	return found
 }

@@ -60,6 +60,39 @@ func TestConditionsReachTheOverview(t *testing.T) {
 	})
 }
 
+// Node b enrols and never polls, while a trains alone.
+func TestANodeThatNeverStartsIsExcluded(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := startFederation(t, 1)
+		nodes := f.enrol("a", "b")
+		a, c1 := nodes[0], f.member("c1")
+		f.wait("c1", "protocol 2", func(s *state.State) bool { return s.Speaks() >= 2 })
+		wantExcluded := func(want ...string) {
+			t.Helper()
+			var got []string
+			for _, c := range c1.overview(f.ctx(), c1.replica.State()).Concerns {
+				if c.Kind == overview.Excluded {
+					got = append(got, c.Nodes...)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%q are excluded, want %q", got, want)
+			}
+		}
+		time.Sleep(2 * time.Minute)
+		f.submit(testJob(t, 2))
+		a.answer("c1", a.poll("c1"), 0)
+		wantExcluded()
+		a.answer("c1", a.poll("c1"), 1000)
+		f.wait("c1", "a round", func(s *state.State) bool { return s.Jobs["job"].Trained == 1 })
+		wantExcluded("b")
+		c1.presence.BeginCall("b")()
+		wantExcluded()
+	})
+}
+
 // BenchmarkOverview has 5,000 nodes with 56 figures of each model, on three coordinators with real
 // connections. Before each overview all conditions have changed, or none.
 func BenchmarkOverview(b *testing.B) {

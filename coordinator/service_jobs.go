@@ -33,9 +33,18 @@ func (c operatorsService) ListJobs(
 func (c operatorsService) ControlJob(
 	ctx context.Context, req *choirv1.ControlJobRequest,
 ) (*choirv1.ControlJobReply, error) {
-	was, ok := c.replica.State().Jobs[req.Name]
+	before := c.replica.State()
+	was, ok := before.Jobs[req.Name]
 	if !ok {
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
+	}
+	if req.Action == state.ActionContinue {
+		// After an error the run is tried all the same. It fails, and the job records the cause.
+		why, _ := c.rounds.WhyCannotWake(ctx, before, was)
+		if why != "" {
+			return nil, status.Errorf(codes.FailedPrecondition, "job %s cannot begin a run: %s",
+				req.Name, why)
+		}
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: req.Name, Action: req.Action, Rounds: req.Rounds, KeepModels: req.KeepModels,

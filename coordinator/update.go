@@ -122,7 +122,5 @@ func (c *Coordinator) addUpdate(
 	var err error
 	if out.Update, err = c.rounds.DescribeUpdate(ctx, s, j); err != nil {
 		out.Notes = append(out.Notes, "it has a pending update: "+err.Error())
-	} else if at := out.Update.BeginsMs; at > 0 && out.NextRunMs > 0 {
-		out.NextRunMs = at
 	}
 }

@@ -182,10 +182,14 @@ func (s *State) checkUnneeded(r Release) error {
 	return nil
 }
 
-// restingUntil says until when a job rests, empty if it does not rest.
-func (j *Job) restingUntil() string {
+// restingUntil says until when a job rests, empty if it does not rest. It gives no time before an
+// update, because the leader decides when that begins.
+func (s *State) restingUntil(j *Job) string {
 	if j.Wakes == 0 || j.State != JobRunning {
 		return ""
+	}
+	if j.Update != nil && s.WhyUpdateWaits(j) == "" {
+		return "its next run applies an update"
 	}
 	return "goes on at " + time.UnixMilli(j.Wakes).UTC().Format("2006-01-02 15:04 MST")
 }

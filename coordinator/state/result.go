@@ -80,7 +80,7 @@ func (s *State) Made(j *Job) (Release, bool) {
 // its state.
 func (s *State) Result(j *Job) (published uint64, reason string) {
 	own, recall := s.reasonAfterRecall(j)
-	reasons := []string{own, recall, j.restingUntil(), j.Halted}
+	reasons := []string{own, recall, s.restingUntil(j), j.Halted}
 	if made, ok := s.Made(j); ok {
 		withheld := made.Withheld()
 		switch {

@@ -111,6 +111,13 @@ groups:
           summary: A column is unlike what its model has learnt from
           description: choir status names the column and the nodes. Often an export has changed its unit or its words.
 
+      - alert: ChoirJobStalled
+        expr: max by (severity) (choir_coordinator_concerns{kind="stalled"}) > 0
+        for: 30m
+        annotations:
+          summary: A job cannot start a round, or cannot release
+          description: choir status names the job, the nodes that it lacks and the fix.
+
       - alert: ChoirApprovalWaits
         expr: max by (severity) (choir_coordinator_concerns{kind="approval"}) > 0
         for: 1h
@@ -133,6 +140,13 @@ groups:
         annotations:
           summary: Nodes have stopped importing, or refused their last file
           description: choir status names the nodes, their tables and the kind of refusal.
+
+      - alert: ChoirNodesExcluded
+        expr: max by (severity) (choir_coordinator_concerns{kind="excluded"}) > 0
+        for: 30m
+        annotations:
+          summary: Nodes are excluded from a job that is meant for them
+          description: choir status names them; choir node status on their machines says why.
 
       - alert: ChoirNodesSilent
         expr: max by (severity) (choir_coordinator_concerns{kind="silent"}) > 0

@@ -28,7 +28,8 @@ type Assessment struct {
 
 // Fall is a fall in quality that needs a person.
 type Fall struct {
-	Nodes []string // nil: the whole fleet
+	Nodes []string // the affected ones, sorted; never empty
+	Fleet bool     // it shows in the figures of all reporting nodes together
 	Text  string   // such as "AUC has fallen from .81 to .55"
 }
 
@@ -71,9 +72,9 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(*live.Value(metric.Key), 1e12) * 1e6))}
 	a.Rows, a.Falls = uint64(live.Rows), falls(metric, recent, *live.Value(metric.Key))
-	if promised && (len(a.Falls) == 0 || a.Falls[0].Nodes != nil) {
-		if text := belowPromise(metric, recent, *live.Value(metric.Key)); text != "" {
-			a.Falls = []Fall{{Text: text}}
+	if promised && (len(a.Falls) == 0 || !a.Falls[0].Fleet) {
+		if fall, found := belowPromise(metric, recent, *live.Value(metric.Key)); found {
+			a.Falls = []Fall{fall}
 		}
 	}
 	return a
@@ -136,10 +137,10 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	return points
 }
 
-// belowPromise words it if most nodes' newest figures are far from the release's own. That also
-// finds a model that was never good. The margin is wide, since an AUC over all nodes gains from
-// their different base rates, and one within each node does not.
-func belowPromise(metric *choirv1.Figure, recent []series, live float64) string {
+// belowPromise finds a fall if most nodes' newest figures are far from the release's own. That
+// also finds a model that was never good. The margin is wide, since an AUC over all nodes gains
+// from their different base rates, and one within each node does not.
+func belowPromise(metric *choirv1.Figure, recent []series, live float64) (_ Fall, found bool) {
 	key, promise := metric.Key, float64(metric.Millionths)/1e6
 	limit := .7 * promise
 	switch {
@@ -154,24 +155,30 @@ func belowPromise(metric *choirv1.Figure, recent []series, live float64) string 
 	}
 	var values, last []float64
 	var weight float64
+	var nodes []string
 	for _, s := range recent {
 		for _, f := range s.newest(3) {
 			values, weight = append(values, f.bad), weight+f.Weight
 		}
 		last = append(last, s.last().bad)
+		if s.last().bad > badness(key, limit) {
+			nodes = append(nodes, s.node)
+		}
 	}
 	middle, promised := quantile(values, .5), badness(key, promise)
 	chance := fleetErrors * spread(key, promised) / math.Sqrt(weight)
 	far := min(middle, quantile(last, .5)) > badness(key, limit)
 	if len(values) < least || promise <= 0 || !far ||
 		middle-promised < max(leastFall(key, promised), chance) {
-		return ""
+		return Fall{}, false
 	}
 	if badness(key, live) <= badness(key, limit) { // a few large nodes do well
 		live = valueOf(key, quantile(last, .5))
 	}
-	return fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
+	slices.Sort(nodes)
+	text := fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
 		Format(live), Format(promise))
+	return Fall{Nodes: nodes, Fleet: true, Text: text}, true
 }
 
 // Format returns a metric with three digits, such as .812 or 14.1.
@@ -203,7 +210,7 @@ func falls(metric *choirv1.Figure, recent []series, live float64) []Fall {
 			if badness(metric.Key, live) > c.before+c.last { // people see that one beside it
 				now = live
 			}
-			return []Fall{{Text: text(c.before, now)}}
+			return []Fall{{Nodes: t.affected(c), Fleet: true, Text: text(c.before, now)}}
 		}
 		t.ofNodes(fallen)
 	}
@@ -216,5 +223,5 @@ func falls(metric *choirv1.Figure, recent []series, live float64) []Fall {
 		mean.before += fallen[name].before / float64(len(names))
 		mean.last += fallen[name].last / float64(len(names))
 	}
-	return []Fall{{names, text(mean.before, valueOf(metric.Key, mean.before+mean.last))}}
+	return []Fall{{Nodes: names, Text: text(mean.before, valueOf(metric.Key, mean.before+mean.last))}}
 }

@@ -133,7 +133,9 @@ func TestAFallIsNamedWhileItLasts(t *testing.T) {
 			w.play(1, c.nodes, to+5, broken, func(day int, falls []Fall) {
 				switch {
 				case day >= from+2 && day < to &&
-					(len(falls) != 1 || !slices.Equal(falls[0].Nodes, c.only)),
+					(len(falls) != 1 || falls[0].Fleet != (c.only == nil) ||
+						!slices.Contains(falls[0].Nodes, "0") ||
+						c.only != nil && !slices.Equal(falls[0].Nodes, c.only)),
 					(day >= 7 && day < from || day > to+2) && len(falls) > 0: // the first Saturday is news
 					t.Errorf("%s, %d nodes, day %d: %v", name, c.nodes, day, falls)
 				}
@@ -154,6 +156,7 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 	a := assess(.5512, 103)
 	const want = "AUC is .550 on new rows, and the release promised .850"
 	if len(a.Falls) != 1 || a.Falls[0].Text != want ||
+		!slices.Equal(a.Falls[0].Nodes, []string{"a"}) ||
 		a.Rows != 3600 || a.Nodes != 1 || a.Live.Millionths != 550_000 || len(a.Curve) != 3 {
 		t.Errorf("%+v", a)
 	}

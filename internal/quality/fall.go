@@ -197,6 +197,18 @@ func (t *test) ofFleet() (sum change, fell bool) {
 	return sum, unusual && t.isFall(sum, fleetErrors)
 }
 
+// affected returns the sorted nodes whose last figure has worsened by at least half as much as the
+// fleet's. There is always one, because the fleet's change is a weighted mean of theirs.
+func (t *test) affected(fleet change) (nodes []string) {
+	for i := range t.nodes {
+		if t.changeOf(&t.nodes[i]).last >= fleet.last/2 {
+			nodes = append(nodes, t.nodes[i].node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
 // ofNodes adds the nodes that have fallen, unless a shorter span has found them.
 func (t *test) ofNodes(fallen map[string]change) {
 	for i := range t.nodes {

@@ -4,27 +4,34 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/format"
 	"choir.example/internal/job/review"
 	"choir.example/internal/present/fit"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// leastFailedRuns in a row are a concern. A recurring job gets over fewer by itself.
-const leastFailedRuns = 3
+// leastFailedRuns in a row raise an alert. Fewer do only if the next try is more than quickRetry
+// away, as in a private job: a recurring job often recovers by itself.
+const (
+	leastFailedRuns = 3
+	quickRetry      = 5 * time.Minute
+)
 
 // checkJob adds at most one concern about a job's progress, one about its update and one about its
-// schema. A job that a person has paused, stopped or halted has none.
+// schema, and those about nodes that it excludes. A job that a person has paused, stopped or halted
+// has none.
 func (a *assessor) checkJob(j *state.Job) {
 	s, spec := a.State, j.MustSpec()
 	if j.IsQuery() {
 		spec.Model = ""
 	}
-	add := func(kind, text, cure string) {
+	add := func(kind, text, cure string, nodes ...string) {
 		a.add(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
-			Text: "job " + j.Name + " " + text, Cure: cure})
+			Text: "job " + j.Name + " " + text, Cure: cure}, nodes...)
 	}
 	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
 		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
@@ -32,9 +39,18 @@ func (a *assessor) checkJob(j *state.Job) {
 		}
 		return
 	}
+	if j.State == state.JobFinished && !a.isSuperseded(j, spec.Model) {
+		if made, ok := s.Made(j); ok && made.Withheld() != "" {
+			add(overview.Stalled, "has released nothing: "+made.Withheld(), fmt.Sprintf(
+				"%s, and run choir job continue %s --rounds 1; or choir job delete %[2]s",
+				addValidationRows, j.Name))
+		}
+	}
 	if j.State != state.JobRunning || j.Stopping {
 		return
 	}
+	a.checkExcluded(j, spec.Model)
+	stall := a.stallOf(j)
 	approve := "an officer runs choir job approve " + j.Name
 	switch unapproved, due := s.WhyUnapproved(j, a.Now), a.dueSince(j); {
 	case s.LacksMasks(j) != "":
@@ -42,9 +58,12 @@ func (a *assessor) checkJob(j *state.Job) {
 			"choir job stop "+j.Name+", and submit one with masks")
 	case unapproved != "":
 		add(overview.Approval, unapproved, approve)
-	case j.Ending.Failed >= leastFailedRuns:
-		add(overview.Job, fmt.Sprintf("has failed %d runs in a row", j.Ending.Failed)+a.because(j),
+	case j.Ending.Failed >= leastFailedRuns,
+		j.Ending.Failed > 0 && a.owesRun(j) && j.Wakes-j.Ending.Time > quickRetry.Milliseconds():
+		add(overview.Job, "has failed "+format.Count(j.Ending.Failed, "run")+" in a row"+a.because(j),
 			"remove the cause, which choir job show "+j.Name+" explains; the job tries again by itself")
+	case stall != nil:
+		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)
 	case due > 0 && a.since(due) > weekend:
 		add(overview.Overdue, "has been overdue for "+overview.Span(a.since(due))+a.because(j),
 			fmt.Sprintf("give it what it waits for, which choir job show %s explains, or run "+

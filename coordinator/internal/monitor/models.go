@@ -91,9 +91,7 @@ func (a *assessor) modelViews() map[string]*modelView {
 	for _, v := range views {
 		if j := v.job; j != nil {
 			v.JobState, v.LastRunMs = j.Shown(), cmp.Or(j.Ending.Time, a.Dates.ended[j.Name])
-			if j.Shown() == state.JobResting {
-				v.NextRunMs = j.Wakes
-			}
+			v.NextRunMs = a.Outlooks[j.Name].NextRun
 		}
 	}
 	return views
@@ -210,9 +208,9 @@ func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.Rele
 }
 
 func (a *assessor) addFall(v *modelView, fall quality.Fall) {
-	c := &choirv1.Concern{Kind: overview.Quality, Critical: fall.Nodes == nil, Model: v.Model,
+	c := &choirv1.Concern{Kind: overview.Quality, Critical: fall.Fleet, Model: v.Model,
 		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, fall.Text)}
-	if fall.Nodes != nil {
+	if !fall.Fleet {
 		c.Text += " on " + overview.Nodes(fall.Nodes)
 		c.Cure = "ask the owner what has changed in the rows or their labels; " + askNode
 		a.add(c, fall.Nodes...)
@@ -227,7 +225,8 @@ func (a *assessor) addFall(v *modelView, fall quality.Fall) {
 		c.Cure += fmt.Sprintf("; if release %d is at fault: choir model rollback %s --to %d",
 			v.Release, v.Model, before.Version)
 	}
-	a.add(c)
+	c.Text += "; it affects " + overview.Nodes(fall.Nodes)
+	a.add(c, fall.Nodes...)
 }
 
 // relearn says how a job's model comes to learn from the newest rows. j may be nil.

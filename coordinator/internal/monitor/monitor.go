@@ -4,8 +4,9 @@
 //	report := monitor.Assess(monitor.Facts{State: s, Now: now, Nodes: nodes, …})
 //	report.Overview.Concerns // worst first
 //
-// It remembers no concerns, so each ends when its cause does. Ordinary life raises none: whatever
-// waits for nodes gets a weekend's time. docs/how-to/monitor.md lists the thresholds.
+// It remembers no concerns, so each ends when its cause does. A job that cannot work, or that
+// excludes a node, raises one at once. A node that is merely off gets a weekend's time.
+// docs/how-to/monitor.md lists the thresholds.
 package monitor
 
 import (
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -22,6 +24,8 @@ const (
 	day = 24 * time.Hour
 	// weekend lasts from Friday evening to early on Tuesday.
 	weekend = 84 * time.Hour
+	// startGrace is the time that nodes get to connect after they or the coordinator have restarted.
+	startGrace = time.Minute
 	// mostNamed is the number of nodes that a concern lists.
 	mostNamed = 20
 )
@@ -33,8 +37,9 @@ type Facts struct {
 	Now         time.Time
 	Started     time.Time // of this coordinator
 	Replicas    []*choirv1.ReplicaStatus
-	Nodes       []Node       // that are not revoked, by name
-	Assessments *Assessments // of earlier overviews
+	Nodes       []Node                    // that are not revoked, by name
+	Assessments *Assessments              // of earlier overviews
+	Outlooks    map[string]rounds.Outlook // of the running jobs, by name
 	// WhyWaits says what a running job waits for. It may ask other coordinators.
 	WhyWaits func(*state.Job) string
 }
@@ -43,6 +48,8 @@ type Facts struct {
 type Node struct {
 	*choirv1.NodeStatus
 	Condition *choirv1.Condition
+	// NeverTrained says that training rounds have closed since its enrolment, all without it.
+	NeverTrained bool
 }
 
 // Report is the overview, and what it says about single nodes.
@@ -83,6 +90,7 @@ func Assess(facts Facts) *Report {
 	a.checkCluster()
 	a.checkColumns()
 	a.checkNodes()
+	a.checkNeverStarted()
 	for _, name := range a.State.ListedJobs() {
 		a.checkJob(a.State.Jobs[name])
 	}

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/fixture"
+	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/review"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/quality"
+	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -36,12 +38,14 @@ func newWorld() *world {
 	w := &world{Facts: Facts{State: state.New(), Now: time.Date(2030, 1, 7, 9, 0, 0, 0, time.UTC),
 		Replicas:    []*choirv1.ReplicaStatus{{Name: "c1", State: "alive"}},
 		Assessments: NewAssessments(),
+		Outlooks:    map[string]rounds.Outlook{},
 		WhyWaits:    func(*state.Job) string { return "it waits for nodes" }}}
 	w.Started = w.Now.Add(-90 * day)
 	w.job = w.submit("daily", 90*day, &choirv1.JobSpec{Model: "buy", EveryMs: 86_400_000})
 	w.job.Wakes = w.ago(-5 * time.Hour)
 	w.job.Ending = state.Ending{Outcome: state.RunLost, Time: w.ago(19 * time.Hour),
 		Owed: w.job.Wakes}
+	w.Outlooks["daily"] = rounds.Outlook{NextRun: w.job.Wakes}
 	w.release("daily", 60*day)
 	w.release("daily", 30*day)
 	for i := range 6 {
@@ -86,12 +90,13 @@ func (w *world) enrol(name string) {
 	for i := range uint32(20) {
 		quality.AddFigure(m, quality.DayOf(w.Now)-20+i, quality.NewScore("auc", .8, 500, 100))
 	}
-	w.Nodes = append(w.Nodes, Node{&choirv1.NodeStatus{Name: name, Present: true,
+	w.Nodes = append(w.Nodes, Node{NodeStatus: &choirv1.NodeStatus{Name: name, Present: true,
 		LastContactMs: w.ago(0), CertificateExpiresMs: w.ago(-4 * day),
 		Report: &choirv1.NodeReport{Models: []*choirv1.ModelReport{{Model: "buy", Version: 2}}},
 		Uptake: []*choirv1.Uptake{{Model: "buy", Version: 2, Due: 2, State: rollout.Current}}},
-		&choirv1.Condition{Models: []*choirv1.ModelCondition{m}, Tables: []*choirv1.TableCondition{
-			{Table: "orders", ImportedMs: w.ago(7 * time.Hour), UsualGapHours: 24}}}})
+		Condition: &choirv1.Condition{Models: []*choirv1.ModelCondition{m},
+			Tables: []*choirv1.TableCondition{
+				{Table: "orders", ImportedMs: w.ago(7 * time.Hour), UsualGapHours: 24}}}})
 }
 
 // switchOff lets a node have been off for a time.
@@ -134,6 +139,32 @@ func (w *world) failed(name string) *state.Job {
 	return j
 }
 
+// lack lets the job's run be under way with one of the three nodes that it needs.
+func (w *world) lack() {
+	w.job.Wakes = 0
+	w.Outlooks["daily"] = rounds.Outlook{Available: 1, Needed: 3, Missing: []string{"n0", "n1"}}
+	w.switchOff(w.Nodes[0], time.Hour)
+}
+
+func (w *world) exclude() {
+	w.Outlooks["daily"] = rounds.Outlook{
+		Excluded: []*choirv1.NodeDecline{{Node: "n2", Reason: "it has no data"}}}
+}
+
+// evaluate lets the last run have lost to the served release with an AUC, in millionths.
+func (w *world) evaluate(auc int64) {
+	w.job.Served = state.Digest{2}
+	w.job.Rounds = []*state.Round{{Number: 1, Phase: state.PhaseClosed,
+		Candidates: []state.Digest{{3}, w.job.Served},
+		Evaluation: []state.Evaluation{{Values: []int64{auc}}, {Values: []int64{810_000}}}}}
+}
+
+// neverStart lets n0 have missed all rounds, and be off for a time.
+func (w *world) neverStart(d time.Duration) {
+	w.Nodes[0].NeverTrained = true
+	w.switchOff(w.Nodes[0], d)
+}
+
 func (w *world) assess() *Report {
 	w.Dates = new(Chronicle).Dates(w.State)
 	return Assess(w.Facts)
@@ -168,7 +199,29 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 			w.Nodes = append(w.Nodes, Node{NodeStatus: &choirv1.NodeStatus{Name: "x", Token: "t"}})
 		},
 		"a new coordinator": func(w *world) { w.Started, w.Nodes[0].LastContactMs = w.Now, 0 },
-		"two failed runs":   func(w *world) { w.job.Ending.Failed = 2 },
+		"two failed runs": func(w *world) {
+			w.job.Ending = state.Ending{Failed: 2, Time: w.ago(0), Owed: w.ago(time.Minute)}
+			w.job.Wakes = w.ago(-2 * time.Minute)
+		},
+		"a failed trial":        func(w *world) { w.job.Ending.Failed = 1 },
+		"a held trial":          func(w *world) { w.job.Ending.Outcome = state.RunHeld },
+		"a model that is worse": func(w *world) { w.evaluate(700_000) },
+		"a trial without a metric": func(w *world) {
+			w.evaluate(task.Unknown)
+			w.job.Plan.Trial = true
+		},
+		"nodes reconnect to a restarted coordinator": func(w *world) {
+			w.lack()
+			w.neverStart(time.Hour)
+			w.Started = w.Now.Add(-10 * time.Second)
+		},
+		"a new node restarts": func(w *world) { w.neverStart(10 * time.Second) },
+		"an absent node that no job addresses": func(w *world) {
+			w.neverStart(time.Hour)
+			spec := w.job.MustSpec()
+			spec.Where = []*choirv1.LabelMatch{{Label: "region", Values: []string{"north"}}}
+			w.job.Spec, _ = proto.Marshal(spec)
+		},
 		"a paused job": func(w *world) {
 			w.job.State, w.job.Ending.Owed = state.JobPaused, w.ago(20*day)
 		},
@@ -221,7 +274,7 @@ func TestConcerns(t *testing.T) {
 		"critical quality: *AUC has fallen from .800 to .550*rollback buy --to 1": func(w *world) {
 			fall(w.Nodes...)
 		},
-		"critical quality: *to .550 (release 1) → *whether release 2 does better": func(w *world) {
+		"critical quality: *to .550 (release 1); * → *whether release 2 does better": func(w *world) {
 			fall(w.Nodes...)
 			for _, n := range w.Nodes {
 				n.Condition.Models[0].Release = 1
@@ -249,6 +302,33 @@ func TestConcerns(t *testing.T) {
 		},
 		"warning job: job daily has failed 3 runs in a row": func(w *world) {
 			w.job.Ending.Failed, w.job.Ending.Owed = 3, w.ago(4*day)
+		},
+		"warning job: job daily has failed 1 run in a row": func(w *world) {
+			w.job.Ending.Failed, w.job.Ending.Owed = 1, w.job.Ending.Time
+		},
+		"warning excluded: node n2: excluded from job daily: it has no data →": (*world).exclude,
+		"warning excluded: node n0: not running, and absent from every training round": func(w *world) {
+			w.neverStart(time.Hour)
+		},
+		"warning excluded: node n5: in no fixed set of job daily*regroup daily": func(w *world) {
+			w.Outlooks["daily"] = rounds.Outlook{WithoutSet: []string{"n5"}}
+		},
+		"warning stalled: *needs 3 nodes, and 1 can take part; it lacks 2 nodes (n0, n1)": (*world).lack,
+		"warning stalled: job daily could not evaluate its last run*job continue daily": func(w *world) {
+			w.evaluate(task.Unknown)
+		},
+		"warning stalled: job daily cannot release: too few judges": func(w *world) {
+			w.job.Ending = state.Ending{Outcome: state.RunHeld, Held: 1, Owed: w.ago(time.Hour)}
+			w.job.Reason = "too few judges"
+		},
+		"warning stalled: job daily starts no run: on hold": func(w *world) {
+			w.job.Ending.Owed, w.job.Reason = w.ago(19*time.Hour), "on hold"
+		},
+		"warning stalled: job once has released nothing: one class*--rounds 1": func(w *world) {
+			j := w.submit("once", day, &choirv1.JobSpec{Model: "buy"})
+			r := w.release("once", day)
+			r.Variants[0].Published, r.Variants[0].Reason = false, "one class"
+			j.State, j.Release = state.JobFinished, r.Version
 		},
 		"warning job: job once has failed*→ *continue once*delete once": func(w *world) {
 			w.failed("once")
@@ -334,6 +414,42 @@ func TestConcerns(t *testing.T) {
 		change(w)
 		if got := lines(w.assess().Overview.Concerns); len(got) != 1 || !matches(got[0], want) {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// A protected node is named, but not its reason, which may depend on its rows.
+func TestAnExcludedNodesReasonIsProtected(t *testing.T) {
+	for name, change := range map[string]func(*world){
+		"a masked job":     func(w *world) { protect(w.job, masked) },
+		"a private job":    func(w *world) { protect(w.job, private) },
+		"a cap":            func(w *world) { w.State.Policy.Epsilon = "3" },
+		"a protected node": func(w *world) { w.Nodes[2].Report.Models[0].VerifiedOnly = true },
+	} {
+		w := newWorld()
+		w.exclude()
+		change(w)
+		_, got := w.assess().Node("n2")
+		if len(got) != 1 || got[0].Text != "node n2: excluded from job daily" || got[0].Job != "daily" {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestAQualityAlertNamesTheAffectedNodes(t *testing.T) {
+	for _, c := range []struct {
+		reporting, fallen int
+		want              string
+	}{{1, 1, "node n0"}, {6, 4, "4 nodes (n0, n1, n2, n3)"}} {
+		w := newWorld()
+		for _, n := range w.Nodes[c.reporting:] {
+			n.Condition.Models = nil
+		}
+		fall(w.Nodes[:c.fallen]...)
+		got := w.assess().Overview.Concerns
+		if len(got) != 1 || !got[0].Critical || len(got[0].Nodes) != c.fallen ||
+			!strings.HasSuffix(got[0].Text, "it affects "+c.want) {
+			t.Errorf("%+v: %v", c, got)
 		}
 	}
 }

@@ -29,9 +29,9 @@ const (
 
 // trouble is what is wrong with a node. Nodes with equal troubles share a concern.
 type trouble struct {
-	kind, model string
-	text, cure  string // text follows the nodes and a colon
-	worse       bool   // it refuses a release as worse than its own
+	kind, model, job string
+	text, cure       string // text follows the nodes and a colon
+	worse            bool   // it refuses a release as worse than its own
 }
 
 // troubles has the nodes of each trouble, sorted.
@@ -184,7 +184,7 @@ func (a *assessor) addTroubles(found troubles) {
 			continue
 		}
 		a.add(&choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
-			Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.cure}, found[t]...)
+			Job: t.job, Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.cure}, found[t]...)
 	}
 	for kind, nodes := range others {
 		nodes = sortedSet(nodes)

@@ -108,13 +108,17 @@ func (rs *Rounds) selection(
 // inWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups these
 // are all able nodes. With fixed groups they are the members of complete groups, and the newcomers
 // if they are enough for a group.
-func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n int) {
+func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
+	return inWholeOf(nextWhole(j), j.SmallestSet(), nodes, able)
+}
+
+// inWholeOf is inWholeGroups for given groups, and the smallest size of a new one.
+func inWholeOf(fixed [][]string, smallest int, nodes []string, able func(string) bool) (n int) {
 	there := func(node string) bool {
 		_, listed := slices.BinarySearch(nodes, node)
 		return listed && able(node)
 	}
 	newcomers := len(slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return !able(n) }))
-	fixed := nextWhole(j)
 	for _, group := range fixed {
 		_, present := split(slices.Clone(group), there)
 		newcomers -= len(present)
@@ -122,7 +126,7 @@ func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) (n
 			n += len(group)
 		}
 	}
-	if len(fixed) > 0 && newcomers < j.SmallestSet() {
+	if len(fixed) > 0 && newcomers < smallest {
 		return n
 	}
 	return n + newcomers

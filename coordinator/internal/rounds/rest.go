@@ -43,6 +43,35 @@ func (rs *Rounds) rest(ctx context.Context, term uint64, j *state.Job) error {
 	return rs.ProposeAsLeader(ctx, cmd)
 }
 
+// WhyCannotWake says why a resting job would start no run if one were due now. It is empty if the
+// job would start one, or does not rest. It reads the served model.
+func (rs *Rounds) WhyCannotWake(ctx context.Context, s *state.State, j *state.Job) (string, error) {
+	if j.Shown() != state.JobResting || rs.updateBegins(ctx, s, j) > 0 {
+		return "", nil
+	}
+	if why := cmp.Or(rs.WhyHeldByUpdate(ctx, s, j), rs.WhyTooFew(ctx, s, j)); why != "" {
+		return why, nil
+	}
+	p, err := rs.ParsedJob(j)
+	if err != nil {
+		return "", err
+	}
+	const term = 1 // any will do, since the result is discarded
+	cmd := state.Again(j.Name, j.Wakes, term)
+	if cmd.GetControlJob().Baseline, err = rs.baseline(ctx, p, j.Updated != nil); err != nil {
+		return "", err
+	}
+	encoded, err := state.Encode(cmd)
+	if err != nil {
+		return "", err
+	}
+	next, err := state.Apply(s, s.Index+1, term, encoded)
+	if err != nil || next.Jobs[j.Name].Wakes == 0 {
+		return "", err
+	}
+	return next.Jobs[j.Name].Reason, nil
+}
+
 // trialOf returns the plan of a trial that cuts a job's rest short, if it needs one.
 func (rs *Rounds) trialOf(
 	ctx context.Context, s *state.State, j *state.Job, now int64,
@@ -129,8 +158,8 @@ func (rs *Rounds) DescribeRun(
 	}
 	if plan, ok := rs.trialOf(ctx, s, j, rs.Config.Now().UnixMilli()); ok {
 		out.State, out.Reason = state.JobRunning, "a trial begins: "+plan.Why
-	} else if j.Shown() == state.JobResting {
-		out.NextRunMs = j.Wakes
+	} else {
+		out.NextRunMs = rs.NextRun(ctx, s, j)
 	}
 }
 

@@ -64,37 +64,56 @@ func regroupCure(j *state.Job) string {
 func WithoutSet(
 	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
 ) (notes []string) {
-	plain := s.PlainReporters(j)
-	if len(j.Fixed) == 0 && (len(plain) == 0 || !j.Declared().NeedsSets()) {
-		return nil
-	}
-	known, successors := setOf(slices.Concat(j.Fixed...)), s.Successors(j)
-	for _, l := range leftOut {
-		known[l.Node] = true
-	}
-	newcomers, moved := split(slices.DeleteFunc(s.Eligible(j.MustSpec()), func(node string) bool {
-		return known[node] || !all.Present(node)
-	}), func(node string) bool { return successors[node] })
+	newcomers, moved, exposed := withoutSet(s, j, all, leftOut)
 	const note = "no fixed set has %s, so evaluations, statistics, counts and trees lack their " +
-		"rows; %s choir job regroup %s"
+		"rows; %s"
+	regroup := " choir job regroup " + j.Name
 	if len(moved) > 0 {
 		notes = append(notes,
-			fmt.Sprintf(note, some(moved), "a member's successor gets a set only by", j.Name))
+			fmt.Sprintf(note, some(moved), "a member's successor gets a set only by"+regroup))
 	}
-	hidden, seen := split(slices.Clone(newcomers), func(node string) bool { return plain[node] })
-	if len(plain) > 0 && len(hidden) > 0 && len(hidden) < j.SmallestSet() &&
-		!slices.ContainsFunc(slices.Concat(j.Fixed...), func(n string) bool { return !plain[n] }) {
-		notes = append(notes, fmt.Sprintf("no fixed set has %s, so evaluations, statistics, counts and "+
-			"trees lack their rows; the other nodes' plain reports could be subtracted from a shared "+
-			"sum, so add nodes until %d that have sent none can form a set", some(hidden), j.SmallestSet()))
-		newcomers = seen
+	if len(exposed) > 0 {
+		notes = append(notes, fmt.Sprintf(note, some(exposed), fmt.Sprintf("the other nodes' plain "+
+			"reports could be subtracted from a shared sum, so add nodes until %d that have sent none "+
+			"can form a set", j.SmallestSet())))
 	}
-	if n := len(newcomers); n > 0 && n < j.SmallestSet() && len(j.Fixed) > 0 {
+	if len(newcomers) > 0 {
 		cure := fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet())
 		if slices.ContainsFunc(newcomers, func(n string) bool { return all[n].Protocol < protocol.V4 }) {
 			cure = "upgrade the older programs among them, and then " + cure
 		}
-		notes = append(notes, fmt.Sprintf(note, some(newcomers), cure, j.Name))
+		notes = append(notes, fmt.Sprintf(note, some(newcomers), cure+regroup))
 	}
 	return notes
+}
+
+// withoutSet returns the nodes of WithoutSet: newcomers that are too few for a set of their own,
+// successors of members, and nodes that the others' plain reports would expose in any set. A
+// regrouping helps only the first two kinds.
+func withoutSet(
+	s *state.State, j *state.Job, all presence.Statuses, leftOut []*choirv1.NodeDecline,
+) (newcomers, moved, exposed []string) {
+	if len(j.Fixed) == 0 {
+		return nil, nil, nil
+	}
+	members := slices.Concat(j.Fixed...)
+	known, successors, plain := setOf(members), s.Successors(j), s.PlainReporters(j)
+	for _, l := range leftOut {
+		known[l.Node] = true
+	}
+	newcomers, moved = split(slices.DeleteFunc(s.Eligible(j.MustSpec()), func(node string) bool {
+		return known[node] || !all.Present(node)
+	}), func(node string) bool { return successors[node] })
+	isHidden := func(node string) bool { return !plain[node] }
+	others, hidden := split(slices.Clone(newcomers), isHidden)
+	switch {
+	case len(hidden) >= j.SmallestSet():
+		return nil, moved, nil
+	case !slices.ContainsFunc(members, isHidden):
+		exposed, hidden = hidden, nil
+	}
+	if len(others) >= j.SmallestSet() {
+		others = nil
+	}
+	return slices.Sorted(slices.Values(slices.Concat(others, hidden))), moved, exposed
 }

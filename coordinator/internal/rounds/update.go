@@ -172,12 +172,23 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return now
 	case j.Declared().Privacy.Protects():
 		return j.Wakes
+	case j.Wakes <= j.Ending.Time: // an operator has asked for the run now, whatever the period
+		return now
 	case trial, j.Ending.Failed+j.Ending.Held > 0, strings.HasPrefix(j.Reason, "on hold"),
 		s.HeldByRecall(j):
 		// the update may be the cure
 		return now
 	}
 	return max(j.Wakes-int64(j.MustSpec().EveryMs)+int64(j.Update.MustSpec().EveryMs), 1)
+}
+
+// NextRun returns when a resting job trains again, in Unix milliseconds. A pending update may move
+// that time. It is 0 if the job does not rest.
+func (rs *Rounds) NextRun(ctx context.Context, s *state.State, j *state.Job) int64 {
+	if j.Shown() != state.JobResting {
+		return 0
+	}
+	return cmp.Or(rs.updateBegins(ctx, s, j), j.Wakes)
 }
 
 // updateIsDue reports whether a job's update takes effect now.

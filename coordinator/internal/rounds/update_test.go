@@ -41,6 +41,27 @@ func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
 	})
 }
 
+// Updates and job continue leave the same state in either order.
+func TestAnUpdateOfThePeriodMovesOnlyAPlannedRun(t *testing.T) {
+	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+		now := time.Now().UnixMilli()
+		for _, every := range []int64{12 * 3600e3, 48 * 3600e3} {
+			s, j := l.resting(review.Window{})
+			j.Runs.MayTry, j.Ending.Time, j.Wakes = false, now-1000, now-1000+86400e3
+			spec := j.MustSpec()
+			spec.EveryMs = uint64(every)
+			j.Update = state.UpdateOf(&choirv1.SubmitJob{Spec: spec})
+			if at := l.NextRun(t.Context(), s, j); at != j.Ending.Time+every {
+				t.Errorf("the next run is %d ms after the last, want %d", at-j.Ending.Time, every)
+			}
+			j.Wakes = j.Ending.Time // as job continue sets it
+			if at := l.NextRun(t.Context(), s, j); at != now {
+				t.Errorf("every %d ms: the continued run begins in %d ms, want now", every, at-now)
+			}
+		}
+	})
+}
+
 func TestAnUpdateBeginsAtOnceAfterARecall(t *testing.T) {
 	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 		s, j := l.resting(review.Window{})

@@ -21,6 +21,8 @@ const (
 	Drift       = "drift"       // a column is unlike what the model has learnt from
 	Schema      = "schema"      // a job's schema does not cover many of the nodes' rows
 	Job         = "job"         // it has failed, or its runs fail
+	Stalled     = "stalled"     // a job cannot start a round, or cannot release
+	Excluded    = "excluded"    // nodes take no part in a job that is meant for them
 	Overdue     = "overdue"     // a job makes no progress
 	Damage      = "damage"      // of a node's files
 	Silent      = "silent"      // nodes have not called for days
@@ -34,8 +36,8 @@ const (
 
 // Kinds returns all kinds, worst first.
 func Kinds() []string {
-	return []string{Coordinator, Fork, Quality, Drift, Schema, Job, Overdue, Damage, Silent, Import,
-		Disk, Blocked, Certificate, Approval, Canary}
+	return []string{Coordinator, Fork, Quality, Drift, Schema, Job, Stalled, Excluded, Overdue,
+		Damage, Silent, Import, Disk, Blocked, Certificate, Approval, Canary}
 }
 
 // Compare orders concerns worst first: critical ones, then by kind, then those of more nodes.

@@ -99,6 +99,8 @@ tests:
       - {series: 'choir_coordinator_concerns{instance="c1",kind="import",severity="warning"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_concerns{instance="c1",kind="silent",severity="warning"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_concerns{instance="c1",kind="blocked",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="stalled",severity="warning"}', values: 0x9 2x119 0x5}
+      - {series: 'choir_coordinator_concerns{instance="c1",kind="excluded",severity="warning"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="not_ready"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="damaged"}', values: 0x9 2x119 0x5}
       - {series: 'choir_coordinator_nodes_by_state{instance="c1",state="saw_fork"}', values: 0x9 2x119 0x5}
@@ -125,6 +127,8 @@ tests:
           - {labels: '{alertname="ChoirColumnDrifts",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirApprovalWaits",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirCanaryWaits",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirJobStalled",severity="warning"}', value: 1}
+          - {labels: '{alertname="ChoirNodesExcluded",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirImportsFail",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirNodesSilent",severity="warning"}', value: 1}
           - {labels: '{alertname="ChoirNodesNotReady",severity="warning"}', value: 1}

@@ -1,0 +1,41 @@
+package rounds
+
+import (
+	"slices"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestOutlookNamesExcludedNodes(t *testing.T) {
+	withLeader(t, "a b c d e f", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c d e f")
+		for node, why := range map[string]*choirv1.Unfit{
+			"a": {Job: testJob, Reason: "it has no data"},
+			"b": {Job: testJob, Reason: protocol.EncodesTexts, Preparing: true},
+			"c": {Job: testJob, Reason: "its budget is spent", Spent: true},
+		} {
+			l.says(node, &choirv1.PollRequest{Protocol: protocol.Current, Unfit: []*choirv1.Unfit{why}})
+		}
+		s, j := l.resting(review.Window{})
+		// d misses both rounds, and e only the last.
+		for i, counted := range []map[string]state.Acceptance{{"e": {}, "f": {}}, {"f": {}}} {
+			j.Rounds = append(j.Rounds, &state.Round{Number: uint64(i + 1), Phase: state.PhaseClosed,
+				Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Cohort: []string{"d", "e", "f"},
+				Accepted: counted})
+		}
+		j.Fixed = [][]string{{"b", "d", "e"}}
+		o := l.Outlook(t.Context(), s, j)
+		var excluded []string
+		for _, d := range o.Excluded {
+			excluded = append(excluded, d.Node)
+		}
+		if !slices.Equal(excluded, []string{"a", "d"}) || !slices.Equal(o.WithoutSet, []string{"f"}) ||
+			o.Needed != 0 {
+			t.Errorf("%+v", o)
+		}
+	})
+}
