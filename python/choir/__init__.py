@@ -18,6 +18,10 @@ Its source is python/choir/__init__.py. The package adds Flower's apps and sciki
 import argparse
 import array
 import base64
+import collections
+import contextlib
+import functools
+import gc
 import hashlib
 import inspect
 import io
@@ -35,6 +39,7 @@ import sys
 import threading
 import traceback
 import warnings
+import weakref
 
 PROTOCOL = 1
 _METRICS = 32  # most metrics of a reply
@@ -103,7 +108,7 @@ class Task:
     deadline = math.inf  # seconds since 1970
     shift = None
     texts = ()  # for each text column that keeps its texts: its name, and its place in the node's rows
-    steps = 0  # set it if the loop does not take one step for each batch of each epoch
+    steps = 0  # set it unless torch.optim takes the steps, or there is one for each batch of each epoch
     corrected = False  # set it if the loop adds FedProx's term by itself
 
     def __init__(self, request):
@@ -473,7 +478,8 @@ class _Torch(_Tensors):
 
     def _parameters(self):
         """Returns the parameters by their names in the job's file."""
-        return self.model.named_parameters()
+        return [(name, t) for name, t in self.model.state_dict(keep_vars=True).items()
+                if isinstance(t, sys.modules["torch"].nn.Parameter)]
 
     def _frozen(self, name, file):
         return name in file.frozen
@@ -481,8 +487,7 @@ class _Torch(_Tensors):
     def untrained(self):
         if not self._freeze or not any(p.requires_grad for p in self.model.parameters()):
             return []  # a loop without gradients changes parameters by itself
-        return [name for name, t in self.model.state_dict(keep_vars=True).items()
-                if isinstance(t, sys.modules["torch"].nn.Parameter) and not t.requires_grad]
+        return [name for name, parameter in self._parameters() if not parameter.requires_grad]
 
     def load(self, file, task):
         tensors = self.tensors()
@@ -513,19 +518,21 @@ class _Torch(_Tensors):
         return x.to(like.device), (y.long() if task.loss == "softmax" else y).to(like.device)
 
     def train(self, file, rows, task):
-        def correct(name, parameter):
-            return parameter.register_hook(lambda g: g + task.correction(name, parameter.detach()))
-
-        hooks = [correct(name, p) for name, p in self._parameters()
-                 if (task.mu or task.shift) and p.requires_grad and name in file.trained]
-        hooks += [m.register_forward_pre_hook(_keep_statistics)
-                  for name, m in self.model.named_modules()
-                  if hasattr(m, "running_var") and self._frozen(f"{name}.running_var", file)]
+        trained, names = set(file.trained), {}
+        for name, parameter in self._parameters():
+            if name in trained:
+                names.setdefault(parameter, name)  # a tied parameter has several names
+        steps = (_CorrectedSteps if task.mu or task.shift else _Steps)(names, file, task)
         self.model.train()
         self.model.zero_grad(set_to_none=True)
-        examples = super().train(file, rows, task)
-        for hook in hooks:
-            hook.remove()
+        with contextlib.ExitStack() as hooks:
+            for hook in steps.hooks():
+                hooks.enter_context(hook)
+            for name, m in self.model.named_modules():
+                if hasattr(m, "running_var") and self._frozen(f"{name}.running_var", file):
+                    hooks.enter_context(m.register_forward_pre_hook(_keep_statistics))
+            examples = super().train(file, rows, task)
+        steps.finish()
         return examples
 
     def evaluate(self, task):
@@ -803,6 +810,222 @@ class _Config(dict):
 
     def get(self, key, default=None):
         return self[key] if key in self else default
+
+
+# The steps of a PyTorch loop
+
+
+class _Steps:
+    """Counts the optimiser steps of one training. SCAFFOLD and FedNova divide by their number."""
+
+    def __init__(self, names, file, task):
+        self._names, self._file, self._task = names, file, task  # names of the shared parameters
+        self._counts = collections.Counter()  # steps by parameter
+        self._active = []  # for each step() in progress: its parameters, with their groups
+
+    def hooks(self):
+        """Registers the hooks, and yields their handles."""
+        import torch.optim
+        module = sys.modules[torch.optim.Optimizer.__module__]
+        if hasattr(module, "register_optimizer_step_pre_hook"):  # since PyTorch 2.0
+            yield module.register_optimizer_step_pre_hook(self._before_step)
+            yield module.register_optimizer_step_post_hook(self._after_step)
+
+    def _before_step(self, optimiser, args, kwargs):
+        # A wrapper may replace gradients or skip steps, so its inner optimiser's step is the one
+        # that counts. Any other nested call, such as super().step(), is part of the outer step.
+        taken = {p for outer in self._active for p in outer}
+        for inner in vars(optimiser).values():
+            if isinstance(inner, sys.modules["torch"].optim.Optimizer) and inner is not optimiser:
+                taken.update(_groups(inner))
+        self._active.append({p: group for p, group in _groups(optimiser).items()
+                             if p in self._names and p.requires_grad and p not in taken})
+
+    def _after_step(self, optimiser, args, kwargs):
+        stepped = self._active.pop()
+        if not getattr(optimiser, "found_inf", False):  # GradScaler lets a fused optimiser skip
+            self._counts.update(stepped.keys())
+
+    def finish(self):
+        """Reports to the task, after the loop."""
+        if not self._active:  # after an error in step(), later steps pass for nested ones
+            self._task.steps = self._task.steps or max(self._counts.values(), default=0)
+
+
+class _CorrectedSteps(_Steps):
+    """Adds the strategy's correction to each shared parameter's gradient, once for each step.
+
+    A parameter that an optimiser holds gets it inside step(): after accumulation, unscaling,
+    clipping and Opacus' noise. Any other gets it in backward, because its loop steps by hand.
+    """
+
+    def __init__(self, names, file, task):
+        super().__init__(names, file, task)
+        self._optimisers = _optimisers()
+        self._held = set()  # parameters that an optimiser holds
+        self._terms = {}  # by parameter: its first values and its shift, on its device
+        self._given = {}  # by parameter: whether its first correction included FedProx's term
+        self._replaced = {}  # during step(): the loop's gradient, ours, and the version of ours
+        # Of parameters that no optimiser holds:
+        self._values = {}  # of those that have had a gradient since the last step
+        self._in_grad = set()  # those whose latest correction went into .grad
+
+    def hooks(self):
+        if not hasattr(sys.modules["torch"].Tensor, "register_post_accumulate_grad_hook"):
+            raise ValueError("the strategy's correction of gradients needs PyTorch 2.1 or newer")
+        yield from super().hooks()
+        for p in self._names:
+            required = p.requires_grad
+            p.requires_grad_(True)  # hooks need it, and the loop may set it later
+            yield p.register_hook(functools.partial(self._on_gradient, p))
+            yield p.register_post_accumulate_grad_hook(self._on_accumulated)
+            p.requires_grad_(required)
+
+    def _correction(self, p):
+        """Returns the terms of a parameter's correction: μ, its distance from the start, its shift."""
+        task, name = self._task, self._names[p]
+        if p not in self._terms:
+            shift = task._shift.torch(name).to(p) if task.shift else 0
+            self._terms[p] = self._file.torch(name).to(p), shift
+        start, shift = self._terms[p]
+        mu = 0 if self._term_in_loss() else task.mu
+        self._given.setdefault(p, bool(mu))
+        return mu, p.detach() - start, shift
+
+    def _left_to_loop(self, p):
+        """Reports whether the loop adds all of a parameter's correction by itself."""
+        return self._names[p] in self._task._start or self._term_in_loss() and not self._task.shift
+
+    def _term_in_loss(self):
+        """Reports whether the loop has set task.corrected, other than by calling task.correction."""
+        return self._task.corrected and not self._task._start
+
+    def _before_step(self, optimiser, args, kwargs):
+        for p in _groups(optimiser):
+            if p in self._replaced and p.grad is not self._replaced[p][1]:
+                raise ValueError(f"an optimiser replaced the corrected gradient of {self._names[p]} "
+                                 "before a nested step(); keep the inner optimiser in an attribute")
+        if "grad_scaler" in kwargs:
+            raise ValueError(f"{type(optimiser).__name__} unscales gradients in a way that would "
+                             "lose the strategy's correction; use an optimiser of torch.optim")
+        super()._before_step(optimiser, args, kwargs)
+        groups = self._active[-1]
+        closure = kwargs.get("closure", args[1] if len(args) > 1 else None)
+        if not callable(closure):
+            self._correct(optimiser, groups)
+            return None
+
+        def corrected_closure(*args, **kwargs):
+            self._restore(groups)
+            loss = closure(*args, **kwargs)
+            penalty = self._correct(optimiser, groups, with_penalty=loss is not None)
+            return loss if loss is None else loss + penalty  # a line search needs the same objective
+
+        if "closure" in kwargs:
+            return args, {**kwargs, "closure": corrected_closure}
+        return (args[0], corrected_closure, *args[2:]), kwargs
+
+    def _after_step(self, optimiser, args, kwargs):
+        self._restore(self._active[-1])
+        super()._after_step(optimiser, args, kwargs)
+
+    def _correct(self, optimiser, groups, with_penalty=False):
+        """Corrects the gradients for a step. The penalty is the loss whose gradient was added."""
+        scale, penalty = getattr(optimiser, "grad_scale", None), 0.0
+        for p, group in groups.items():
+            if self._left_to_loop(p):
+                continue
+            if p in self._in_grad and p.grad is not None:
+                raise ValueError(f"the gradient of {self._names[p]} would get the strategy's "
+                                 "correction twice; make the optimiser before the first backward")
+            mu, distance, shift = self._correction(p)
+            sign = -1 if group.get("maximize") else 1
+            if with_penalty:
+                penalty += sign * float(((mu / 2 * distance + shift) * distance).sum())
+            gradient = sign * (mu * distance + shift)
+            if scale is not None:  # a fused optimiser divides by GradScaler's factor itself
+                gradient *= scale.to(p.device)
+            if p.grad is not None:
+                gradient += p.grad
+            self._replaced[p] = p.grad, gradient, gradient._version
+            p.grad = gradient
+        return penalty
+
+    def _restore(self, groups):
+        """Gives the loop its own gradients back, unless the optimiser has cleared or changed them."""
+        for p in groups.keys() & self._replaced.keys():
+            own, ours, version = self._replaced.pop(p)
+            if p.grad is ours and ours._version == version:
+                p.grad = own
+
+    def _on_gradient(self, p, gradient):
+        if p not in self._held:
+            self._held.update(q for optimiser in self._optimisers for q in _groups(optimiser))
+        if p in self._held or self._left_to_loop(p):
+            if p in self._in_grad and _cleared(p):
+                self._in_grad.remove(p)
+            return None
+        if hasattr(p, "grad_sample"):
+            raise ValueError(f"Opacus' gradients of {self._names[p]} lack the strategy's correction; "
+                             "let its DPOptimizer take the steps")
+        if p in self._values and not all(q.equal(values) for q, values in self._values.items()):
+            self._values.clear()  # the loop has taken a step
+        if p in self._values and not (p in self._in_grad and _cleared(p)):
+            # Only the loop knows whether it takes the sum or the mean of these gradients.
+            raise ValueError(f"{self._names[p]} has several gradients for one step, and each would get "
+                             "the strategy's correction; let an optimiser of torch.optim take the steps")
+        self._values[p] = p.detach().clone()
+        self._in_grad.discard(p)
+        mu, distance, shift = self._correction(p)
+        return mu * distance + shift + gradient
+
+    def _on_accumulated(self, p):
+        if p in self._values and p not in self._held:
+            self._in_grad.add(p)
+
+    def finish(self):
+        """Raises if a parameter was trained without the correction, or with two."""
+        super().finish()
+        task = self._task
+        if self._active:
+            raise ValueError("the loop went on after an error in step(), so later steps may lack "
+                             "the strategy's correction")
+        for p, name in self._names.items():
+            if p in self._given:
+                if name in task._start or self._given[p] and self._term_in_loss():
+                    raise ValueError(f"both choir and the loop added the strategy's correction to {name}; "
+                                     "call task.correction or set task.corrected before the first backward")
+            elif not self._left_to_loop(p) and (p.requires_grad or not self._given):
+                if not p.detach().cpu().equal(self._file.torch(name).to(p.dtype)):
+                    raise ValueError(f"{name} changed without the strategy's correction; let an optimiser "
+                                     "step on the model's own parameters, or add task.correction")
+        # GradScaler may have skipped every step.
+        task.corrected = task.corrected or bool(self._given or self._held)
+
+
+def _cleared(parameter):
+    return parameter.grad is None or not parameter.grad.any()
+
+
+def _groups(optimiser):
+    """Maps an optimiser's parameters to their groups."""
+    return {p: group for group in getattr(optimiser, "param_groups", ()) for p in group["params"]}
+
+
+@functools.cache
+def _optimisers():
+    """Returns a set of all optimisers in this process, which stays current. PyTorch keeps none."""
+    base = sys.modules["torch"].optim.Optimizer
+    optimisers = weakref.WeakSet(o for o in gc.get_objects() if issubclass(type(o), base))
+    add_param_group = base.add_param_group
+
+    @functools.wraps(add_param_group)
+    def add_and_note(self, *args, **kwargs):
+        optimisers.add(self)
+        return add_param_group(self, *args, **kwargs)
+
+    base.add_param_group = add_and_note
+    return optimisers
 
 
 # The protocol
