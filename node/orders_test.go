@@ -168,7 +168,7 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		copies := []string{"release-746f79.int8.choir", "release-746f79.choir.new",
 			"transfers/release-746f79/" + name, "transfers/task/" + name,
 			"kept/6f74686572/candidates/" + name, "kept/6a6f62/training/aa",
-			"carry/personal-6a6f62"}
+			"carry/personal-6a6f62", "carry/personal-previous-6a6f62"}
 		others := []string{"kept/6f74686572/training/aa", "carry/personal-6f74686572"}
 		write := func(names ...string) {
 			for _, name := range names {

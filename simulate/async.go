@@ -51,6 +51,7 @@ type asyncTask struct {
 	version   int // version of model
 	arrives   float64
 	update    *fedavg.Update // nil before training, and if training failed
+	state     []byte         // the trainer's, after training; kept on arrival, as a resumed run trains again
 	failed    error          // why there is no update; reported when it would arrive
 	saturated int            // coordinates of the update outside the grid
 }
@@ -273,6 +274,7 @@ func (a *asyncEngine) nextArrival(ctx context.Context) error {
 		a.sinceStep.late++
 		return nil
 	}
+	a.trial.trainers.keepState(f.node, f.state)
 	return a.receive(f)
 }
 
@@ -317,7 +319,7 @@ func (a *asyncEngine) trainNext(ctx context.Context) error {
 func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 	t := w.trial
 	w.gather("train", f.node, t.parts[f.node])
-	u, err := w.update(ctx, f.node, fedavg.Work{
+	u, state, err := w.update(ctx, f.node, fedavg.Work{
 		Global: f.model, X: w.x, Y: w.y, Source: w.source, Epochs: f.epochs,
 		Seed: seeds.Derive("choir/node/v1", t.cfg.Seed, f.name, f.number),
 	})
@@ -328,6 +330,6 @@ func (w *worker) trainTask(ctx context.Context, f *asyncTask) error {
 		f.failed = err
 		return nil
 	}
-	f.update, f.saturated = u.Clone(), w.client.Saturated()
+	f.update, f.state, f.saturated = u.Clone(), state, w.client.Saturated()
 	return nil
 }

@@ -185,7 +185,7 @@ func (t *trial) release(ctx context.Context) error {
 		}
 		if t.stop.Better(t.task(), best, chosen) {
 			chosen, t.lastModel, r.ModelDigest = best, v.Models.Best, digestOf(v.Models.Best)
-			if r.Final, err = t.measure(ctx, t.lastModel); err != nil {
+			if r.Final, err = t.measure(ctx, int(chosen.Round), t.lastModel); err != nil {
 				return err
 			}
 		}

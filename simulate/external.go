@@ -3,7 +3,6 @@ package simulate
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,11 +30,13 @@ type trainers struct {
 	first    *model.Model
 	running  []model.Range // see fedavg.Settings
 	programs []*trainer.Program
-	personal sync.Map // each node's personal tensors, by index
-	settings []byte   // the experiment's, as JSON; nil if it has none
+	settings []byte // the experiment's, as JSON; nil if it has none
+
+	statesLost bool // see refuseStates
 
 	evaluated []reported.Metric // of the last measurement
-	mu        sync.Mutex        // guards round and trained
+	mu        sync.Mutex        // guards the fields below
+	states    nodeStates
 	round     uint64
 	trained   map[string][]reported.Metric // in that round, by node
 }
@@ -108,8 +109,6 @@ func (t *trial) setUpTrainers() error {
 		return setting.Errorf("trainer.models", " is for nodes; an experiment has one model")
 	case t.data.Train.Targets != 1:
 		return setting.Errorf("data", ": a trainer gets examples with one label each")
-	case t.cfg.Start != nil && len(a.Personal) > 0 && t.result.Fidelity == Math:
-		return errors.New("a run with personal tensors cannot be resumed; start it anew")
 	}
 	first, err := a.ReadExternal(t.x.Head, t.data.Train.Input, t.data.Train.Classes, t.data.Schema)
 	if err != nil {
@@ -120,7 +119,7 @@ func (t *trial) setUpTrainers() error {
 	if err := s.FitTo(first.External); err != nil {
 		return err
 	}
-	t.trainers = &trainers{first: first, running: s.Running}
+	t.trainers = &trainers{first: first, running: s.Running, states: nodeStates{}}
 	if len(t.x.Settings) > 0 {
 		t.trainers.settings, _ = json.Marshal(t.x.Settings) // the algorithm refuses what is not JSON
 	}
@@ -177,22 +176,22 @@ func (t *trial) withSession(
 	defer s.Close()
 	s.SetSchema(t.data.Schema)
 	s.Settings, s.Reports = t.trainers.settings, true
-	if own, ok := t.trainers.personal.Load(node); ok {
-		s.Personal = own.([]byte)
-	}
+	s.Personal = t.trainers.stateOf(node)
 	return use(s)
 }
 
 // trainerPatience is how long a trainer may work for one node in one round.
 const trainerPatience = time.Hour
 
-// update makes a node's update, by the worker's process if the model is external.
+// update makes a node's update, by the worker's process if the model is external. It also
+// returns the trainer's new state for the node, which the caller passes to keepState.
 func (w *worker) update(
 	ctx context.Context, node int, work fedavg.Work,
-) (u *fedavg.Update, err error) {
+) (u *fedavg.Update, state []byte, err error) {
 	w.trial.guard.protect(node, &work)
 	if w.program == nil {
-		return w.client.Update(ctx, work)
+		u, err = w.client.Update(ctx, work)
+		return u, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, trainerPatience)
 	defer cancel()
@@ -200,10 +199,10 @@ func (w *worker) update(
 		func(s *trainer.Session) error {
 			s.X, s.Y, s.Source, work.Trainer = work.X, work.Y, work.Source, s
 			u, err = w.client.Update(ctx, work)
-			w.trial.trainers.personal.Store(node, s.Personal)
+			state = s.Personal
 			return err
 		})
-	return u, err
+	return u, state, err
 }
 
 // predictor runs a model as a node has it. It is safe for concurrent use.
@@ -220,15 +219,17 @@ func (t *trial) predictor(ctx context.Context, params []float32, node int) *task
 	}}
 }
 
-// measureOwnData adds up how the trainer says that a model does on each node's data.
-func (t *trial) measureOwnData(ctx context.Context, params []float32) (Measured, error) {
+// measureOwnData adds up how the trainer says that a round's model does on each node's data.
+func (t *trial) measureOwnData(ctx context.Context, round int, params []float32) (Measured, error) {
 	var sum model.Evaluation
 	for node := range t.names {
-		if err := t.withSession(t.trainers.program(0), params, node, 0, func(s *trainer.Session) error {
-			e, err := s.Evaluate(ctx)
-			sum.Add(e)
-			return err
-		}); err != nil {
+		err := t.withSession(t.trainers.program(0), params, node, uint64(round),
+			func(s *trainer.Session) error {
+				e, err := s.Evaluate(ctx)
+				sum.Add(e)
+				return err
+			})
+		if err != nil {
 			return Measured{}, err
 		}
 	}

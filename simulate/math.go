@@ -230,7 +230,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 		}
 		p := m.drawn[i]
 		w.gather("train", p.node, w.trial.parts[p.node])
-		u, err := w.update(ctx, p.node, fedavg.Work{
+		u, state, err := w.update(ctx, p.node, fedavg.Work{
 			Global: m.start, Shared: m.shared, Memory: m.memories.of(p.node), X: w.x, Y: w.y,
 			Source: w.source, Epochs: p.epochs, Round: uint64(m.number), Cache: &m.caches[p.node],
 			Seed: w.trial.nodeSeed(m.number, p.name), Steps: m.steps,
@@ -244,6 +244,7 @@ func (w *worker) train(ctx context.Context, m *mathRound) *fedavg.Sum {
 			m.next.Store(int64(len(m.drawn)))
 			return w.sum
 		}
+		w.trial.trainers.keepState(p.node, state)
 		if !p.lost {
 			m.kept.keep(p.node, w.client.Memory())
 			w.trial.saturated.Add(int64(w.client.Saturated()))

@@ -34,10 +34,10 @@ func (t *trial) inChunks(n int, do func(chunk, from, to int)) {
 // chunks is the number of chunks of n examples.
 func chunks(n int) int { return (n + chunk - 1) / chunk }
 
-// measure tests a model on the test set, on all cores.
-func (t *trial) measure(ctx context.Context, params []float32) (Measured, error) {
+// measure tests a round's model on the test set, on all cores.
+func (t *trial) measure(ctx context.Context, round int, params []float32) (Measured, error) {
 	if t.x.ownData() {
-		return t.measureOwnData(ctx, params)
+		return t.measureOwnData(ctx, round, params)
 	}
 	set, network := &t.data.Test, t.algorithm.Network
 	p := t.predictor(ctx, params, nobody)

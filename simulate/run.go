@@ -185,7 +185,7 @@ func (t *trial) finishRound(
 	every := cmp.Or(t.x.Evaluation.Every, 1)
 	measured, m := round%every == 0 || round == t.rounds || stalled, Measured{}
 	if measured {
-		m, err = t.measure(ctx, params)
+		m, err = t.measure(ctx, round, params)
 		if err := cmp.Or(err, checkLoss(m)); err != nil {
 			return false, &roundError{round, err}
 		}

@@ -105,7 +105,7 @@ func TestChunksMeasureTheWholeTestSet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := trial.measure(t.Context(), params)
+		got, err := trial.measure(t.Context(), 1, params)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -36,6 +36,8 @@ type Snapshot struct {
 
 	shadow      []float32 // nil unless nodes train from a shadow of the model
 	differences differences
+
+	nodeStates nodeStates // nil without a trainer, and in snapshots of earlier versions
 }
 
 // ErrTorn means that a snapshot is incomplete or was altered.
@@ -45,7 +47,7 @@ var ErrTorn = errors.New("the snapshot is incomplete or was altered")
 const snapshotMagic = "choir snapshot 1\n"
 
 // snapshotHeader is the JSON part of a snapshot. The vectors follow in little-endian order, then
-// the SHA-256 of everything before.
+// a trainer's states, then the SHA-256 of everything before.
 type snapshotHeader struct {
 	Round      int         `json:"round"`
 	Identity   string      `json:"identity"`
@@ -60,6 +62,8 @@ type snapshotHeader struct {
 
 	Shadows     int         `json:"shadows,omitempty"` // 1 if a shadow follows the other vectors
 	Differences differences `json:"differences,omitempty"`
+
+	StateSizes map[int]int `json:"trainer_states,omitzero"` // in bytes, by node; see nodeStates
 }
 
 // WriteTo writes the snapshot.
@@ -80,6 +84,8 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if s.shadow != nil {
 		h.Shadows, vectors = 1, append(vectors, s.shadow)
 	}
+	var states [][]byte
+	h.StateSizes, states = s.nodeStates.encode()
 	head, err := json.Marshal(h)
 	if err != nil {
 		return 0, fmt.Errorf("write snapshot: %w", err)
@@ -102,6 +108,9 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 			buf = binary.LittleEndian.AppendUint32(buf, math.Float32bits(x))
 		}
 		put(both, buf)
+	}
+	for _, state := range states {
+		put(both, state)
 	}
 	put(w, sum.Sum(nil))
 	if err != nil {
@@ -137,6 +146,10 @@ func ReadSnapshot(r io.Reader) (*Snapshot, error) {
 
 // snapshot reads the vectors that the header describes.
 func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
+	b, states, err := cutStates(b, h.StateSizes)
+	if err != nil {
+		return nil, err
+	}
 	n, held, models := h.Parameters, len(b)/4, 0
 	if h.Async != nil {
 		models = len(h.Async.Models)
@@ -165,7 +178,8 @@ func (h *snapshotHeader) snapshot(b []byte) (*Snapshot, error) {
 		return vs
 	}
 	s := &Snapshot{Round: h.Round, Result: h.Result, identity: h.Identity, compared: h.Compared,
-		memories: map[int][][]float32{}, steps: h.Steps, differences: h.Differences}
+		memories: map[int][][]float32{}, steps: h.Steps, differences: h.Differences,
+		nodeStates: states}
 	s.global, s.state = take(1)[0], take(h.State)
 	for _, node := range h.Nodes {
 		s.memories[node] = take(h.Memory)
@@ -250,6 +264,7 @@ func (e *engine) restore(s *Snapshot) error {
 	}
 	e.global, e.state, e.memories.byNode, e.steps = s.global, s.state, s.memories, s.steps
 	e.shadow = s.shadow
+	e.trial.trainers.restore(s.nodeStates)
 	return nil
 }
 
@@ -257,7 +272,8 @@ func (e *engine) restore(s *Snapshot) error {
 // asynchronous.
 func (e *engine) keep(round int, underWay *asyncState) error {
 	return e.trial.keep(&Snapshot{Round: round, global: e.global, state: e.state,
-		memories: e.memories.byNode, steps: e.steps, async: underWay, shadow: e.shadow})
+		memories: e.memories.byNode, steps: e.steps, async: underWay, shadow: e.shadow,
+		nodeStates: e.trial.trainers.snapshot()})
 }
 
 // keep completes a snapshot and passes it to RunConfig.Keep, unless the round is the last.

@@ -47,6 +47,7 @@ func TestSnapshotResumes(t *testing.T) {
 	for name, change := range map[string]func(x *Experiment){
 		"vectors everywhere": func(x *Experiment) { x.Own.Strategy = remembering{} },
 		"scaffold":           func(x *Experiment) { x.Strategy.Name = "scaffold" },
+		"feddyn":             func(x *Experiment) { x.Strategy.Name, x.Strategy.Alpha = "feddyn", .1 },
 		"a rule that remembers": func(x *Experiment) {
 			x.Robust = fedavg.RobustSettings{Rule: "centred-clipping", Radius: .1}
 			x.Fleet.Liars = attack.Settings{Attack: "gaussian", Nodes: 1}
@@ -125,6 +126,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		memories: map[int][][]float32{7: {{5, 6}}},
 		async: &asyncState{Tasks: []asyncTaskLine{{Node: 3, Model: 1}}, Models: []int{1},
 			models: [][]float32{{7, 8}}},
+		nodeStates: nodeStates{2: []byte("abc"), 10: []byte("de")},
 	}
 	var b bytes.Buffer
 	if _, err := s.WriteTo(&b); err != nil {
@@ -132,7 +134,8 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 	}
 	got, err := ReadSnapshot(bytes.NewReader(b.Bytes()))
 	if err != nil || got.memories[7][0][1] != 6 || got.state[0][0] != 3 || got.global[1] != 2 ||
-		got.async.models[0][1] != 8 || got.async.Tasks[0].Node != 3 {
+		got.async.models[0][1] != 8 || got.async.Tasks[0].Node != 3 ||
+		string(got.nodeStates[2]) != "abc" || string(got.nodeStates[10]) != "de" {
 		t.Fatalf("%+v: %v", got, err)
 	}
 	for i := range b.Len() {
@@ -157,7 +160,7 @@ func FuzzReadSnapshot(f *testing.F) {
 	f.Add(b.Bytes())
 	for _, head := range []string{"{}", `{"parameters":9223372036854775807,"state":2}`,
 		`{"parameters":-1}`, `{"parameters":1,"memory":4611686018427387904,"nodes":[1,2,3,4]}`, "null",
-		"["} {
+		"[", `{"trainer_states":{"0":5}}`, `{"trainer_states":{"0":-1}}`} {
 		body := append([]byte(snapshotMagic), binary.LittleEndian.AppendUint32(nil, uint32(len(head)))...)
 		body = append(append(body, head...), 0, 0, 128, 63)
 		sum := sha256.Sum256(body)

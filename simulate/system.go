@@ -47,6 +47,9 @@ func (t *trial) system(ctx context.Context) (err error) {
 	if err := t.restore(); err != nil {
 		return err
 	}
+	if err := t.trainers.checkRunDir(dir); err != nil {
+		return err
+	}
 	if s.testbed, err = newTestbed(t, dir.testbed); err != nil {
 		return err
 	}

@@ -84,6 +84,8 @@ type Program struct {
 	// the metrics of each training.
 	Nodes   []string
 	Trained func(Who, []reported.Metric)
+	// If set, a training that leaves personal tensors or other state fails with this error.
+	RefuseState error
 
 	cfg  Config
 	dir  string       // for its files; made with the first one

@@ -223,6 +223,8 @@ func (s *Session) Train(
 			return errors.New("it did not say on how many examples it trained")
 		case (l.Mu > 0 || l.Shift != nil) && !r.Corrected:
 			return errors.New("it did not apply the strategy's correction of gradients; see docs/how-to/trainer.md")
+		case len(r.body) > 0 && s.program.RefuseState != nil:
+			return s.program.RefuseState
 		}
 		if err := s.checkUntied(before); err != nil {
 			return err

@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	outside "choir.example/internal/job/trainer"
-	"choir.example/internal/platform/shred"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
 )
@@ -116,9 +115,6 @@ func (p Programs) describeUser() string {
 var ErrNoTrainer = refusal.New(
 	"the model is external, and the node's configuration names no trainer", "it has no trainer")
 
-// personalFile is where a node keeps its personal tensors of a job.
-func personalFile(job string) string { return "personal-" + jobFile(job) }
-
 // session hands an external model to a program, with the node's personal tensors.
 func (w *Trainer) session(
 	p *outside.Program, m *model.Model, round uint64,
@@ -126,16 +122,11 @@ func (w *Trainer) session(
 	if p == nil {
 		return nil, ErrNoTrainer
 	}
-	personal, err := w.StrategyState.read(personalFile(m.External.Job))
+	personal, err := w.StrategyState.loadPersonal(m.External.Job, round)
 	if err != nil {
 		return nil, err
 	}
 	s, err := p.Open(m, outside.Who{Node: w.Name, Job: m.External.Job, Round: round})
 	s.Personal = personal
 	return s, err
-}
-
-// DestroyPersonal destroys the node's personal tensors of a job.
-func (w *Trainer) DestroyPersonal(job string) error {
-	return shred.File(w.StrategyState.file(personalFile(job)).Path)
 }

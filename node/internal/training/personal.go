@@ -1,0 +1,45 @@
+package training
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"choir.example/internal/platform/shred"
+)
+
+// personalFile is where a node keeps its personal tensors of a job, and its trainer's other state.
+func personalFile(job string) string { return "personal-" + jobFile(job) }
+
+// previousPersonalFile holds the number of the round that the node trained last, in 8 bytes, and
+// then what personalFile held before that round.
+func previousPersonalFile(job string) string { return "personal-previous-" + jobFile(job) }
+
+// loadPersonal returns the state that a round starts from; round 0 gets the latest. A round that
+// is repeated after a crash or a failed attempt starts from the same state as before.
+func (c *StrategyState) loadPersonal(job string, round uint64) ([]byte, error) {
+	if round > 0 {
+		previous, err := c.read(previousPersonalFile(job))
+		if err != nil {
+			return nil, err
+		}
+		if len(previous) >= 8 && binary.LittleEndian.Uint64(previous) == round {
+			return previous[8:], nil
+		}
+	}
+	return c.read(personalFile(job))
+}
+
+// savePersonal stores the states before and after a round's training.
+func (c *StrategyState) savePersonal(job string, round uint64, before, after []byte) error {
+	previous := append(binary.LittleEndian.AppendUint64(nil, round), before...)
+	if err := c.write(previousPersonalFile(job), previous); err != nil {
+		return err
+	}
+	return c.write(personalFile(job), after)
+}
+
+// DestroyPersonal destroys the node's personal tensors of a job.
+func (w *Trainer) DestroyPersonal(job string) error {
+	return errors.Join(shred.File(w.StrategyState.file(previousPersonalFile(job)).Path),
+		shred.File(w.StrategyState.file(personalFile(job)).Path))
+}
