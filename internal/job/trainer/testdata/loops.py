@@ -26,6 +26,9 @@ def sgd(*parameters: Any, **options: Any) -> Any:
     return torch.optim.SGD(parameters or net.parameters(), lr=RATE, **options)
 
 
+sgd()  # imports the rest of PyTorch
+gc.collect()
+gc.freeze()  # or each loop's collection would go through all of that
 early = [sgd()]
 
 
