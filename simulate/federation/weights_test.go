@@ -100,8 +100,12 @@ func TestOwnerBoundsAHeavyNodesShare(t *testing.T) {
 		s.nodes[far].config.Policy.MaxShare = .6
 		s.restart(far, false, 0)
 		sent := len(s.status(far).Sent)
-		s.submitMasked("heavy", 1, oneAttempt)
-		job := s.ended("heavy", "failed")
+		s.submitMasked("heavy", 1, nil) // it has the earlier jobs' set, so it waits for the node
+		time.Sleep(time.Minute)
+		_, err := s.Operator().ControlJob(s.t.Context(),
+			&choirv1.ControlJobRequest{Name: "heavy", Action: "stop"})
+		s.must(err)
+		job := s.ended("heavy", "stopped")
 		if !strings.Contains(job.String(), "the job needs weight_cap: 48") ||
 			len(s.status(far).Sent) != sent {
 			s.t.Errorf("the node sent %v in %v", s.status(far).Sent[sent:], job)
