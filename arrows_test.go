@@ -20,7 +20,7 @@ const module = "choir.example/"
 // base has the packages that know nothing of models, privacy or messages. Every layer but proto may
 // reach them, and they reach only each other.
 var base = []string{"internal/canon", "internal/capability", "internal/errkind", "internal/family",
-	"internal/doubt", "internal/placeholder",
+	"internal/doubt", "internal/placeholder", "internal/rowfilter",
 	"internal/format", "internal/imagefile", "internal/boosterfile", "internal/intcodec",
 	"internal/unmatched", "internal/untested", "internal/inputs",
 	"internal/mechanism", "internal/safetensors", "internal/textvalue",

@@ -62,6 +62,8 @@ func (n *Node) serveData(mux *http.ServeMux) {
 		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
 		mux.HandleFunc("POST"+at+"refusal", jsonHandler(n.takeRefusal))
 		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.dryRun))
+		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(n.takeImport))
+		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(n.dryRun))
 		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
 		mux.HandleFunc("POST"+at+"backup-sound", n.giveBackup)
 		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.repairTables))

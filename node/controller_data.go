@@ -159,6 +159,9 @@ func orderOf(src store.Source) Order {
 func (c *Controller) transfer(
 	ctx context.Context, command string, o Order, file io.Reader,
 ) (out store.Imported, err error) {
+	if o.CSV.Filter != nil { // on the usual path an older node would import all rows
+		command += "-filtered"
+	}
 	body, err := order(o, file)
 	if err != nil {
 		return out, err

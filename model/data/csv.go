@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"choir.example/internal/doubt"
+	"choir.example/internal/errkind"
+	"choir.example/internal/rowfilter"
 	"choir.example/internal/setting"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
@@ -47,6 +49,8 @@ type CSV struct {
 	Sheet string `json:",omitempty"`
 	// the file is right, whatever speaks against it
 	AsIs bool `json:",omitempty"`
+	// selects the rows to read; nil for all
+	Filter *rowfilter.Filter `json:",omitempty"`
 	// The file is its reader's own, and may unpack to any size that memory and disk allow. Others
 	// may unpack to 16 MiB, or to 200 times their size.
 	Own bool `json:"-"`
@@ -143,11 +147,19 @@ func (c CSV) Read(
 func (c CSV) readTable(
 	r io.Reader, name string, s *Schema, each func(line int, row Row) error,
 ) (Skipped, error) {
+	if c.Filter != nil {
+		c.wanted = c.Filter.Column
+	}
 	f, err := c.open(r, name, s)
 	if err != nil {
 		return Skipped{}, err
 	}
 	defer f.table.close()
+	if c.Filter != nil {
+		if f.filtered, err = f.fieldOf(c.Filter.Column); err != nil {
+			return Skipped{}, errkind.Of(err, ErrMissingColumn)
+		}
+	}
 	return f.rows(f.next, each)
 }
 
@@ -159,6 +171,8 @@ type csvFile struct {
 	image   int   // the field with the row's image; -1 if there is none
 	lacks   []int // the optional columns of the schema that it does not have
 	part    partRead
+
+	filtered int // the field that CSV.Filter looks at
 }
 
 func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
@@ -199,7 +213,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 
 // next reads one row. After a BadRow the file can be read further; any other error is final.
 func (f *csvFile) next() (line int, row Row, err error) {
-	line, texts, err := f.table.next()
+	line, texts, err := f.nextSelected()
 	if err != nil {
 		return line, nil, err
 	}

@@ -114,7 +114,7 @@ var errNotUTF8 = errkind.Of(errors.New("the line is not UTF-8"), ErrEncoding)
 
 // next parses the next line. After a BadRow the file can be read further; any other error is final.
 func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error) {
-	text, err := f.full()
+	text, err := f.nextSelected()
 	if err != nil {
 		return 0, nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/errkind"
+	"choir.example/internal/rowfilter"
 	core "choir.example/model/internal/data"
 )
 
@@ -36,8 +38,13 @@ func (f Format) ColumnOf(
 	case FormatJSONL:
 		return jsonColumn(r, name, s, how, column, each)
 	}
-	return fmt.Errorf("read column %q of %s: a file of format %q has none, want csv or jsonl",
+	return noColumns(column, name, f)
+}
+
+func noColumns(column, name string, f Format) error {
+	err := fmt.Errorf("read column %q of %s: a file of format %q has none, want csv or jsonl",
 		column, name, f)
+	return errkind.Of(err, rowfilter.ErrNoColumn)
 }
 
 // namesOf returns the names that a column may have in a file. It need not be the schema's.
@@ -59,14 +66,9 @@ func csvColumn(
 		return err
 	}
 	defer f.table.close()
-	names := namesOf(s, column)
-	at := slices.IndexFunc(f.table.header, func(h string) bool { return slices.Contains(names, h) })
-	if at < 0 {
-		at = slices.IndexFunc(f.table.header, func(h string) bool { return strings.EqualFold(h, column) })
-	}
-	if at < 0 {
-		return fmt.Errorf("%s:%d: there is no column %s among %s", name, f.table.last,
-			core.Quoted(column), strings.Join(f.table.header, ", "))
+	at, err := f.fieldOf(column)
+	if err != nil {
+		return err
 	}
 	for {
 		line, fields, err := f.table.next()
@@ -79,10 +81,34 @@ func csvColumn(
 		if err != nil {
 			return err
 		}
-		if err := each(line, core.Composed(strings.TrimSpace(fields[at]))); err != nil {
+		if err := each(line, fieldText(fields[at])); err != nil {
 			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 	}
+}
+
+// fieldOf returns the position of a column in the header.
+func (f *csvFile) fieldOf(column string) (int, error) {
+	names, header := namesOf(f.schema, column), f.table.header
+	at := slices.IndexFunc(header, func(h string) bool { return slices.Contains(names, h) })
+	if at < 0 {
+		at = slices.IndexFunc(header, func(h string) bool { return strings.EqualFold(h, column) })
+	}
+	if at < 0 {
+		return 0, errkind.Of(fmt.Errorf("%s:%d: there is no column %s among %s", f.name, f.table.last,
+			core.Quoted(column), strings.Join(header, ", ")), rowfilter.ErrNoColumn)
+	}
+	return at, nil
+}
+
+// memberText returns the value that an object has under one of a column's names.
+func memberText(object map[string]any, names []string) (text string) {
+	for _, key := range names {
+		if v := object[key]; v != nil {
+			text = core.Composed(fmt.Sprint(v))
+		}
+	}
+	return text
 }
 
 func jsonColumn(
@@ -107,13 +133,7 @@ func jsonColumn(
 			continue
 		}
 		if err == nil {
-			text := ""
-			for _, key := range names {
-				if v := object[key]; v != nil {
-					text = core.Composed(fmt.Sprint(v))
-				}
-			}
-			err = each(f.line, text)
+			err = each(f.line, memberText(object, names))
 		}
 		if err != nil {
 			return fmt.Errorf("%s:%d: %w", name, f.line, err)

@@ -64,6 +64,9 @@ func (f Format) Read(
 	case FormatJSONL:
 		return how.objects(r, name, s, each)
 	case FormatText:
+		if how.Filter != nil {
+			return Skipped{}, noColumns(how.Filter.Column, name, f)
+		}
 		return how.labelled(r, name, s, each)
 	}
 	return Skipped{}, fmt.Errorf("read %s: format %q, want csv, jsonl or text", name, f)

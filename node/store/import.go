@@ -196,7 +196,7 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*
 	if err != nil {
 		return nil, nil // a pipe has the type of a file, but cannot seek
 	}
-	in := newInput(ctx, file, &Source{}, 0)
+	in := newInput(ctx, file, &Source{CSV: src.CSV}, 0)
 	workbook := isWorkbook(in)
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		return nil, err
@@ -468,4 +468,7 @@ func (in *input) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (in *input) digest() string { return hex.EncodeToString(in.sum.Sum(nil)) }
+// digest covers the filter too, because another filter selects other rows of the same bytes.
+func (in *input) digest() string {
+	return in.src.CSV.Filter.Digest(hex.EncodeToString(in.sum.Sum(nil)))
+}

@@ -14,7 +14,7 @@ import (
 type Import struct {
 	ID     string `json:"id"`     // for Delete
 	File   string `json:"file"`   // name of the file
-	Digest string `json:"sha256"` // of the file's bytes, in hex; empty for feedback
+	Digest string `json:"sha256"` // of the file's bytes and its filter, in hex; empty for feedback
 	Schema string `json:"schema"` // digest of the schema, in hex
 	// of the import; for feedback, of the newest example
 	Time       time.Time `json:"time"`
