@@ -75,8 +75,11 @@ func (n *Flag) take(t *cli.Terminal, shop string) {
 }
 
 // stem is the name of a shop's file without its extensions. It may have letters that the name of a
-// node cannot have.
+// node cannot have. For a shop in a combined file it is the shop's first value.
 func stem(s shopsfile.Shop) string {
+	if s.Rows != nil {
+		return s.Rows.Values[0]
+	}
 	name, _, _ := strings.Cut(filepath.Base(s.File), ".")
 	return name
 }
@@ -150,7 +153,7 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 func shopOf(file string, shops []shopsfile.Shop) string {
 	if info, err := os.Stat(file); err == nil {
 		for _, s := range shops {
-			if its, err := os.Stat(s.File); err == nil && os.SameFile(info, its) {
+			if its, err := os.Stat(s.File); err == nil && os.SameFile(info, its) && s.Rows == nil {
 				return s.Name
 			}
 		}

@@ -56,9 +56,6 @@ func named(files []string) []Shop {
 		filepath.Base,
 	}
 	shops := make([]Shop, len(files))
-	taken := func(name string) bool {
-		return slices.ContainsFunc(shops, func(s Shop) bool { return s.Name == name })
-	}
 	for _, way := range ways {
 		names, count := make([]string, len(files)), map[string]int{}
 		for i, file := range files {
@@ -68,20 +65,31 @@ func named(files []string) []Shop {
 			}
 		}
 		for i, name := range names {
-			if own, _ := plain(stem(files[i])); own != "" && count[name] == 1 && !taken(name) {
+			if own, _ := plain(stem(files[i])); own != "" && count[name] == 1 && !taken(shops, name) {
 				shops[i].Name = name
 			}
 		}
 	}
 	for i, file := range files {
 		shops[i].File = file
+	}
+	return numberUnnamed(shops)
+}
+
+// numberUnnamed names the shops that have no name yet by their positions.
+func numberUnnamed(shops []Shop) []Shop {
+	for i := range shops {
 		for n := i + 1; shops[i].Name == ""; n++ {
-			if name := fmt.Sprint("shop-", n); !taken(name) {
+			if name := fmt.Sprint("shop-", n); !taken(shops, name) {
 				shops[i].Name = name
 			}
 		}
 	}
 	return shops
+}
+
+func taken(shops []Shop, name string) bool {
+	return slices.ContainsFunc(shops, func(s Shop) bool { return s.Name == name })
 }
 
 // stem returns a file's name without its extensions, such as .csv.gz.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/rowfilter"
 	"choir.example/internal/setting"
 	"choir.example/model/data"
 )
@@ -22,6 +23,8 @@ const (
 // File is shops.yaml.
 type File struct {
 	Shops []Shop `yaml:"shops"`
+	// values in combined files whose rows no node of this folder imports
+	Ignore []string `yaml:"ignore"`
 }
 
 // Shop is one shop with its rows.
@@ -29,31 +32,42 @@ type Shop struct {
 	Name string       `json:"name" yaml:"name"` // of its node: a-z, digits, ., _ and -
 	File string       `json:"file" yaml:"file"` // its rows; the path is relative to shops.yaml
 	Read data.Options `json:"read" yaml:"read"` // how the file is written
+	// its rows in a combined file, which several shops share; nil if the whole file is its own
+	Rows *rowfilter.Filter `json:"rows,omitempty" yaml:"rows"`
 }
 
 // Read reads the shops of a folder. It resolves the paths of their files.
 func Read(dir string) ([]Shop, error) {
+	f, err := ReadFile(dir)
+	return f.Shops, err
+}
+
+// ReadFile is Read for the whole file.
+func ReadFile(dir string) (File, error) {
 	var f File
 	path := filepath.Join(dir, Name)
 	if err := yamlfile.Read(path, &f); err != nil {
-		return nil, err
+		return File{}, err
 	}
 	if len(f.Shops) == 0 {
-		return nil, fmt.Errorf("%s lists no shop", path)
+		return File{}, fmt.Errorf("%s lists no shop", path)
 	}
 	seen := map[string]bool{}
 	for i := range f.Shops {
 		s := &f.Shops[i]
 		if err := s.check(); err != nil {
-			return nil, fmt.Errorf("%s: shop %d: %w", path, i+1, err)
+			return File{}, fmt.Errorf("%s: shop %d: %w", path, i+1, err)
 		}
 		if seen[s.Name] {
-			return nil, fmt.Errorf("%s: two shops are called %s", path, s.Name)
+			return File{}, fmt.Errorf("%s: two shops are called %s", path, s.Name)
 		}
 		seen[s.Name] = true
 		yamlfile.ResolvePaths(path, &s.File)
 	}
-	return f.Shops, nil
+	if err := f.checkFilters(); err != nil {
+		return File{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return f, nil
 }
 
 func (s Shop) check() error {
@@ -71,7 +85,12 @@ func (s Shop) check() error {
 // directory.
 func Encode(dir string, shops []Shop) ([]byte, error) {
 	text := bytes.NewBufferString("# choir up runs a node for each shop, and imports its file. " +
-		"read says how the file is written.\nshops:\n")
+		"read says how the file is written.\n")
+	if (File{Shops: shops}).Column() != "" {
+		text.WriteString("# rows selects a shop's rows, also in later imports. " +
+			"To skip the rows of a value, add: ignore: [VALUE]\n")
+	}
+	text.WriteString("shops:\n")
 	for _, s := range shops {
 		var err error
 		if s.File, err = seenFrom(dir, s.File); err != nil {

@@ -44,6 +44,12 @@ func TestWrongShopsAreNamed(t *testing.T) {
 		`[{name: a, file: a}, {name: a, file: b}]`: "two shops are called a",
 		`[{name: North, file: a}]`:                 "of a-z", // no coordinator would enrol it
 		`[{name: a, file: a, read: {dates: odd}}]`: "odd",
+
+		`[{name: a, file: a, rows: {column: c}}]`: "needs a column and values",
+		`[{name: a, file: a, rows: {column: c, values: [x]}},
+		  {name: b, file: a, rows: {column: c, values: [x]}}]`: `"x" is listed for a and for b`,
+		`[{name: a, file: a, rows: {column: c, values: [x]}},
+		  {name: b, file: a, rows: {column: d, values: [y]}}]`: "all must have the same",
 	} {
 		dir := t.TempDir()
 		write(t, dir, []byte("shops: "+shops))

@@ -3,6 +3,7 @@
 package tableimport
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,8 +16,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/errkind"
 	"choir.example/internal/importlog"
+	"choir.example/internal/rowfilter"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -40,6 +43,11 @@ type Command struct {
 	DryRun       bool `help:"Show what the import would do, or why it would be refused, and change nothing."`
 
 	RefuseOverlap bool `kong:"-"` // also without a privacy policy
+
+	Filter *rowfilter.Filter `kong:"-"` // selects the rows to import; nil for all
+
+	combined *shopsfile.File // set if the file may have the rows of several shops
+	piped    []byte          // standard input, if several nodes read it
 }
 
 // Help is the text of --help.
@@ -71,14 +79,24 @@ Text from a pipe must end with a line break, so that an export that was cut off 
 The command works while the node runs. Without --config it uses the node that enrolled first with
 this context, and prints its name. In the folder of choir up it uses the shop that --node or else
 the file's name gives. Without --table and --schema, that shop's sheet and skip_bad in shops.yaml
-are the defaults.
+are the defaults. After choir try --nodes-by, a file with that column gives each shop its rows, or
+only the shop of --node. Rows of a value that shops.yaml does not list are left out, with an error.
 
 Example: choir data import --schema shop.yaml sessions.csv`
 }
 
-// ChooseNode takes the shop that the file is named after, and from its line in shops.yaml what its
-// table does not remember. as_is is not among that, because it vouches for one file.
+// ChooseNode takes the shop that the file is named after. If the file may have the rows of several
+// shops, Run chooses them.
 func (c *Command) ChooseNode(t *cli.Terminal) error {
+	if c.combined = c.Combined(c.File); c.combined != nil {
+		return nil
+	}
+	return c.chooseShop(t)
+}
+
+// chooseShop takes one shop, and from its line in shops.yaml what its table does not remember.
+// as_is is not among that, because it vouches for one file.
+func (c *Command) chooseShop(t *cli.Terminal) error {
 	if err := c.ChooseNodeFor(t, c.File); err != nil {
 		return err
 	}
@@ -138,6 +156,7 @@ func (c *Command) source() (node.Source, error) {
 		}
 	case !idx:
 		src.Format, src.CSV, err = c.How(c.Format)
+		src.CSV.Filter = c.Filter
 	}
 	if c.Labels != "" {
 		src.Labels = filepath.Base(c.Labels)
@@ -152,14 +171,21 @@ func (c *Command) source() (node.Source, error) {
 }
 
 // Run imports a file.
-func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
+func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+	if c.combined != nil {
+		return c.importCombined(ctx, t)
+	}
+	return c.importToNode(ctx, t)
+}
+
+func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error) {
 	src, err := c.source()
 	if err != nil {
 		return err
 	}
 	var file io.ReadSeekCloser // nil for a folder
 	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
-		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
+		if file, src.Size, err = c.open(ctx); err != nil {
 			c.noteUnreadable(ctx, t)
 			return err
 		}
@@ -198,6 +224,18 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	return err
 }
+
+// open opens the file. Its size is 0 for a pipe.
+func (c *Command) open(ctx context.Context) (io.ReadSeekCloser, int64, error) {
+	if c.piped != nil {
+		return memoryFile{bytes.NewReader(c.piped)}, int64(len(c.piped)), nil
+	}
+	return rowsfile.OpenOrPipe(ctx, c.File)
+}
+
+type memoryFile struct{ *bytes.Reader }
+
+func (memoryFile) Close() error { return nil }
 
 // load imports the file into a table.
 func (c *Command) load(

@@ -35,11 +35,18 @@ func (c *Command) noteRefusal(ctx context.Context, h localnode.Data, kind import
 
 // noteUnreadable is noteRefusal for a file that cannot be opened.
 func (c *Command) noteUnreadable(ctx context.Context, t *cli.Terminal) {
-	if c.DryRun || c.File == "-" { // standard input is a terminal, so a person reads the error
+	if c.File != "-" { // otherwise standard input is a terminal, so a person reads the error
+		c.noteAtNode(ctx, t, importlog.Unreadable)
+	}
+}
+
+// noteAtNode is noteRefusal before the node's data is open.
+func (c *Command) noteAtNode(ctx context.Context, t *cli.Terminal, kind importlog.Kind) {
+	if c.DryRun {
 		return
 	}
 	if h, done, err := c.OpenData(ctx, t); err == nil {
-		c.noteRefusal(ctx, h, importlog.Unreadable)
+		c.noteRefusal(ctx, h, kind)
 		_ = done()
 	}
 }

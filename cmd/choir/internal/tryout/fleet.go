@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
@@ -24,6 +25,7 @@ type fleet struct {
 	judged []node // those that have test rows, too
 	test   Test
 	series *Series // nil if the rows are no series
+	groups []shopsfile.Group
 }
 
 // node has the places of its rows in the parts of the data set.
@@ -53,6 +55,9 @@ func deal(c Config) (*fleet, error) {
 	holdings, err := c.holdings(records, rng)
 	if err != nil {
 		return nil, err
+	}
+	if len(c.Shops) == 1 && c.NodesBy != "" {
+		f.groups = groupsOf(holdings)
 	}
 	f.split(c.Schema, holdings, rng)
 	if len(f.judged) == 0 {
@@ -87,6 +92,18 @@ func (c Config) holdings(records []*record, rng *rand.Rand) (all []holding, err 
 		all = append(all, holding{g[0].holder, g})
 	}
 	return all, nil
+}
+
+// groupsOf returns the values of Config.NodesBy that each node holds.
+func groupsOf(holdings []holding) (groups []shopsfile.Group) {
+	for _, h := range holdings {
+		group := shopsfile.Group{Name: h.name}
+		for _, same := range groupBy(h.records, func(r *record) string { return r.holder }) {
+			group.Values = append(group.Values, same[0].holder)
+		}
+		groups = append(groups, group)
+	}
+	return groups
 }
 
 // inseparable returns at least two groups of rows that belong on one node: those of an owner, such

@@ -65,6 +65,8 @@ type Result struct {
 	// the columns that the best model relies on, the most important first
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
+	// with NodesBy: all nodes, also those with too few rows to be evaluated
+	Groups []shopsfile.Group `json:"-"`
 
 	task  task.Task
 	files bool // whether each node is a file
@@ -132,7 +134,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
 	r.files, r.Test, r.Series = len(c.Shops) > 1, f.test, f.series
 	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
-	r.Rows.Validation = len(f.data.ValidationRows)
+	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
 	var failures []error
 	for _, one := range candidates(f.data) {
 		m, err := try(ctx, c, f, one)

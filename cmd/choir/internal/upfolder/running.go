@@ -92,6 +92,9 @@ func (f Folder) Await(ctx context.Context, talk io.Writer, runsApart func() bool
 			return errors.New("interrupted")
 		}
 	}
+	if err := f.CheckOriginal(); err != nil {
+		return err
+	}
 	return cli.WithHint(fmt.Errorf("the federation in %s does not run", f),
 		"start it in another terminal: choir up "+cli.ShellWord(string(f)))
 }

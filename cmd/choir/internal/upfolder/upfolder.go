@@ -43,7 +43,8 @@ func exists(path string) bool {
 }
 
 // Find returns the started folder that is the working directory or holds it, or "" if there is
-// none. It refuses another user's folder, whose files could name any server or program.
+// none. It refuses another user's folder, whose files could name any server or program, and a
+// copy, whose files name the original's servers.
 func Find() (Folder, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -60,6 +61,9 @@ func Find() (Folder, error) {
 	if !isOwn(f.CoordinatorConfig()) || !isOwn(f.Path(shopsfile.Name)) {
 		return "", cli.WithHint(fmt.Errorf("the federation in %s belongs to another user", dir),
 			"if you trust it, give --context "+cli.ShellWord(f.Context()))
+	}
+	if err := f.CheckOriginal(); err != nil {
+		return "", err
 	}
 	return f, nil
 }

@@ -35,6 +35,9 @@ prediction, give the inputs again.
 Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
 
+// ChooseNode takes the shop that the inputs name.
+func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseNodeBy(t, c.Values) }
+
 // Run sends the outcome.
 func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	s, err := c.server()

@@ -156,7 +156,12 @@ func (c *Command) ChooseNode(t *cli.Terminal) error {
 	if c.namesFile() || c.URL != "" {
 		return nil
 	}
-	return c.serverFlag.ChooseNode(t)
+	if c.Node == "" && c.Combined("") != nil && slices.ContainsFunc(c.Values, namesRows) && !c.Shared {
+		c.Shared = true // one shop's personal model must not predict for the others
+		fmt.Fprintln(t.Err, "choir: the shared model scores the file, which may have rows of all "+
+			"shops; --node NAME uses one shop's personal model")
+	}
+	return c.ChooseNodeBy(t, c.Values)
 }
 
 // namesFile reports whether the model is a file, and no name.

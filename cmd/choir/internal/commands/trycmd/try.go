@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
@@ -25,7 +26,7 @@ type Command struct {
 	cli.OutputFlag
 	Files   []string `arg:"" name:"file" help:"A file of rows for each shop, or a folder of them: CSV, JSON lines, Parquet or .xlsx, with or without gzip. A folder of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
-	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. Default: 10 nodes at random." placeholder:"COLUMN"`
+	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. choir up then starts these nodes. Default: 10 nodes at random." placeholder:"COLUMN"`
 	Owner   string   `help:"The column with the customer's id, by which choir data erase finds rows, or none. No model reads it. Default: a column that the draft recognises." placeholder:"COLUMN"`
 	Out     string   `help:"Write the files into DIR. Default: the name of the file or folder with -try, or shops-try." placeholder:"DIR"`
 	Force   bool     `help:"Write over the files of an earlier try."`
@@ -81,6 +82,10 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
+	if r.Groups != nil {
+		chain.Shops = shopsfile.Split(chain.Shops[0], c.NodesBy, r.Groups)
+		noteNames(t, chain.Shops)
+	}
 	if err := write(out, chain, r); err != nil {
 		return err
 	}
@@ -107,6 +112,20 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 		}
 	}
 	return shops, nil
+}
+
+// noteNames says what the shops of a combined file are called, where that is not their value.
+func noteNames(t *cli.Terminal, shops []shopsfile.Shop) {
+	if len(shops[0].Rows.Values) > 1 {
+		fmt.Fprintf(t.Err, "note: values of %s share %d nodes; %s lists them\n", shops[0].Rows.Column,
+			len(shops), shopsfile.Name)
+		return
+	}
+	for _, s := range shops {
+		if value := s.Rows.Values[0]; !strings.EqualFold(value, s.Name) {
+			fmt.Fprintf(t.Err, "shop %s: the rows with %s %q\n", s.Name, s.Rows.Column, value)
+		}
+	}
 }
 
 // nearby returns a path from the working directory if it lies below that, so that files and output

@@ -12,15 +12,12 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
 	"choir.example/model/data"
-	"choir.example/node"
-	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
 
@@ -29,7 +26,8 @@ type chain struct {
 	t       *cli.Terminal
 	version cli.Version
 	folder  upfolder.Folder
-	shops   []*shop
+	listed  shopsfile.File
+	shops   []*shop // all that are listed, also those whose nodes do not run
 	job     *jobfile.Submission
 	written applied // the job as its files have it now
 	model   string  // the job's
@@ -41,15 +39,6 @@ type chain struct {
 	address  string             // of the coordinator, as others know it
 	dial     rpc.Dialer         // takes the shortest way to that coordinator
 	operator *client.Federation // nil until a coordinator has answered
-}
-
-// shop is a shop with its node.
-type shop struct {
-	shopsfile.Shop
-	config localnode.File
-	deps   node.Deps
-	tables []store.Table // before this start
-	node   *node.Node
 }
 
 // openChain reads the shops that choir try has listed. It changes nothing.
@@ -69,14 +58,23 @@ func openChain(dir string, t *cli.Terminal, version cli.Version) (*chain, error)
 			"name the folder that choir try has written: choir try FILE... --label COLUMN --out chain, "+
 				"then choir up chain")
 	}
-	listed, err := shopsfile.Read(ch.dir())
+	listed, err := shopsfile.ReadFile(ch.dir())
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range listed {
+	ch.listed = listed
+	for _, s := range listed.Shops {
 		ch.shops = append(ch.shops, &shop{Shop: s})
 	}
 	return ch, nil
+}
+
+// shopNames returns the names of all shops.
+func (ch *chain) shopNames() (names []string) {
+	for _, s := range ch.shops {
+		names = append(names, s.Name)
+	}
+	return names
 }
 
 func (ch *chain) dir() string { return string(ch.folder) }

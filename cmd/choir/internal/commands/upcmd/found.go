@@ -91,6 +91,12 @@ func (ch *chain) found(cfg coordinator.Config, deps coordinator.Deps) error {
 			return err
 		}
 	}
+	if len(ch.done.Shops) > 0 { // they were the nodes of an earlier federation
+		clear(ch.done.Shops)
+		if err := ch.saveProgress(); err != nil {
+			return err
+		}
+	}
 	if err := coordinator.Found(cfg, deps, root); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ type invitation struct {
 type InviteCommand struct {
 	cli.OutputFlag
 	Name   string        `arg:"" help:"The name of the new machine's node."`
-	Like   string        `help:"The shop whose files are written like the new one's. Default: the first." placeholder:"SHOP"`
+	Like   string        `help:"The shop whose files are written like the new one's. Default: the first that runs." placeholder:"SHOP"`
 	Expiry time.Duration `help:"How long the invitation is valid, at most 30d." default:"7d" aliases:"expires"`
 	Out    string        `help:"The file to write. Default: NAME.invite." placeholder:"FILE"`
 }
@@ -104,10 +104,7 @@ func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain,
 	if err := ch.readJob(ctx); err != nil {
 		return nil, err
 	}
-	runsApart := func() bool {
-		_, err := ch.tableOf(ctx, ch.shops[0].Name)
-		return err == nil
-	}
+	runsApart := func() bool { return ch.firstAnswering(ctx) != "" }
 	if err := folder.Await(ctx, t.Err, runsApart); err != nil {
 		return nil, err
 	}
@@ -123,15 +120,14 @@ func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain,
 
 // describe returns the invitation without its token.
 func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation, err error) {
-	var names []string
 	for _, s := range ch.shops {
 		if strings.EqualFold(s.Name, c.Name) {
 			return inv, cli.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
 				"names are not reused, so invite another, such as "+s.Name+"-2; see docs/how-to/grow.md")
 		}
-		names = append(names, s.Name)
 	}
-	like := cmp.Or(c.Like, names[0])
+	names := ch.shopNames()
+	like := cmp.Or(c.Like, ch.firstAnswering(ctx), names[0])
 	if !slices.Contains(names, like) {
 		return inv, cli.Usage(fmt.Sprintf("--like: there is no shop %q", like), cli.Suggest(like, names))
 	}
@@ -144,6 +140,16 @@ func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation
 		Spelling: table.Dialect}
 	inv.Spelling.Odd = data.Dialect{}.Odd
 	return inv, err
+}
+
+// firstAnswering returns the first shop whose node runs and has the table, or "".
+func (ch *chain) firstAnswering(ctx context.Context) string {
+	for _, s := range ch.shops {
+		if _, err := ch.tableOf(ctx, s.Name); err == nil {
+			return s.Name
+		}
+	}
+	return ""
 }
 
 // tableOf asks a shop's running node for its table.

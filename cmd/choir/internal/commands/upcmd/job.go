@@ -133,7 +133,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 				ch.say("job %s %s", name, plaintext.Line(s.Reason))
 			}
 		case s.State == state.JobPaused || s.State == state.JobStopped,
-			s.Release == 0 && int(least) > len(ch.shops)-leftOut(s) && s.Reason != "" && !failed,
+			s.Release == 0 && int(least) > len(ch.running())-leftOut(s) && s.Reason != "" && !failed,
 			!isWorking(s) && time.Since(since) > patience:
 			return standingOf(s), nil
 		case isWorking(s) && time.Since(told) > tellAgain:

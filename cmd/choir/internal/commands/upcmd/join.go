@@ -63,7 +63,7 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 		return err
 	}
 	m := &member{t: t, invitation: inv, dir: dir}
-	return m.parts.run(ctx, func(ctx context.Context) error {
+	err = m.parts.run(ctx, func(ctx context.Context) error {
 		if err := m.start(ctx, version); err != nil {
 			return err
 		}
@@ -72,7 +72,15 @@ func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Vers
 		}
 		return c.report(m)
 	})
+	if errors.Is(err, errLeft) {
+		fmt.Fprintf(t.Err, "node %s has left the federation\n", m.Name)
+		return nil
+	}
+	return err
 }
+
+// errLeft ends choir join, because choir node leave waits for the node's directory.
+var errLeft = errors.New("the node has left")
 
 // member is a machine that has joined by an invitation.
 type member struct {
@@ -114,7 +122,10 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 	m.parts.closeAtEnd(n)
 	m.parts.spawn(ctx, func(ctx context.Context) error {
 		defer m.config.LimitMemory()()
-		return n.Run(ctx)
+		if err := n.Run(ctx); err != nil || ctx.Err() != nil {
+			return err
+		}
+		return errLeft
 	})
 	select {
 	case <-started:

@@ -7,8 +7,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -76,28 +78,54 @@ func checkStopped(ctx context.Context, file localnode.File) error {
 	return nil
 }
 
-// startNodes runs the shops' nodes, and waits until they answer.
-func (ch *chain) startNodes(ctx context.Context) (err error) {
-	started := make(chan struct{}, len(ch.shops))
+// startNodes runs the nodes that are ready, and waits until each answers or has failed.
+func (ch *chain) startNodes(ctx context.Context) error {
+	settled := make(chan struct{}, len(ch.shops))
 	var runs []func(context.Context) error
 	for _, s := range ch.shops {
-		s.deps.Observe.Started = func() { started <- struct{}{} }
-		s.node, err = openNode(ch.folder.NodeConfig(s.Name), &s.config, s.deps, ch.t.Err)
-		if err != nil {
-			return fmt.Errorf("node %s: %w", s.Name, err)
+		if !s.ready {
+			continue
 		}
-		ch.parts.closeAtEnd(s.node)
-		runs = append(runs, s.node.Run)
+		settle := sync.OnceFunc(func() { settled <- struct{}{} })
+		s.deps.Observe.Started = settle
+		n, err := openNode(ch.folder.NodeConfig(s.Name), &s.config, s.deps, ch.t.Err)
+		if err != nil {
+			ch.warnOfShop(s, err)
+			continue
+		}
+		s.setNode(n)
+		runs = append(runs, func(ctx context.Context) error {
+			defer settle()
+			return ch.runNode(ctx, s, n)
+		})
 	}
 	ch.parts.spawn(ctx, runs...)
 	for range runs {
 		select {
-		case <-started:
+		case <-settled:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	return nil
+	return ch.checkAnyRuns()
+}
+
+// runNode runs a shop's node. It closes the node as soon as that ends, because choir node leave
+// waits for its directory.
+func (ch *chain) runNode(ctx context.Context, s *shop, n *node.Node) error {
+	err := n.Run(ctx)
+	s.setNode(nil)
+	_ = n.Close() // what it has stored is durable already
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case err == nil:
+		ch.say("node %s has left the federation; %s", s.Name, ch.removal(s))
+		return nil
+	}
+	ch.warn(cli.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
+		"fix that, and restart choir up"))
+	return ch.checkAnyRuns()
 }
 
 // noteUnlisted names the nodes whose shops are gone from shops.yaml.
@@ -105,19 +133,26 @@ func (ch *chain) noteUnlisted() {
 	configs, _ := fs.Glob(os.DirFS(ch.folder.Path("nodes")), "*.yaml") // the pattern is well-formed
 	for _, config := range configs {
 		name := strings.TrimSuffix(config, ".yaml")
-		if !slices.ContainsFunc(ch.shops, func(s *shop) bool { return s.Name == name }) {
+		left, _ := node.HasLeft(ch.folder.Path("nodes", name))
+		if !slices.Contains(ch.shopNames(), name) && left == nil &&
+			cli.Exists(ch.folder.Path("nodes", name)) {
 			ch.say("node %s is not started, because %s does not list it; its rows stay in %s", name,
 				shopsfile.Name, ch.folder.Path("nodes", name))
 		}
 	}
 }
 
-// enrolNodes enrols the nodes that are new, or whose certificates have expired.
+// enrolNodes enrols the nodes that are new, or whose certificates have expired. It warns about
+// those that cannot start.
 func (ch *chain) enrolNodes(ctx context.Context) error {
 	ch.noteUnlisted()
 	for _, s := range ch.shops {
-		if err := ch.prepareNode(ctx, s); err != nil {
-			return fmt.Errorf("node %s: %w", s.Name, err)
+		err := ch.prepareNode(ctx, s)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if s.ready = err == nil; !s.ready {
+			ch.warnOfShop(s, err)
 		}
 	}
 	return nil
@@ -127,16 +162,28 @@ func (ch *chain) prepareNode(ctx context.Context, s *shop) error {
 	if err := ch.configure(ctx, s); err != nil {
 		return err
 	}
+	if err := ch.checkNotLeft(s); err != nil {
+		return err
+	}
 	cfg := s.config.Config()
 	cfg.HTTP, cfg.GRPC, cfg.Health = "", "", "" // it is only looked at
 	n, err := node.New(cfg, s.deps)
-	if errors.Is(err, node.ErrNotEnrolled) {
+	had := ch.done.Shops[s.Name]
+	switch {
+	case errors.Is(err, node.ErrNotEnrolled) && had == loaded{}:
+		if err := ch.noteLoaded(s, had); err != nil {
+			return err
+		}
 		return ch.enrol(ctx, s)
-	} else if err != nil {
+	case errors.Is(err, node.ErrNotEnrolled):
+		return ch.lostNode(s, fmt.Errorf("its directory %s is lost, or its identity there", cfg.Dir))
+	case errors.Is(err, seal.ErrKeyLost):
+		return ch.lostNode(s, fmt.Errorf("its keys in %s are lost", filepath.Join(cfg.Dir, "keys")))
+	case err != nil:
 		return err
 	}
 	status, _ := n.Status() // an error is about other fields
-	s.tables = status.Tables
+	s.before = storedIn(n, status, ch.schema.Name)
 	if err := n.Close(); err != nil || clock.Now().Before(status.CertificateExpires) {
 		return err
 	}
@@ -185,15 +232,14 @@ func (ch *chain) enrol(ctx context.Context, s *shop) error {
 	}
 	err = node.AwaitEnrolment(ctx, s.config.Config(), s.deps, token)
 	if rpc.HasCode(err, codes.AlreadyExists) {
-		return cli.WithHint(err, "another node has had this name, and names are not reused; give "+
-			"the shop another one in "+ch.folder.Path(shopsfile.Name))
+		return ch.lostNode(s, err)
 	}
 	return err
 }
 
 // release returns the version of the job's model that a shop's node serves, 0 if none.
 func (ch *chain) release(s *shop) uint64 {
-	if status, _ := s.node.Status(); status != nil {
+	if status := s.status(); status != nil {
 		for _, m := range status.Models {
 			if m.Name == ch.model {
 				return m.Version
@@ -203,9 +249,9 @@ func (ch *chain) release(s *shop) uint64 {
 	return 0
 }
 
-// unserved names the shops whose nodes do not serve the job's model.
+// unserved names the running nodes that do not serve the job's model.
 func (ch *chain) unserved() (names []string) {
-	for _, s := range ch.shops {
+	for _, s := range ch.running() {
 		if ch.release(s) == 0 {
 			names = append(names, s.Name)
 		}

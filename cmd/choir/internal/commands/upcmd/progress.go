@@ -19,7 +19,7 @@ import (
 )
 
 // progress is up.json: what earlier starts have done, where the parts themselves cannot tell.
-// Without the file a start imports and updates again, which changes nothing that is there.
+// Without the file a start applies the schema and the job again, but imports into no used table.
 type progress struct {
 	// the coordinator's addresses so far, which nodes may still know it by
 	Addresses []string `json:"addresses"`
@@ -29,12 +29,18 @@ type progress struct {
 	Job    applied           `json:"job"`
 }
 
-// loaded has the digests of the files that a shop's node has last taken.
+// loaded has the digests of the files that a shop's node has last taken. A shop gets its entry
+// before its node enrols, so an enrolled node without one means that up.json was lost.
 type loaded struct {
 	Schema string       `json:"schema"`
 	Rows   string       `json:"rows"`
 	Read   data.Options `json:"read,omitzero"` // as shops.yaml had it for those rows
+	// the table was lost, and waits for a restore or an import
+	Lost bool `json:"lost,omitempty"`
 }
+
+// unknownRows is loaded.Rows if up.json was lost after the node had taken rows.
+const unknownRows = "unknown"
 
 // applied is the job that was last submitted or updated, with the digest of its files.
 type applied struct {

@@ -1,6 +1,7 @@
 package upcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,22 +20,36 @@ import (
 	"choir.example/node/store"
 )
 
-// importRows gives each node the schema and its shop's file, as far as it has not had them. A
-// refusal ends the first start, because the first model should know all shops. Later it is a
-// warning, because the other shops must go on serving.
-func (ch *chain) importRows(ctx context.Context) error {
-	var refused []string
+// importRows gives each node the schema and its shop's file, as far as it has not had them. The
+// shops in reimport get their files in any case. A refused file ends the first start, because the
+// first model should know all shops. Later it is a warning, because the others must go on serving.
+func (ch *chain) importRows(ctx context.Context, reimport []string) error {
+	var refused, missing []string
+	first, loaded := ch.done.Job.Name == "", 0
 	for _, s := range ch.shops {
-		err := ch.load(ctx, s)
-		if ctx.Err() != nil {
+		if !s.ready {
+			continue
+		}
+		first = first && !s.before.trained
+		err := ch.load(ctx, s, slices.Contains(reimport, s.Name))
+		switch {
+		case ctx.Err() != nil:
 			return ctx.Err()
-		}
-		if err != nil {
+		case err == nil:
+			loaded++
+			continue
+		case errors.Is(err, os.ErrNotExist):
+			missing = append(missing, s.Name)
+		default:
 			refused = append(refused, s.Name)
-			ch.warn(fmt.Errorf("shop %s: %w", s.Name, err))
 		}
+		ch.warn(fmt.Errorf("shop %s: %w", s.Name, err))
 	}
-	if len(refused) > 0 && ch.done.Job.Name == "" {
+	ch.warnOfUnlistedValues(ctx, slices.Concat(refused, missing))
+	if loaded == 0 {
+		refused = append(refused, missing...)
+	}
+	if len(refused) > 0 && first {
 		return cli.WithHint(fmt.Errorf("no rows of %s", strings.Join(refused, ", ")),
 			"mend the file or the shop's line in "+ch.folder.Path(shopsfile.Name)+", where flags go "+
 				"under read, as in read: {skip_bad: 10}; then run the same command again")
@@ -48,7 +63,7 @@ func (ch *chain) warnOfHashes() {
 		return
 	}
 	for _, s := range ch.shops {
-		status, _ := s.node.Status() // an error is about other fields
+		status := s.status()
 		if status == nil {
 			continue
 		}
@@ -64,24 +79,38 @@ func (ch *chain) warnOfHashes() {
 	}
 }
 
-// load brings one shop's table up to date.
-func (ch *chain) load(ctx context.Context, s *shop) error {
-	had := ch.done.Shops[s.Name]
-	if !slices.ContainsFunc(s.tables, func(t store.Table) bool { return t.Name == ch.schema.Name }) {
-		if len(s.tables) > 0 && tableimport.RowsIn(s.tables[0]) > 0 {
-			return cli.WithHint(fmt.Errorf("its table is %s, and the schema's name is %s",
-				s.tables[0].Name, ch.schema.Name), fmt.Sprintf("write name: %s in %s; choir data "+
-				"import --schema makes a second table", s.tables[0].Name, ch.job.SchemaFile))
+// warnOfUnlistedValues reports the rows of combined files that belong to no shop. It reads each
+// file once, with a shop that has not failed.
+func (ch *chain) warnOfUnlistedValues(ctx context.Context, failed []string) {
+	checked := map[string]bool{}
+	for _, s := range ch.shops {
+		if s.Rows == nil || !s.ready || slices.Contains(failed, s.Name) || checked[s.File] ||
+			!cli.Exists(s.File) {
+			continue
 		}
-		had = loaded{}
+		checked[s.File] = true
+		counts, err := ch.importOf(s, s.Read).CountValues(ctx, ch.t)
+		if err = cmp.Or(err, ch.listed.CheckValues(s.File, counts)); err != nil && ctx.Err() == nil {
+			ch.warn(err)
+		}
 	}
+}
+
+// load brings one shop's table up to date.
+func (ch *chain) load(ctx context.Context, s *shop, reimport bool) error {
 	schema, err := digestOf(ch.job.SchemaFile)
 	if err != nil {
 		return err
 	}
-	flag := localnode.Flag{Config: ch.folder.NodeConfig(s.Name)}
+	had, err := ch.reconcile(s, schema)
+	if err != nil {
+		return err
+	}
+	if had.Lost && !reimport {
+		ch.warn(ch.lostTable(s))
+	}
 	if had.Schema != schema {
-		if err := setSchema(ctx, ch.t, flag, ch.job.SchemaFile, nil); err != nil {
+		if err := setSchema(ctx, ch.t, ch.flagOf(s), ch.job.SchemaFile, nil); err != nil {
 			return fmt.Errorf("its table does not take %s: %w", ch.job.SchemaFile, err)
 		}
 		if had.Schema != "" {
@@ -92,20 +121,40 @@ func (ch *chain) load(ctx context.Context, s *shop) error {
 			return err
 		}
 	}
+	if had.Lost && !reimport { // rows would keep a restore out
+		return nil
+	}
+	return ch.loadFile(ctx, s, had, reimport)
+}
+
+// loadFile imports a shop's file if it is known to be new. An old file would undo later changes.
+func (ch *chain) loadFile(ctx context.Context, s *shop, had loaded, reimport bool) error {
 	rows, err := digestOf(s.File)
+	rows = s.Rows.Digest(rows)
 	switch {
-	case errors.Is(err, os.ErrNotExist) && had.Rows != "":
+	case errors.Is(err, os.ErrNotExist) && had.Rows != "" && !reimport:
 		ch.say("node %s keeps its rows; %s is gone", s.Name, s.File)
 		return nil
+	case errors.Is(err, os.ErrNotExist):
+		return cli.WithHint(fmt.Errorf("read its file: %w", err), fmt.Sprintf("put the file there, or "+
+			"correct its path in %s; then restart choir up", ch.folder.Path(shopsfile.Name)))
 	case err != nil:
 		return cli.FileError("its file", err)
+	case reimport:
+		err = ch.importFile(ctx, s, had.optionsFor(rows, s.Read))
 	case rows == had.Rows && s.Read == had.Read:
 		return nil
+	case slices.Contains(s.before.files, rows) && (had.Rows == unknownRows || s.Read == had.Read):
+		ch.say("node %s has imported %s before; --reimport %[1]s imports it again", s.Name, s.File)
+	case had.Rows == unknownRows:
+		ch.warn(ch.unknownFile(s))
+	default:
+		err = ch.importFile(ctx, s, had.optionsFor(rows, s.Read))
 	}
-	if err := ch.importFile(ctx, s, flag, had.optionsFor(rows, s.Read)); err != nil {
+	if err != nil {
 		return err
 	}
-	had.Rows, had.Read = rows, s.Read
+	had.Rows, had.Read, had.Lost = rows, s.Read, false
 	return ch.noteLoaded(s, had)
 }
 
@@ -121,13 +170,20 @@ func (ch *chain) noteLoaded(s *shop, now loaded) error {
 	return ch.saveProgress()
 }
 
-func (ch *chain) importFile(
-	ctx context.Context, s *shop, flag localnode.Flag, read data.Options,
-) error {
-	c := tableimport.Command{Flag: flag, File: s.File, Format: read.Format,
-		Flags: rowsfile.FlagsFor(read), RefuseOverlap: true}
+func (ch *chain) flagOf(s *shop) localnode.Flag {
+	return localnode.Flag{Config: ch.folder.NodeConfig(s.Name)}
+}
+
+// importOf returns the import of a shop's file.
+func (ch *chain) importOf(s *shop, read data.Options) *tableimport.Command {
+	c := &tableimport.Command{Flag: ch.flagOf(s), File: s.File, Format: read.Format,
+		Flags: rowsfile.FlagsFor(read), Filter: s.Rows, RefuseOverlap: true}
 	c.Table = ch.schema.Name
-	err := c.Run(ctx, talking(ch.t))
+	return c
+}
+
+func (ch *chain) importFile(ctx context.Context, s *shop, read data.Options) error {
+	err := ch.importOf(s, read).Run(ctx, talking(ch.t))
 	if errors.Is(err, store.ErrOverlap) {
 		return cli.WithHint(err, fmt.Sprintf("nothing was imported, because without a key those rows "+
 			"would count twice. If the file replaces an earlier one, find that with choir data list "+

@@ -21,11 +21,13 @@ type summary struct {
 	Model       string     `json:"model"`
 	Job         string     `json:"job,omitempty"` // how it stands
 	Nodes       []nodeLine `json:"nodes"`
+	NotStarted  []string   `json:"not_started,omitempty"` // shops whose nodes do not run here
 	Prediction  *example   `json:"prediction,omitempty"`
 	RootKey     string     `json:"root_key,omitempty"` // absent once it has been taken away
 
-	opened bool
-	again  string // the job, if choir job continue can begin its next run
+	opened   bool
+	combined bool   // the shops share one file
+	again    string // the job, if choir job continue can begin its next run
 }
 
 type nodeLine struct {
@@ -38,7 +40,7 @@ type nodeLine struct {
 // summarise starts the console, and asks for a first prediction.
 func (ch *chain) summarise(ctx context.Context, standing string) summary {
 	sum := summary{Folder: ch.dir(), Coordinator: ch.address, Model: ch.model, Job: standing,
-		opened: ch.done.Opened}
+		Nodes: []nodeLine{}, opened: ch.done.Opened, combined: ch.listed.Column() != ""}
 	if ch.beginsOnRequest() {
 		sum.again = ch.written.Name
 	}
@@ -49,12 +51,17 @@ func (ch *chain) summarise(ctx context.Context, standing string) summary {
 	if sum.Console, err = ch.startConsole(ctx); err != nil {
 		ch.warn(err)
 	}
-	for i, s := range ch.shops {
+	for _, s := range ch.shops {
+		status := s.status()
+		if status == nil {
+			sum.NotStarted = append(sum.NotStarted, s.Name)
+			continue
+		}
 		line := nodeLine{Name: s.Name, URL: urlOf(s.config), Release: ch.release(s)}
-		for _, table := range s.node.Tables().List() {
+		for _, table := range status.Tables {
 			line.Rows += tableimport.RowsIn(table)
 		}
-		if i == 0 && line.Release > 0 {
+		if len(sum.Nodes) == 0 && line.Release > 0 {
 			sum.Prediction, err = predictExample(ctx, s.config, ch.model, ch.schema, ch.schemaAt(s))
 			if err != nil {
 				ch.warn(fmt.Errorf("no first prediction: %w", err))
@@ -145,6 +152,9 @@ func (s summary) printNodes(b *bytes.Buffer) {
 		}
 		tab.Add(n.Name, n.Rows, serves, n.URL)
 	}
+	for _, name := range s.NotStarted {
+		tab.Add(name, "", "not started; see the warning above", "")
+	}
 	_ = tab.Print(b, "") // a buffer does not fail
 }
 
@@ -153,8 +163,19 @@ func (s summary) printNext(b *bytes.Buffer) {
 	if dir, err := filepath.Abs(s.Folder); err == nil {
 		fmt.Fprintf(b, "  cd %s\n", cli.ShellWord(dir))
 	}
-	fmt.Fprintf(b, "  choir predict %s FILE > scored.csv\n"+
-		"  choir data import --node %s FILE\n  choir status\n", s.Model, s.Nodes[0].Name)
+	if len(s.Nodes) > 0 {
+		node := " --node " + s.Nodes[0].Name
+		predictAt, importAt := "", node
+		if len(s.NotStarted) > 0 { // the default shop may be among them
+			predictAt = node
+		}
+		if s.combined {
+			importAt = ""
+		}
+		fmt.Fprintf(b, "  choir predict %s%s FILE > scored.csv\n  choir data import%s FILE\n", s.Model,
+			predictAt, importAt)
+	}
+	b.WriteString("  choir status\n")
 	if s.again != "" {
 		fmt.Fprintf(b, "  choir job continue %s    # begins the next run now\n", s.again)
 	}

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -22,6 +23,8 @@ type Command struct {
 	Dir     string `arg:"" optional:"" help:"The folder that choir try has written. Default: the one that you are in."`
 	Address string `help:"Open the coordinator to other machines, which reach this one at HOST:PORT. Later starts remember it." placeholder:"HOST:PORT"`
 	Listen  string `help:"With --address: where to listen, behind NAT or in a container. Default: that address; for a host name, its port on all interfaces." placeholder:"HOST:PORT"`
+
+	Reimport []string `help:"Import this shop's file again, for example after its rows are lost. Its rows replace stored ones with the same key." placeholder:"SHOP"`
 }
 
 // Help is the text of --help.
@@ -37,6 +40,9 @@ job's next run, which choir job continue NAME begins at once. If job.yaml asks f
 than the job has, the job is paused. With -o json it prints one object when the start is done.
 docs/how-to/grow.md adds other machines.
 
+A shop that is damaged or has left gets a warning, and the others serve; see
+docs/how-to/recover-up.md. The folder may be moved, but a copy does not start beside its original.
+
 Example: choir up chain`
 }
 
@@ -47,6 +53,15 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 	}
 	ch, err := openChain(c.Dir, t, version)
 	if err != nil {
+		return err
+	}
+	for _, name := range c.Reimport {
+		if names := ch.shopNames(); !slices.Contains(names, name) {
+			return cli.Usage(fmt.Sprintf("--reimport: there is no shop %q", name),
+				cli.Suggest(name, names))
+		}
+	}
+	if err := ch.folder.CheckOriginal(); err != nil {
 		return err
 	}
 	started, unlock, err := ch.folder.Lock(ctx)
@@ -90,13 +105,16 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 	if err := ch.startCoordinator(ctx, c.Address, c.Listen); err != nil {
 		return err
 	}
+	if err := ch.folder.RecordLocation(); err != nil {
+		return err
+	}
 	ch.pauseEarly(ctx)
 	if err := ch.enrolNodes(ctx); err != nil {
 		return err
 	}
 	// The nodes start last, because a run of the job may be due, and should have the new rows and
 	// settings.
-	if err := ch.importRows(ctx); err != nil {
+	if err := ch.importRows(ctx, c.Reimport); err != nil {
 		return err
 	}
 	ch.updateEarly(ctx)
@@ -108,7 +126,7 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 		ch.started()
 	}
 	standing, err := ch.train(ctx)
-	if err != nil && len(ch.unserved()) == len(ch.shops) || ctx.Err() != nil {
+	if err != nil && len(ch.unserved()) == len(ch.running()) || ctx.Err() != nil {
 		return err
 	} else if err != nil {
 		ch.warn(err)
@@ -117,6 +135,7 @@ func (c *Command) start(ctx context.Context, ch *chain) error {
 		ch.say("choir: warning: %s does not serve %s yet; see choir job show %s and choir node status "+
 			"--node %[1]s", late[0], ch.model, ch.written.Name)
 	}
+	ch.warnOfRevoked(ctx)
 	ch.parts.spawn(ctx, ch.renewDaily)
 	defer ch.started()
 	return ch.summarise(ctx, standing).print(ch.t, c.JSON())

@@ -1,0 +1,91 @@
+package upcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/node"
+	"choir.example/node/store"
+)
+
+// stored is what a node has before a start. A start compares it with up.json, because either may
+// have been lost.
+type stored struct {
+	tables  []store.Table
+	trained bool // the node has sent updates
+
+	// of the job's table
+	files    []string // digests of its imports
+	tookFile bool     // also if the rows have since been deleted, erased or expired
+	tookRows bool     // the same for files, batches and feedback
+}
+
+func storedIn(n *node.Node, status *node.Status, table string) stored {
+	s := stored{tables: status.Tables, trained: len(status.Sent) > 0}
+	held, err := n.Tables().Find(table)
+	if err != nil { // it is missing or damaged, as tables shows
+		return s
+	}
+	imports, log := held.List(), held.ImportLog()
+	for _, i := range imports {
+		if i.Digest != "" {
+			s.files = append(s.files, i.Digest)
+		}
+	}
+	s.tookFile = len(s.files) > 0 || log.Imported != 0
+	s.tookRows = s.tookFile || len(imports) > 0 || log.Arrived != 0
+	return s
+}
+
+// reconcile corrects a shop's entry in up.json by what its node has, and returns it. schema is the
+// digest of the schema's file.
+func (ch *chain) reconcile(s *shop, schema string) (loaded, error) {
+	recorded, listed := ch.done.Shops[s.Name]
+	had, tables := recorded, s.before.tables
+	damaged := slices.IndexFunc(tables, func(t store.Table) bool { return t.Damaged != "" })
+	switch {
+	case slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == ch.schema.Name }):
+		// Without an entry, a table that has had no file may be one that replaces a lost table.
+		had.Lost = (had.Lost || !listed) && !s.before.tookFile
+		if had.Schema == "" && had.Rows == "" && (s.before.tookRows || had.Lost) {
+			had.Rows = unknownRows
+		}
+	case damaged >= 0:
+		return had, cli.WithHint(errors.New(tables[damaged].Damaged), fmt.Sprintf("in %s, run choir "+
+			"data repair --node %s, and give the same --node to commands that it advises; then restart "+
+			"choir up", cli.ShellWord(ch.dir()), s.Name))
+	case had.Lost, had.Schema == schema, len(tables) == 0 && (had.Schema != "" || !listed):
+		had.Schema, had.Rows, had.Lost = "", cmp.Or(had.Rows, unknownRows), true
+	case len(tables) > 0 && tableimport.RowsIn(tables[0]) > 0:
+		return had, cli.WithHint(fmt.Errorf("its table is %s, and the schema's name is %s",
+			tables[0].Name, ch.schema.Name), fmt.Sprintf("write name: %s in %s; choir data "+
+			"import --schema makes a second table", tables[0].Name, ch.job.SchemaFile))
+	default:
+		had = loaded{}
+	}
+	if had == recorded {
+		return had, nil
+	}
+	return had, ch.noteLoaded(s, had)
+}
+
+// lostTable is the warning about a table that is gone.
+func (ch *chain) lostTable(s *shop) error {
+	err := fmt.Errorf("shop %s: its table was lost or dropped; %s is not imported in its place, "+
+		"because it may lack later rows and corrections", s.Name, s.File)
+	return cli.WithHint(err, fmt.Sprintf("restore a backup, in %s: choir data restore --node %s "+
+		"BACKUP. Without one, start again from the file: choir up %[1]s --reimport %[2]s",
+		cli.ShellWord(ch.dir()), s.Name))
+}
+
+// unknownFile is the warning about a file that the node may have had before up.json was lost.
+func (ch *chain) unknownFile(s *shop) error {
+	err := fmt.Errorf("shop %s: %s is not imported, because %s was lost, and the node's rows may be "+
+		"newer", s.Name, s.File, progressFile)
+	return cli.WithHint(err, fmt.Sprintf("if the file has new rows, restart with: choir up %s "+
+		"--reimport %s", cli.ShellWord(ch.dir()), s.Name))
+}

@@ -1,0 +1,230 @@
+package tableimport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/format"
+	"choir.example/internal/format/plaintext"
+	"choir.example/internal/importlog"
+	"choir.example/internal/rowfilter"
+	"choir.example/model/data"
+	"choir.example/node"
+)
+
+// importCombined gives each shop its rows of the file. Each node reads the whole file through its
+// filter, and imports all of its rows or none. A file without the column belongs to one shop.
+func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err error) {
+	if _, err := c.source(); err != nil {
+		return err
+	}
+	if c.Labels != "" {
+		return c.importWhole(ctx, t)
+	}
+	if err := c.bufferPipe(ctx); err != nil {
+		return err
+	}
+	each, err := c.forEachShop(t)
+	if err != nil {
+		return err
+	}
+	counts, err := countAtAny(ctx, t, each)
+	switch {
+	case errors.Is(err, rowfilter.ErrNoColumn), len(counts) == 1 && counts[""] > 0:
+		return c.importWhole(ctx, t)
+	case err != nil:
+		for _, one := range each {
+			one.noteAtNode(ctx, t, importlog.KindOf(err))
+		}
+		return importHint(TableHint(err))
+	}
+	err = importEach(ctx, t, each)
+	if c.Node != "" && err == nil {
+		noteOtherRows(t, each[0].Filter, counts)
+	}
+	unknown := c.combined.CheckValues(c.File, counts)
+	if err != nil && unknown != nil {
+		printError(t, unknown)
+	}
+	return cmp.Or(err, unknown)
+}
+
+func (c *Command) importWhole(ctx context.Context, t *cli.Terminal) error {
+	if err := c.chooseShop(t); err != nil {
+		return err
+	}
+	return c.importToNode(ctx, t)
+}
+
+// bufferPipe reads standard input into memory, because a copy on disk would outlive erasures.
+func (c *Command) bufferPipe(ctx context.Context) error {
+	if c.File != "-" {
+		return nil
+	}
+	file, _, err := c.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	c.piped, err = io.ReadAll(file)
+	return err
+}
+
+// forEachShop returns the import of each shop that takes rows of the file.
+func (c *Command) forEachShop(t *cli.Terminal) (each []*Command, _ error) {
+	for _, s := range c.combined.Shops {
+		if s.Rows == nil || c.Node != "" && !strings.EqualFold(s.Name, c.Node) {
+			continue
+		}
+		one := *c
+		one.Node, one.Filter = s.Name, s.Rows
+		if err := one.chooseShop(t); err != nil {
+			return nil, err
+		}
+		if one.hasLeft() {
+			fmt.Fprintf(t.Err, "note: shop %s has left the federation, so it takes no rows\n", s.Name)
+			continue
+		}
+		each = append(each, &one)
+	}
+	if each == nil {
+		return nil, errors.New("no shop takes the file; nothing was imported")
+	}
+	return each, nil
+}
+
+func (c *Command) hasLeft() bool {
+	file, err := c.ReadConfig()
+	if err != nil {
+		return false // the import reports it
+	}
+	left, _ := node.HasLeft(file.Dir)
+	return left != nil
+}
+
+// countAtAny calls CountValues for the first shop for which that works.
+func countAtAny(
+	ctx context.Context, t *cli.Terminal, each []*Command,
+) (_ map[string]int, first error) {
+	for _, one := range each {
+		counts, err := one.CountValues(ctx, t)
+		if err == nil || errors.As(err, new(fileError)) {
+			return counts, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
+}
+
+// fileError is an error about the file, which every node would have.
+type fileError struct{ error }
+
+func (e fileError) Unwrap() error { return e.error }
+
+// CountValues returns the number of the file's rows for each value of the filter's column. It reads
+// the file as the node would. With --bad-rows it also lists the bad rows of all shops.
+func (c *Command) CountValues(ctx context.Context, t *cli.Terminal) (map[string]int, error) {
+	schema, src, err := c.readingAtNode(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	counts, err := c.countValues(ctx, t, schema, src)
+	if err != nil {
+		return nil, fileError{err}
+	}
+	return counts, nil
+}
+
+// readingAtNode returns the schema and the format options with which the node reads the file.
+func (c *Command) readingAtNode(
+	ctx context.Context, t *cli.Terminal,
+) (schema *data.Schema, src node.Source, err error) {
+	if src, err = c.source(); err != nil {
+		return nil, src, err
+	}
+	h, done, err := c.OpenData(ctx, t)
+	if err != nil {
+		return nil, src, err
+	}
+	defer func() { err = errors.Join(err, done()) }()
+	quiet := &cli.Terminal{Out: io.Discard, Err: io.Discard} // the import prints the same notes
+	if _, schema, err = c.choose(ctx, quiet, newDryData(h)); err != nil {
+		return nil, src, err
+	}
+	src, err = readAs(ctx, h, schema.Name, src)
+	return schema, src, err
+}
+
+func (c *Command) countValues(
+	ctx context.Context, t *cli.Terminal, schema *data.Schema, src node.Source,
+) (counts map[string]int, err error) {
+	var file io.ReadSeekCloser
+	if c.piped != nil {
+		file, _, err = c.open(ctx)
+	} else {
+		file, err = src.CSV.Open(c.File, schema)
+	}
+	if err != nil {
+		return nil, cli.FileError("data", err)
+	}
+	defer file.Close()
+	counts, src.CSV.Filter = map[string]int{}, nil
+	err = src.Format.ColumnOf(file, src.Name, schema, src.CSV, c.Filter.Column,
+		func(_ int, value string) error {
+			counts[value]++
+			return ctx.Err()
+		})
+	if c.BadRows != "" && !errors.Is(err, rowfilter.ErrNoColumn) {
+		err = cmp.Or(c.listBad(t, file, schema, src), err)
+	}
+	return counts, err
+}
+
+// importEach runs all imports, also after one has failed.
+func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
+	var failed []string
+	for _, one := range each {
+		one.BadRows = "" // CountValues has listed them
+		err := one.importToNode(ctx, t)
+		if len(each) == 1 || ctx.Err() != nil {
+			return cmp.Or(err, ctx.Err())
+		}
+		if err != nil {
+			failed = append(failed, one.Node)
+			printError(t, fmt.Errorf("node %s: %w", one.Node, err))
+		}
+	}
+	if failed == nil {
+		return nil
+	}
+	return cli.WithHint(fmt.Errorf("the import failed for %d of %d nodes: %s", len(failed), len(each),
+		strings.Join(failed, ", ")), "fix the cause, and import the file again with --node "+failed[0])
+}
+
+// printError prints an error that does not end the command.
+func printError(t *cli.Terminal, err error) {
+	fmt.Fprintf(t.Err, "choir: error: %s\n", plaintext.ShowBidi([]byte(err.Error())))
+	if hinted, ok := errors.AsType[*cli.Hinted](err); ok {
+		fmt.Fprintf(t.Err, "hint: %s\n", hinted.Hint)
+	}
+}
+
+// noteOtherRows says how many rows --node has left out.
+func noteOtherRows(t *cli.Terminal, filter *rowfilter.Filter, counts map[string]int) {
+	others := 0
+	for value, rows := range counts {
+		if !slices.Contains(filter.Values, value) {
+			others += rows
+		}
+	}
+	if others > 0 {
+		fmt.Fprintf(t.Err, "note: --node leaves out %s with another %s\n", format.Count(others, "row"),
+			filter.Column)
+	}
+}
