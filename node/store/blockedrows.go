@@ -16,7 +16,8 @@ import (
 // its copy an owner, so the import destroys the copy.
 //
 // A copy is a stored row that lacks an owner, and has the key of a blocked row. If it has no key,
-// it has the values of one, and belongs to an import that the file overlaps.
+// it has the values of one, and belongs to an import of the same file, or to one that the file
+// overlaps and in which no row has an owner. In other imports a row without an owner is a guest's.
 type blockedRows struct {
 	c    *change
 	keys map[keyindex.Key]bool
@@ -61,7 +62,9 @@ func (b *blockedRows) compare(
 	sameFile := old != nil && !keyed
 	blocks := slices.DeleteFunc(slices.Clone(b.c.base.state.inOrder()),
 		func(one *block) bool { return sameFile && one.owner != old.ID })
-	if err := b.findKinds(ctx, blocks); err != nil || len(b.kinds) == 0 {
+	owned, err := b.findKinds(ctx, blocks)
+	blocks = slices.DeleteFunc(blocks, func(one *block) bool { return !sameFile && owned[one.owner] })
+	if err != nil || len(b.kinds) == 0 || len(blocks) == 0 {
 		return err
 	}
 	whole := func(each func(int, data.Row) error) error {
@@ -70,14 +73,15 @@ func (b *blockedRows) compare(
 		}
 		return b.rows.each(func(n int, row data.Row) error { return each(admitted.rows+n, row) })
 	}
-	m := &matching{c: b.c, file: whole, absent: absent, blocks: blocks, counts: everyRow,
-		skips: func(c *data.Column) bool { return c.Owner || c.Kind == data.Key },
+	m := &matching{c: b.c, file: whole, absent: absent, blocks: blocks,
+		counts: func(_ data.Row, m *Meta) bool { return m.Hidden&hiddenErased == 0 },
+		skips:  func(c *data.Column) bool { return c.Owner || c.Kind == data.Key },
 		trusts: func(v overlap.Verdict) bool { // as in naming.pair and upsert.adopt
 			return sameFile || v.Overlaps || v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
 		}}
 	b.stored = marks{}
 	overlapped := map[string]bool{}
-	err := m.run(ctx, func(n, stored uint64) error {
+	err = m.run(ctx, func(n, stored uint64) error {
 		overlapped[b.c.base.state.block(stored>>16).owner] = true
 		if n >= uint64(admitted.rows) {
 			b.stored.add(n - uint64(admitted.rows))
@@ -88,14 +92,18 @@ func (b *blockedRows) compare(
 	return err
 }
 
-// findKinds notes which columns the stored rows lack that only their values can identify.
-func (b *blockedRows) findKinds(ctx context.Context, blocks []*block) error {
-	kindOf := unidentified(b.c.schema)
+// findKinds notes which columns the stored rows lack that only their values can identify. It
+// returns the imports in which some row has its owners.
+func (b *blockedRows) findKinds(ctx context.Context, blocks []*block) (map[string]bool, error) {
+	kindOf, owners := unidentified(b.c.schema), forget.OwnersOf(b.c.schema)
+	owned := map[string]bool{}
 	b.kinds = map[string]bool{}
 	v := &sieve{change: b.c, ctx: ctx} // damage is a gap of its own, and stops no import
-	return v.each(blocks, func(_ *block, rows *Batch) error {
+	return owned, v.each(blocks, func(one *block, rows *Batch) error {
 		for i := range rows.Len() {
-			if kind := kindOf(rows.Row(i)); kind != "" {
+			if !owners.Lacks(rows.Row(i)) {
+				owned[one.owner] = true
+			} else if kind := kindOf(rows.Row(i)); kind != "" {
 				b.kinds[kind] = true
 			}
 		}

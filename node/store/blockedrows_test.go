@@ -126,3 +126,35 @@ func TestABlockedRowDoesNotTakeARowThatIsEqualByChance(t *testing.T) {
 		t.Errorf("%s, and the first import has %d of 400 rows", got, s.List()[0].Rows)
 	}
 }
+
+// Guests have no owner, and their rows repeat the values of customers' rows.
+func TestBlockedRowsNeverTakeTheRowsOfGuests(t *testing.T) {
+	orders := func(from, to int) string {
+		text := "id,who,town,n,y\n"
+		for n := from; n < to; n++ {
+			who := fmt.Sprint("u", n%10)
+			if n%3 == 0 {
+				who = ""
+			}
+			text += fmt.Sprintf("o%d,%s,Leeds,%d,1\n", n, who, n*n*n%101)
+		}
+		return text
+	}
+	for before, late := range map[string]int{"owner": 0, "": 67} { // u7 has 67 of the rows
+		f := newForgetful(t)
+		s, err := f.SetSchema("", townOrdersSchema(t, before))
+		f.ok(err)
+		f.importText(s, orders(0, 1000))
+		f.erase("u7")
+		f.ok(s.SetSchema(townOrdersSchema(t, "owner")))
+		for i, file := range []string{orders(0, 1000), orders(0, 1000), orders(500, 1020)} {
+			want := 0
+			if i == 0 {
+				want = late
+			}
+			if got := f.importText(s, file); got.Erased != want {
+				t.Errorf("first schema %q, import %d: %s; want %d erased", before, i, got, want)
+			}
+		}
+	}
+}

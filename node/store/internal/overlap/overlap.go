@@ -9,6 +9,7 @@ package overlap
 
 import (
 	"math"
+	"slices"
 
 	"choir.example/node/store/internal/sorter"
 )
@@ -174,8 +175,9 @@ func sameValue(a, b *sorter.Record) bool {
 }
 
 // Pairs calls do for rows of the file and equal rows of the chosen imports, earlier imports first.
-// Each row is in at most one pair. It returns the number of imported rows that equal a row of the
-// file and are left over. It holds the references of one value's rows in memory.
+// Each row is in at most one pair, and of equal rows of the file those with lower references are
+// paired first. It returns the number of imported rows that equal a row of the file and are left
+// over. It holds the references of one value's rows in memory.
 func (f *Finder) Pairs(chosen []bool, do func(file, imported uint64) error) (left int, err error) {
 	var last sorter.Record
 	var waiting []uint64
@@ -191,6 +193,9 @@ func (f *Finder) Pairs(chosen []bool, do func(file, imported uint64) error) (lef
 		case next == len(waiting):
 			left++
 		default:
+			if next == 0 {
+				slices.Sort(waiting)
+			}
 			next++
 			return do(waiting[next-1], r[wordRef])
 		}
