@@ -2,6 +2,7 @@ package localnode
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/node"
 )
 
 // ChooseNode settles which shop a command in the folder of choir up is about. Where that is open,
@@ -19,22 +21,53 @@ func (n *Flag) ChooseNode(t *cli.Terminal) error {
 	if shops := n.open(); shops != nil {
 		n.take(t, shops[0].Name)
 		n.byDefault = true
+		n.warnIfLeft(t)
 	}
 	return nil
 }
 
-// OtherShops returns the flags of the shops that ChooseNode has passed over for the first one.
-func (n Flag) OtherShops() (others []Flag, err error) {
-	if !n.byDefault {
+func (n Flag) warnIfLeft(t *cli.Terminal) {
+	file, err := n.ReadConfig()
+	if err != nil { // the command reports that, if it needs the node
+		return
+	}
+	if left, _ := node.HasLeft(file.Dir); left != nil && left.Finished {
+		fmt.Fprintf(t.Err, "choir: warning: node %s has left the federation; add --node NAME, or "+
+			"remove it from %s\n", n.Node, shopsfile.Name)
+	}
+}
+
+// LocalShop is a node in the folder of choir up.
+type LocalShop struct {
+	Flag
+	Name   string
+	Option string // the flag that selects it, with its value
+}
+
+// LocalShops returns the folder's nodes if no flag has chosen one, the default first. They include
+// nodes that shops.yaml no longer lists, because those keep their rows.
+func (n Flag) LocalShops() (all []LocalShop, err error) {
+	if n.Node != "" && !n.byDefault {
 		return nil, nil
 	}
-	_, shops, err := n.shops()
+	folder, shops, err := n.shops()
+	if len(shops) == 0 {
+		return nil, err
+	}
 	for _, s := range shops {
-		if s.Name != n.Node {
-			others = append(others, Flag{ContextFlag: n.ContextFlag, Node: s.Name})
+		all = append(all,
+			LocalShop{Flag{ContextFlag: n.ContextFlag, Node: s.Name}, s.Name, "--node " + s.Name})
+	}
+	configs, _ := fs.Glob(os.DirFS(folder.Path("nodes")), "*.yaml") // the pattern is well-formed
+	for _, config := range configs {
+		name := strings.TrimSuffix(config, ".yaml")
+		if !slices.ContainsFunc(shops, func(s shopsfile.Shop) bool { return s.Name == name }) {
+			path := folder.NodeConfig(name)
+			all = append(all, LocalShop{Flag{ContextFlag: n.ContextFlag, Config: path}, name,
+				"--config " + cli.ShellWord(path)})
 		}
 	}
-	return others, err
+	return all, nil
 }
 
 // ChooseNodeFor is ChooseNode for a file that is to be stored. Its name must say whose it is,

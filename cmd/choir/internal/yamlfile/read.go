@@ -197,7 +197,11 @@ func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {
 
 func (w decoder) list(key string, n *yaml.Node, v reflect.Value) error {
 	if n.Kind != yaml.SequenceNode {
-		return w.fail(n, key, "want a list such as [a, b], not %s", describeNode(n))
+		err := w.fail(n, key, "want a list such as [a, b], not %s", describeNode(n))
+		if n.Tag == "!!null" { // as after its last item was removed
+			return cli.WithHint(err, "if the list is to be empty, remove the key")
+		}
+		return err
 	}
 	out := reflect.MakeSlice(v.Type(), 0, len(n.Content))
 	for i, item := range n.Content {

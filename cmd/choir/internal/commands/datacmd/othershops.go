@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
@@ -19,46 +20,55 @@ import (
 // shop, so only the user can choose. command is what the hint repeats with --node. It changes
 // nothing.
 func checkOtherShops(
-	ctx context.Context, t *cli.Terminal, first localnode.Flag, id, command string,
+	ctx context.Context, t *cli.Terminal, flag localnode.Flag, id, command string,
 ) error {
-	others, err := first.OtherShops()
-	if err != nil {
+	shops, err := flag.LocalShops()
+	if err != nil || len(shops) < 2 {
 		return err
 	}
+	first := shops[0]
+	own := searchShop(ctx, t, first.Flag, id)
 	var findings, commands []string
-	for _, shop := range others {
-		held, err := holdings(ctx, t, shop, id)
-		switch {
+	elsewhere := false // another shop is known to hold the id
+	for _, shop := range shops[1:] {
+		switch found := searchShop(ctx, t, shop.Flag, id); {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case held != "":
-			findings = append(findings, fmt.Sprintf("shop %s holds %s of this id", shop.Node, held))
-			commands = append(commands, command+" --node "+shop.Node)
-		case err != nil:
-			findings = append(findings, fmt.Sprintf("shop %s cannot be searched: %v", shop.Node, err))
+		case found.held != "":
+			findings = append(findings, fmt.Sprintf("shop %s holds %s of this id", shop.Name, found.held))
+			commands, elsewhere = append(commands, command+" "+shop.Option), true
+		case found.err != nil:
+			findings = append(findings, fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
+		case found.ownerless && own.held == "": // otherwise those rows are probably guests'
+			findings = append(findings, fmt.Sprintf("shop %s has rows without an owner, which may be "+
+				"this customer's", shop.Name))
+			commands = append(commands, command+" "+shop.Option)
 		}
 	}
 	if findings == nil {
 		return nil
 	}
-	if held, _ := holdings(ctx, t, first, id); held != "" || commands == nil {
-		commands = append([]string{command + " --node " + first.Node}, commands...)
-		if held != "" {
-			findings = append(findings, fmt.Sprintf("shop %s also holds %s", first.Node, held))
-		}
+	if own.held != "" {
+		findings = append(findings, fmt.Sprintf("shop %s also holds %s", first.Name, own.held))
+	}
+	if own.held != "" || !elsewhere {
+		commands = slices.Insert(commands, 0, command+" "+first.Option)
 	}
 	return cli.WithHint(errors.New(strings.Join(findings, "; ")),
 		"the same id may be another customer in another shop, so name the shop:\n  "+
 			strings.Join(commands, "\n  "))
 }
 
-// holdings describes what a shop holds of an id; empty if nothing was found. The error says why
-// not everything was searched.
-func holdings(
-	ctx context.Context, t *cli.Terminal, shop localnode.Flag, id string,
-) (string, error) {
+// holdings is the result of searching a shop for an id.
+type holdings struct {
+	held      string // what was found; empty if nothing
+	ownerless bool   // the shop has rows that no search for an owner finds
+	err       error  // why not everything was searched
+}
+
+func searchShop(ctx context.Context, t *cli.Terminal, shop localnode.Flag, id string) holdings {
 	if hasNoRows(shop) {
-		return "", nil
+		return holdings{}
 	}
 	var o *store.Owned
 	_, err := shop.WithEraser(ctx, t, "searching all tables", func(h localnode.Eraser) (err error) {
@@ -66,7 +76,7 @@ func holdings(
 		return err
 	})
 	if err != nil {
-		return "", err
+		return holdings{err: err}
 	}
 	var parts []string
 	if o.Count() > 0 {
@@ -79,7 +89,9 @@ func holdings(
 	if predictions > 0 {
 		parts = append(parts, format.Count(predictions, "remembered prediction"))
 	}
-	return strings.Join(parts, " and "), o.Err()
+	ownerless := len(o.Unowned)+len(o.Colliding) > 0 ||
+		slices.ContainsFunc(o.Tables, func(r store.OwnedRows) bool { return r.Ownerless > 0 })
+	return holdings{strings.Join(parts, " and "), ownerless, o.Err()}
 }
 
 // hasNoRows reports whether a shop was never started, or has left and destroyed its rows.
