@@ -43,9 +43,9 @@ func (n *Node) told(sent []Sent) (lines []string) {
 func (n *Node) explainWithheld(c *choirv1.Condition) string {
 	switch rules := n.trainer.Policy; {
 	case rules.Protects() || rules.Masks().On:
-		return "its policy requires masks or differential privacy"
+		return "it is a protected node: its policy requires masks or differential privacy"
 	case n.trainer.HidesRows():
-		return "it has taken part in a masked or private job"
+		return "it is a protected node: it has taken part in a masked or private job"
 	}
 	return c.Withheld
 }
