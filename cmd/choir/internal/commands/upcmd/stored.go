@@ -50,6 +50,9 @@ func (ch *chain) reconcile(s *shop, schema string) (loaded, error) {
 	switch {
 	case slices.ContainsFunc(tables, func(t store.Table) bool { return t.Name == ch.schema.Name }):
 		// Without an entry, a table that has had no file may be one that replaces a lost table.
+		if had.Lost && s.before.tookFile && !slices.Contains(s.before.files, had.Rows) {
+			ch.warn(ch.refilledTable(s))
+		}
 		had.Lost = (had.Lost || !listed) && !s.before.tookFile
 		if had.Schema == "" && had.Rows == "" && (s.before.tookRows || had.Lost) {
 			had.Rows = unknownRows
@@ -77,9 +80,15 @@ func (ch *chain) reconcile(s *shop, schema string) (loaded, error) {
 func (ch *chain) lostTable(s *shop) error {
 	err := fmt.Errorf("shop %s: its table was lost or dropped; %s is not imported in its place, "+
 		"because it may lack later rows and corrections", s.Name, s.File)
-	return cli.WithHint(err, fmt.Sprintf("restore a backup, in %s: choir data restore --node %s "+
-		"BACKUP. Without one, start again from the file: choir up %[1]s --reimport %[2]s",
-		cli.ShellWord(ch.dir()), s.Name))
+	return cli.WithHint(err, fmt.Sprintf("in the folder of choir up, run choir data restore --node "+
+		"%s BACKUP. Without a backup, restart choir up with --reimport %[1]s", s.Name))
+}
+
+// refilledTable is the last warning about a lost table, when it has rows of other files.
+func (ch *chain) refilledTable(s *shop) error {
+	err := fmt.Errorf("shop %s: its table was lost, and has had imports since, but not that of %s; "+
+		"unless you have restored a backup, its earlier rows are still missing", s.Name, s.File)
+	return cli.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
 }
 
 // unknownFile is the warning about a file that the node may have had before up.json was lost.

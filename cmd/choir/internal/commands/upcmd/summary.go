@@ -74,6 +74,11 @@ func (ch *chain) summarise(ctx context.Context, standing string) summary {
 
 // schemaAt returns the schema of a shop's table, which may have an owner that the job's lacks.
 func (ch *chain) schemaAt(s *shop) *data.Schema {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.node == nil { // it has just left or failed
+		return ch.schema
+	}
 	table, err := s.node.Tables().Find(ch.schema.Name)
 	if err != nil || table.Schema() == nil {
 		return ch.schema
