@@ -8,7 +8,9 @@ import (
 	"slices"
 
 	"choir.example/coordinator/internal/cluster"
+	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -48,6 +50,7 @@ func (c operatorsService) ControlJob(
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: req.Name, Action: req.Action, Rounds: req.Rounds, KeepModels: req.KeepModels,
+		ForProtection: req.ForProtection && before.Speaks() >= protocol.V5,
 	}}}
 	c.rounds.Measure(ctx, cmd)
 	// Continuing a job twice would be refused because it runs. After a lost answer that means success.
@@ -57,6 +60,9 @@ func (c operatorsService) ControlJob(
 	if err := c.proposer.Commit(ctx, cmd, goesOn); err != nil {
 		noRounds := cluster.IsRefusal(err) && req.Action == state.ActionContinue &&
 			was.State == state.JobFinished && req.Rounds == 0
+		if req.Action == state.ActionContinue && was.State == state.JobPaused {
+			err = fmt.Errorf("%w; see choir job resume %s", err, req.Name)
+		}
 		err = rpcError("control job", err)
 		if noRounds {
 			err = rpc.WithReason(err, rpc.NoRounds)
@@ -68,7 +74,11 @@ func (c operatorsService) ControlJob(
 		return &choirv1.ControlJobReply{}, nil
 	}
 	early := req.Action == state.ActionContinue && was.Shown() == state.JobResting
-	return &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}, nil
+	reply := &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}
+	if req.Action == state.ActionContinue || req.Action == state.ActionResume {
+		reply.Warnings = rounds.PlainCaveats(before, was)
+	}
+	return reply, nil
 }
 
 // DeleteJob forgets a job that has ended.

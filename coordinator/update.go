@@ -67,7 +67,11 @@ func (c *Coordinator) update(
 		return nil, rpcError("the job is updated, but describe its update", err)
 	}
 	update.Repeated = repeated
-	return &choirv1.SubmitJobReply{Name: name, Update: update}, nil
+	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
+	if !jobspec.Declare(cmd.Spec).Guarded() { // it may invite further nodes
+		reply.Warnings = rounds.PlainCaveats(s, j)
+	}
+	return reply, nil
 }
 
 // keepUnsaid gives an update what coordinators have chosen for its job, so that the job's own file

@@ -27,8 +27,8 @@ func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
 // that is not private.
 func (s *State) IsPrivate(r Release) bool {
 	j := s.Jobs[r.Job]
-	if j == nil { // the account of a private job outlives it
-		return s.Ledger.Accounts[r.Job] != nil
+	if j == nil {
+		return r.WasPrivate
 	}
 	return s.AvoidsPlain(j.MustSpec())
 }

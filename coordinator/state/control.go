@@ -52,6 +52,7 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	switch c.Action {
 	case ActionPause:
 		changed, err = j.pauseOrResume(JobRunning, JobPaused)
+		j.PausedForProtection = c.ForProtection
 	case ActionResume:
 		changed, err = j.pauseOrResume(JobPaused, JobRunning)
 	case ActionStop:

@@ -78,6 +78,8 @@ type Job struct {
 	Table string `json:",omitempty"`
 	// it neither starts from nor competes with a release that is not private; see AvoidsPlain
 	PrivateOnly bool `json:",omitempty"`
+	// its last pause was a program's, because its file asks for more protection than it has
+	PausedForProtection bool `json:",omitempty"`
 
 	Shadow Shadow `json:",omitzero"` // of Model
 

@@ -271,6 +271,8 @@ var fieldVersions = map[protoreflect.FullName]uint32{
 	"choir.v1.SubmitJob.renews":     protocol.V4,
 	"choir.v1.SubmitJob.reshapes":   protocol.V4,
 	"choir.v1.SubmitJob.terms":      protocol.V4,
+
+	"choir.v1.ControlJob.for_protection": protocol.V5,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

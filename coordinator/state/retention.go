@@ -73,20 +73,26 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
 	if t.Speaks() >= protocol.V4 && !j.Declared().Guarded() {
-		t.notePlain(j)
+		// No update weakens a job's protection, so it has always been plain, and nodes may go on
+		// reporting on its releases.
+		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
+	}
+	if t.Speaks() >= protocol.V5 && t.AvoidsPlain(j.MustSpec()) {
+		t.editReleasesOf(j, func(r *Release) { r.WasPrivate = true })
 	}
 	t.date(c.TimeMs)
 	t.record(&audit.JobControlled{Job: j.Name, Action: "delete", Spec: sha256.Sum256(j.Spec)})
 	return nil
 }
 
-// notePlain lets the releases of a plain job remember that, so nodes go on telling how they do. No
-// update weakens a job's protection, so the job has always been plain.
-func (t *transition) notePlain(j *Job) {
+// editReleasesOf changes each release of a job.
+func (t *transition) editReleasesOf(j *Job, change func(*Release)) {
 	model := j.MustSpec().Model
 	rs := slices.Clone(t.Releases[model])
 	for i := range rs {
-		rs[i].WasPlain = rs[i].WasPlain || rs[i].Job == j.Name
+		if rs[i].Job == j.Name {
+			change(&rs[i])
+		}
 	}
 	if len(rs) > 0 {
 		t.Releases = put(t.Releases, model, rs)

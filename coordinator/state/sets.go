@@ -92,11 +92,14 @@ func (t *transition) regroup(j *Job) error {
 	j.dropApproval()
 	if switches {
 		u := *j.Update
-		u.Regroups, j.Update = false, &u
+		u.NeedsRegrouping, j.Update = false, &u
 		return nil
 	}
 	j.Regroups = t.Log.Size() - 1
 	j.regroupIfAsked()
+	if j.Regroups == 0 { // another job may have been regrouped first
+		t.inheritSets(j)
+	}
 	return nil
 }
 

@@ -168,6 +168,8 @@ type Release struct {
 	Personalise bool `json:",omitempty"` // nodes adapt it to their own rows
 	// its job is deleted, and was neither masked nor private; noted since protocol V4
 	WasPlain bool `json:",omitempty"`
+	// its job is deleted, and State.IsPrivate held for it; noted since protocol V5
+	WasPrivate bool `json:",omitempty"`
 
 	Encoders []Digest `json:",omitempty"` // blobs that its models need
 }

@@ -2,8 +2,10 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
@@ -79,12 +81,39 @@ func (t *transition) noteSets(key string, sets [][]string) {
 	t.Tables = put(t.Tables, key, table)
 }
 
-// inheritSets gives a masked job the sets of its table, except for nodes that have a set in the job
-// or had one before its last regrouping. The job must be the transition's own copy.
+// inheritSets gives a masked job the sets of its table, except for nodes that have a set in the
+// job, and for the sets that its last regrouping has dissolved. The job must be the transition's
+// own copy.
 func (t *transition) inheritSets(j *Job) {
-	if sets := t.Tables[j.Table].Sets; len(sets) > 0 && j.Declared().NeedsSets() {
-		j.Fixed = append(slices.Clip(j.Fixed), disjointFrom(sets, slices.Concat(j.Fixed, j.Former))...)
+	sets := t.Tables[j.Table].Sets
+	if len(sets) == 0 || !j.Declared().NeedsSets() {
+		return
 	}
+	dissolved := (&Job{Fixed: j.Former}).setsByNode()
+	j.Fixed = append(slices.Clip(j.Fixed), slices.DeleteFunc(disjointFrom(sets, j.Fixed),
+		func(set []string) bool { return slices.Equal(dissolved[set[0]], set) })...)
+}
+
+// WhySetsUnfit says why a job opens no round until it is regrouped, and is empty if its sets are
+// fit. They may be too small if they come from another job. And a set exposes members that have
+// sent no plain reports, if these are too few since the others have.
+func (s *State) WhySetsUnfit(j *Job) string {
+	if len(j.Fixed) == 0 || j.Table == "" || !j.Declared().NeedsSets() {
+		return ""
+	}
+	plain, smallest := s.PlainReporters(j), j.SmallestSet()
+	for _, set := range j.Fixed {
+		hidden := slices.DeleteFunc(slices.Clone(set), func(node string) bool { return plain[node] })
+		switch {
+		case len(set) < smallest:
+			return fmt.Sprintf("its thresholds need fixed sets of %d nodes, and another job on its "+
+				"table has formed smaller ones", smallest)
+		case len(hidden) > 0 && len(hidden) < smallest:
+			return fmt.Sprintf("its fixed set would expose %s, because the other members have sent "+
+				"plain reports of the same rows", strings.Join(hidden, ", "))
+		}
+	}
+	return ""
 }
 
 // disjointFrom returns the sets that share no node with any of the others.

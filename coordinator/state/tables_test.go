@@ -2,6 +2,7 @@ package state_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"choir.example/coordinator/state"
@@ -85,4 +86,36 @@ func TestGuardMaskedJobsOnOneTableShareTheirSets(t *testing.T) {
 		t.Errorf("the records are no lawful history: %v", err)
 	}
 	restore(t, snap(t, f.before))
+}
+
+func TestGuardUnfitSetsWaitForARegrouping(t *testing.T) {
+	s, e := stateAt(t, "groups", "enrolled")
+	f := &fleet{t, telling{e, s}, "ada"}
+	f.adopt(5)
+	f.tell(`submit_job { spec { name: "j" model: "m" minimum_cohort: 3 protocol: 3 rounds: 9
+		algorithm: "masked" max_attempts: 9 ` + given + `} prices {} reads { table: "orders" }
+		by: "otto" time_ms: 1 }`)
+	f.must(f.inSets("abcd", "15"))
+	f.must(f.share("abcd"))
+	f.must(f.abandon(""))
+	for plain, want := range map[string]string{"": "", "a": "", "a b c": "expose d", "a b c d": ""} {
+		then := *f.before
+		then.Tables = map[string]state.TableReports{"orders": {Plain: strings.Fields(plain)}}
+		if got := then.WhySetsUnfit(f.job()); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("after plain reports of %q: %q, want %q", plain, got, want)
+		}
+	}
+}
+
+// The served release is a plain job's, as after a rollback. Stored private jobs lack PrivateOnly.
+func TestGuardANewPrivateJobFollowsNoPlainRelease(t *testing.T) {
+	for _, privateOnly := range []bool{true, false} {
+		d := newRecurring(t, 5, "")
+		d.run(everybody, state.RunReleased)
+		d.job().PrivateOnly = privateOnly
+		d.wake()
+		if held := strings.Contains(d.job().Reason, "is not private"); held != privateOnly {
+			t.Errorf("PrivateOnly %v: the reason is %q", privateOnly, d.job().Reason)
+		}
+	}
 }

@@ -34,7 +34,7 @@ type Update struct {
 	// middle of a run
 	Interrupts bool `json:",omitempty"`
 	// it switches the job to masks, and no operator has regrouped the job since
-	Regroups bool `json:",omitempty"`
+	NeedsRegrouping bool `json:",omitempty"`
 }
 
 // UpdateOf returns the part of an update that its command states.
@@ -53,7 +53,7 @@ func (u *Update) Binds() bool { return u != nil && u.Approved && u.Narrows }
 
 // AwaitsRegrouping reports whether the update switches to masks, and lacks an operator's consent.
 // No round opens meanwhile. u may be nil.
-func (u *Update) AwaitsRegrouping() bool { return u != nil && u.Regroups }
+func (u *Update) AwaitsRegrouping() bool { return u != nil && u.NeedsRegrouping }
 
 // Specs returns the job's specification, and that of its pending update if it has one.
 func (j *Job) Specs() []*choirv1.JobSpec {
@@ -125,7 +125,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	u.Interrupts = j.Update != nil && j.Update.Interrupts
 	if t.Speaks() >= protocol.V5 && !was.Masks.Meets(terms.Masks) {
 		u.Interrupts = true
-		u.Regroups = !j.Declared().Guarded() && len(t.Tables[j.Table].Plain) > 0
+		u.NeedsRegrouping = !j.Declared().Guarded() && len(t.Tables[j.Table].Plain) > 0
 	}
 	j.Update = u
 	t.record(&audit.JobUpdated{Terms: *terms})
@@ -221,8 +221,8 @@ func (s *State) whyUpdateIsBlocked(j *Job) string {
 	smallest := max(secagg.MinGroup, (&Job{Spec: j.Update.Spec}).Declared().Masks.LeastSum())
 	switch {
 	case j.Update.AwaitsRegrouping():
-		return "for a regrouping, because masked sums can be subtracted from the job's earlier plain " +
-			"reports; no round opens until choir job regroup " + j.Name
+		return "for a regrouping, because earlier plain reports can be subtracted from masked sums: " +
+			"run choir job regroup " + j.Name
 	case s.UpdateAwaitsApproval(j):
 		return "for an officer, because it goes beyond the approved terms, under which the job goes " +
 			"on: choir job approve " + j.Name

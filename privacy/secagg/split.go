@@ -225,7 +225,7 @@ func formAgain(t Terms, nodes []*candidate) (sets []*draft, others []*candidate)
 				d.add(c)
 			}
 		}
-		if len(d.members) == len(first.former) && d.spare() >= 0 {
+		if len(d.members) == len(first.former) && d.spare() >= 0 && hides(t, d.members) {
 			sets = append(sets, d)
 			others = slices.DeleteFunc(others, func(c *candidate) bool { return c.leader() == first })
 		}

@@ -170,9 +170,12 @@ func TestGuardHiddenNodesShareASetOnlyIfTheyHideEachOther(t *testing.T) {
 func TestGuardARegroupingExposesNoHiddenNode(t *testing.T) {
 	s := Sets{Former: make(fleet, 3).sets(t, Sets{}, usual),
 		Plain: map[string]bool{name(0): true, name(1): true, name(2): true}}
-	for _, s.Whole = range []bool{true, false} {
-		if got := make(fleet, 4).sets(t, s, usual); !slices.EqualFunc(got, s.Former, slices.Equal) {
-			t.Errorf("whole %v: the sets are %v, want %v", s.Whole, got, s.Former)
+	want := s.Former
+	for _, s.Former = range [][][]string{want, make(fleet, 4).sets(t, Sets{}, usual)} {
+		for _, s.Whole = range []bool{true, false} {
+			if got := make(fleet, 4).sets(t, s, usual); !slices.EqualFunc(got, want, slices.Equal) {
+				t.Errorf("after %v, whole %v: the sets are %v, want %v", s.Former, s.Whole, got, want)
+			}
 		}
 	}
 }

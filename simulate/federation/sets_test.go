@@ -215,3 +215,20 @@ func TestGuardAMaskedJobSaysWhyItsNodesGetNoSet(t *testing.T) {
 		}
 	})
 }
+
+// A job inherits sets of three, and its thresholds need five.
+func TestAJobWithHigherThresholdsWaitsForARegrouping(t *testing.T) {
+	tier.Long.Require(t)
+	withShops(t, 1, 1, 6, func(s *shops) {
+		s.submitMasked("first", 1, nil)
+		s.ended("first", "finished")
+		s.submitMasked("job", 1, func(a *fedavg.Settings, spec *choirv1.JobSpec) {
+			a.Privacy.HideAmong, spec.MinimumCohort = 4, 5
+		})
+		s.untilReason(time.Minute, "need fixed sets of 5", "choir job regroup job")
+		_, err := s.Operator().ControlJob(s.t.Context(),
+			&choirv1.ControlJobRequest{Name: "job", Action: state.ActionRegroup})
+		s.must(err)
+		s.ended("job", "finished")
+	})
+}

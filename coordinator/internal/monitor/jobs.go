@@ -46,6 +46,14 @@ func (a *assessor) checkJob(j *state.Job) {
 				addValidationRows, j.Name))
 		}
 	}
+	if j.State == state.JobPaused && j.PausedForProtection && !a.isSuperseded(j, spec.Model) {
+		fix := "submit a job of another name with that protection; or undo the edit, and run " +
+			"choir job resume " + j.Name
+		if j.Update != nil {
+			fix = "its update waits " + s.WhyUpdateWaits(j)
+		}
+		add(overview.Stalled, "is paused, because its file asks for more protection than it has", fix)
+	}
 	if j.State != state.JobRunning || j.Stopping {
 		return
 	}
@@ -60,7 +68,11 @@ func (a *assessor) checkJob(j *state.Job) {
 		add(overview.Approval, unapproved, approve)
 	case j.Ending.Failed >= leastFailedRuns,
 		j.Ending.Failed > 0 && a.owesRun(j) && j.Wakes-j.Ending.Time > quickRetry.Milliseconds():
-		add(overview.Job, "has failed "+format.Count(j.Ending.Failed, "run")+" in a row"+a.because(j),
+		failed := "has failed its last run"
+		if j.Ending.Failed > 1 {
+			failed = "has failed " + format.Count(j.Ending.Failed, "run") + " in a row"
+		}
+		add(overview.Job, failed+a.because(j),
 			"remove the cause, which choir job show "+j.Name+" explains; the job tries again by itself")
 	case stall != nil:
 		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)

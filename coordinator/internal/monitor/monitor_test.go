@@ -303,7 +303,7 @@ func TestConcerns(t *testing.T) {
 		"warning job: job daily has failed 3 runs in a row": func(w *world) {
 			w.job.Ending.Failed, w.job.Ending.Owed = 3, w.ago(4*day)
 		},
-		"warning job: job daily has failed 1 run in a row": func(w *world) {
+		"warning job: job daily has failed its last run": func(w *world) {
 			w.job.Ending.Failed, w.job.Ending.Owed = 1, w.job.Ending.Time
 		},
 		"warning excluded: node n2: excluded from job daily: it has no data →": (*world).exclude,

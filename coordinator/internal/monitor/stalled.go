@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/format"
 	"choir.example/internal/job/jobspec"
@@ -24,8 +25,16 @@ type stall struct {
 func (a *assessor) stallOf(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	switch {
+	case o.Update != "" && j.Update.AwaitsRegrouping():
+		return &stall{text: "opens no round before its switch to masks",
+			fix: "choir job regroup " + j.Name + ", which first says what that reveals"}
 	case o.Update != "":
 		return &stall{text: o.Update, fix: "give the update what it waits for"}
+	case o.NoSet != "":
+		return &stall{text: "cannot release: " + o.NoSet, fix: rounds.FixForNoSet}
+	case a.State.WhySetsUnfit(j) != "":
+		return &stall{text: "opens no round: " + a.State.WhySetsUnfit(j),
+			fix: "choir job regroup " + j.Name + ", which first says what that reveals"}
 	case o.Budget != "" && j.MustSpec().EveryMs > 0: // other jobs end by themselves
 		return &stall{text: "cannot start a round: " + o.Budget,
 			fix: "wait until spent days leave its window, or run choir job stop " + j.Name}
@@ -66,8 +75,10 @@ func (a *assessor) lackOfNodes(j *state.Job) *stall {
 			o.Needed, o.Available)
 		fix += "; if they are gone permanently, see choir job regroup " + j.Name
 	case o.Available+len(o.Missing) < o.Needed:
-		fix = "enrol more nodes that the job may invite; or run choir job stop " + j.Name +
-			", and submit a job with a lower minimum_cohort"
+		fix = "enrol more nodes that the job may invite"
+		if !j.Declared().Masks.On || o.Needed > j.SmallestSet() {
+			fix += "; or run choir job stop " + j.Name + ", and submit a job with a lower minimum_cohort"
+		}
 	}
 	if len(o.Missing) > 0 {
 		text += "; it lacks " + overview.Nodes(o.Missing)

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
+	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -20,7 +22,7 @@ func Caveats(s *state.State, j *state.Job) []string {
 	case j.Declared().Masks.On:
 		return maskedCaveats(s, j)
 	}
-	return plainCaveats(s, j)
+	return PlainCaveats(s, j)
 }
 
 func privateCaveats(s *state.State, j *state.Job, spec *choirv1.JobSpec) (all []string) {
@@ -48,6 +50,12 @@ func privateCaveats(s *state.State, j *state.Job, spec *choirv1.JobSpec) (all []
 }
 
 func maskedCaveats(s *state.State, j *state.Job) []string {
+	if why := s.WhySetsUnfit(j); why != "" {
+		return []string{"the job opens no round: " + why + "; see choir job regroup " + j.Name}
+	}
+	if why := whyNoSet(s, j, j.MustSpec()); why != "" {
+		return []string{why + "; " + FixForNoSet}
+	}
 	plain := s.Tables[j.Table].Plain
 	if len(plain) == 0 {
 		return nil
@@ -58,7 +66,27 @@ func maskedCaveats(s *state.State, j *state.Job) []string {
 		some(plain), j.SmallestSet())}
 }
 
-func plainCaveats(s *state.State, j *state.Job) []string {
+// FixForNoSet says what to do if no fixed set can form.
+const FixForNoSet = "add nodes, or let the new ones take part in one plain run first"
+
+// whyNoSet says why the enrolled nodes could form no fixed set if a job had this masked
+// specification, because too few have sent plain reports and too few have not. Else it is empty.
+func whyNoSet(s *state.State, j *state.Job, spec *choirv1.JobSpec) string {
+	plain := s.PlainReporters(j)
+	smallest := max(secagg.MinGroup, jobspec.Declare(spec).Masks.LeastSum())
+	hidden, seen := split(s.Eligible(spec), func(node string) bool { return plain[node] })
+	if len(plain) == 0 || max(len(hidden), len(seen)) >= smallest {
+		return ""
+	}
+	return fmt.Sprintf("masks need %d nodes that have all trained without masks, or %[1]d that have "+
+		"not, and the job has %d and %d", smallest, len(seen), len(hidden))
+}
+
+// PlainCaveats warn if a plain job can be subtracted from the masked sums on its table.
+func PlainCaveats(s *state.State, j *state.Job) []string {
+	if j.Declared().Guarded() {
+		return nil
+	}
 	plain := s.PlainReporters(j)
 	hidden := slices.DeleteFunc(slices.Concat(s.Tables[j.Table].Sets...),
 		func(node string) bool { return plain[node] })

@@ -40,6 +40,7 @@ type Outlook struct {
 	Budget string // why the privacy budget allows no further round
 	Update string // as Rounds.WhyHeldByUpdate
 	Quorum string // as Rounds.WhyTooFew
+	NoSet  string // why a masked job's nodes can form no first set
 }
 
 // Outlook asks all coordinators about a running job's nodes.
@@ -52,6 +53,9 @@ func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Out
 	newcomers, moved, exposed := withoutSet(s, j, all,
 		slices.Concat(o.Excluded, LeftOut(today, spec, all)))
 	o.WithoutSet, o.Exposed = slices.Sorted(slices.Values(slices.Concat(newcomers, moved))), exposed
+	if j.Declared().NeedsSets() && len(j.Fixed) == 0 {
+		o.NoSet = whyNoSet(s, j, spec)
+	}
 	o.countNodes(today, j, all)
 	return o
 }

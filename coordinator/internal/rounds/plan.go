@@ -37,7 +37,8 @@ func (rs *Rounds) plan(
 		if why := s.ForbidsQuery(j); why != "" {
 			return nil, &abandonError{why}
 		}
-		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || isHeldByUpdate(j) {
+		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || isHeldByUpdate(j) ||
+			s.WhySetsUnfit(j) != "" {
 			if err := rs.Replica.Pause(ctx, look); err != nil {
 				return nil, err
 			}

@@ -32,6 +32,11 @@ func (rs *Rounds) PrepareUpdate(
 	if err := cmp.Or(was.checkSubject(now), was.checkShape(now)); err != nil {
 		return err
 	}
+	if !was.Declared.Guarded() && now.Declared.NeedsSets() { // the switch cannot be undone
+		if why := whyNoSet(rs.Replica.State(), j, now.spec); why != "" {
+			return errors.New(why + "; " + FixForNoSet)
+		}
+	}
 	if err := now.keepStart(was); err != nil {
 		return err
 	}

@@ -179,6 +179,9 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
 		return ApprovalReason(s, j, dp.Day(s.Day).Start())
 	}
+	if why := s.WhySetsUnfit(j); why != "" {
+		return "opens no round: " + why + "; see choir job regroup " + j.Name
+	}
 	if spent != "" {
 		return "waits for spent days to leave its window: " + spent
 	}

@@ -143,6 +143,6 @@ func (d Declared) Evaluated(spec *choirv1.JobSpec) []capability.Part {
 		capability.Setting("stop_early", spec.Patience > 0, capability.Evaluations),
 		best,
 		capability.Setting("every", spec.EveryMs > 0 && d.Privacy.Window == 0, capability.Rereading).
-			Or("add a window, such as window: 30d"),
+			Or("add a window, such as window: 30d; or remove every"),
 	}
 }

@@ -47,7 +47,7 @@ func (d Declared) CheckWindow(spec *choirv1.JobSpec) error {
 func (d Declared) CheckJudged(spec *choirv1.JobSpec, validated bool) error {
 	if spec.EveryMs > 0 && !validated && !d.Protection.Part.Has(capability.Evaluations) {
 		return setting.Errorf("every", " compares each new model with the served one, and nodes of a "+
-			"private job measure nothing; name a file of public rows as validation")
+			"private job measure nothing; name a file of public rows as validation, or remove every")
 	}
 	return nil
 }

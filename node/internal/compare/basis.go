@@ -17,6 +17,8 @@ type Basis struct {
 	// whether a private job made it from this node's rows, which include some validation rows
 	Private bool `json:"private,omitempty"`
 	Days    int  `json:"days,omitempty"` // that job read the rows of so many days; 0: no such limit
+	// whether its job is private, and does not compete with releases that are not
+	ReplacesPlain bool `json:"replaces_plain,omitempty"`
 
 	Personalise bool `json:"personalise,omitempty"` // whether its job wants it adapted to these rows
 	// the release's version; 0 if an earlier program has fetched it, and knew no basis
@@ -28,7 +30,7 @@ type Basis struct {
 // BasisOf returns the basis that a coordinator names for a release.
 func BasisOf(r *choirv1.Release) (Basis, error) {
 	b := Basis{Train: review.WindowOf(r.TrainWindow), Judge: review.WindowOf(r.JudgeWindow),
-		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise}
+		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain}
 	return b, cmp.Or(b.Train.Check(), b.Judge.Check())
 }
 

@@ -172,10 +172,11 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 // that tells, too: the rows behind an earlier refusal no longer count.
 func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why string, tells bool) {
 	old, version := e.Server.Model(m.Name)
-	if old == nil {
+	inUse := e.results.of(m.Name).Basis
+	if old == nil || b.ReplacesPlain && !inUse.ReplacesPlain {
 		return "", true
 	}
-	b.Private = b.Private || e.results.of(m.Name).Basis.Private
+	b.Private = b.Private || inUse.Private
 	which := "validation"
 	if !b.Judge.All() {
 		which = "newest validation"

@@ -239,3 +239,20 @@ func TestAPrivateReleaseIsJudgedOnRowsThatItDidNotRead(t *testing.T) {
 		}
 	})
 }
+
+// Noise makes a private model worse than the plain one that it is meant to replace.
+func TestAPrivateReleaseCompetesOnlyWithPrivateOnes(t *testing.T) {
+	t.Parallel()
+	good, bad := fedtest.GoodAndBadModel(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := newShop(t, 200, good).start(false)
+		private := compare.Basis{ReplacesPlain: true}
+		if err := n.Evaluator.CheckWorse(bad, 2, private); err != nil {
+			t.Errorf("after a plain release: %v", err)
+		}
+		n.Evaluator.Serving(good, private)
+		if n.Evaluator.CheckWorse(bad, 3, private) == nil {
+			t.Error("a worse private release follows a private one")
+		}
+	})
+}

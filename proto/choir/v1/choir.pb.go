@@ -5157,11 +5157,13 @@ type Release struct {
 	Fleet        []*UptakeGroup `protobuf:"bytes,24,rep,name=fleet,proto3" json:"fleet,omitempty"` // which releases of this model the nodes have, newest first
 	// settings as in JobSpec.algorithm that give the model's architecture and inputs; empty if its files
 	// are deleted
-	Algorithm     []byte     `protobuf:"bytes,25,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
-	TrainWindow   *RowWindow `protobuf:"bytes,81,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the rows that its model learnt from; absent: all
-	JudgeWindow   *RowWindow `protobuf:"bytes,82,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows of its figures; absent: all
-	Personalise   bool       `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                  // as in JobSpec
-	WindowDays    uint32     `protobuf:"varint,101,opt,name=window_days,json=windowDays,proto3" json:"window_days,omitempty"`  // its private job read the rows of so many days; 0: no such limit
+	Algorithm   []byte     `protobuf:"bytes,25,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	TrainWindow *RowWindow `protobuf:"bytes,81,opt,name=train_window,json=trainWindow,proto3" json:"train_window,omitempty"` // the rows that its model learnt from; absent: all
+	JudgeWindow *RowWindow `protobuf:"bytes,82,opt,name=judge_window,json=judgeWindow,proto3" json:"judge_window,omitempty"` // the validation rows of its figures; absent: all
+	Personalise bool       `protobuf:"varint,100,opt,name=personalise,proto3" json:"personalise,omitempty"`                  // as in JobSpec
+	WindowDays  uint32     `protobuf:"varint,101,opt,name=window_days,json=windowDays,proto3" json:"window_days,omitempty"`  // its private job read the rows of so many days; 0: no such limit
+	// it is private, and is served in place of a release that is not, even if it does worse
+	ReplacesPlain bool `protobuf:"varint,102,opt,name=replaces_plain,json=replacesPlain,proto3" json:"replaces_plain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5334,6 +5336,13 @@ func (x *Release) GetWindowDays() uint32 {
 		return x.WindowDays
 	}
 	return 0
+}
+
+func (x *Release) GetReplacesPlain() bool {
+	if x != nil {
+		return x.ReplacesPlain
+	}
+	return false
 }
 
 // Canary says which nodes get a release, until an operator promotes it, and how it does there.
@@ -8408,9 +8417,10 @@ func (x *ListJobsReply) GetNextPageToken() string {
 type ControlJobRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                            // pause, resume, stop, continue, keep or regroup
-	Rounds        uint64                 `protobuf:"varint,3,opt,name=rounds,proto3" json:"rounds,omitempty"`                           // continue: number of extra rounds
-	KeepModels    uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"` // keep: number of past rounds whose models are kept
+	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                                     // pause, resume, stop, continue, keep or regroup
+	Rounds        uint64                 `protobuf:"varint,3,opt,name=rounds,proto3" json:"rounds,omitempty"`                                    // continue: number of extra rounds
+	KeepModels    uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"`          // keep: number of past rounds whose models are kept
+	ForProtection bool                   `protobuf:"varint,5,opt,name=for_protection,json=forProtection,proto3" json:"for_protection,omitempty"` // pause: as in ControlJob
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8473,10 +8483,18 @@ func (x *ControlJobRequest) GetKeepModels() uint32 {
 	return 0
 }
 
+func (x *ControlJobRequest) GetForProtection() bool {
+	if x != nil {
+		return x.ForProtection
+	}
+	return false
+}
+
 type ControlJobReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rounds        uint64                 `protobuf:"varint,1,opt,name=rounds,proto3" json:"rounds,omitempty"` // number of its last training round, unless training ends early
-	Early         bool                   `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"`   // continue: a recurring job has ended its rest; rounds is of its last run
+	Rounds        uint64                 `protobuf:"varint,1,opt,name=rounds,proto3" json:"rounds,omitempty"`    // number of its last training round, unless training ends early
+	Early         bool                   `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"`      // continue: a recurring job has ended its rest; rounds is of its last run
+	Warnings      []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"` // resume and continue: as in SubmitJobReply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8523,6 +8541,13 @@ func (x *ControlJobReply) GetEarly() bool {
 		return x.Early
 	}
 	return false
+}
+
+func (x *ControlJobReply) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type DeleteJobRequest struct {
@@ -15138,15 +15163,17 @@ func (x *SignRoster) GetSignature() []byte {
 }
 
 type ControlJob struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
-	Action        string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	Rounds        uint64                 `protobuf:"varint,3,opt,name=rounds,proto3" json:"rounds,omitempty"`
-	KeepModels    uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"` // keep: number of past rounds whose models are kept
-	TimeMs        int64                  `protobuf:"varint,20,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`            // again: the leader's clock
-	Term          uint64                 `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`                              // again: the leader's term
-	Baseline      *Baseline              `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`                       // again: absent if the model has no release
-	Plan          *RunPlan               `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`                               // again: absent if the run reads all rows and trains on
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Job        string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
+	Action     string                 `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
+	Rounds     uint64                 `protobuf:"varint,3,opt,name=rounds,proto3" json:"rounds,omitempty"`
+	KeepModels uint32                 `protobuf:"varint,4,opt,name=keep_models,json=keepModels,proto3" json:"keep_models,omitempty"` // keep: number of past rounds whose models are kept
+	// pause: the job's file asks for more protection than the job has, which raises an alert
+	ForProtection bool      `protobuf:"varint,5,opt,name=for_protection,json=forProtection,proto3" json:"for_protection,omitempty"`
+	TimeMs        int64     `protobuf:"varint,20,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // again: the leader's clock
+	Term          uint64    `protobuf:"varint,21,opt,name=term,proto3" json:"term,omitempty"`                   // again: the leader's term
+	Baseline      *Baseline `protobuf:"bytes,22,opt,name=baseline,proto3" json:"baseline,omitempty"`            // again: absent if the model has no release
+	Plan          *RunPlan  `protobuf:"bytes,80,opt,name=plan,proto3" json:"plan,omitempty"`                    // again: absent if the run reads all rows and trains on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15207,6 +15234,13 @@ func (x *ControlJob) GetKeepModels() uint32 {
 		return x.KeepModels
 	}
 	return 0
+}
+
+func (x *ControlJob) GetForProtection() bool {
+	if x != nil {
+		return x.ForProtection
+	}
+	return false
 }
 
 func (x *ControlJob) GetTimeMs() int64 {
@@ -18905,7 +18939,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05fleet\x18\x03 \x01(\bR\x05fleet\x12\x1c\n" +
 	"\talgorithm\x18\x04 \x01(\bR\talgorithm\x12.\n" +
-	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xb0\x05\n" +
+	"\x04head\x18P \x01(\v2\x1a.choir.v1.ProveHeadRequestR\x04head\"\xd7\x05\n" +
 	"\aRelease\x12,\n" +
 	"\x04head\x18P \x01(\v2\x18.choir.v1.ProveHeadReplyR\x04head\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
@@ -18929,7 +18963,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\fjudge_window\x18R \x01(\v2\x13.choir.v1.RowWindowR\vjudgeWindow\x12 \n" +
 	"\vpersonalise\x18d \x01(\bR\vpersonalise\x12\x1f\n" +
 	"\vwindow_days\x18e \x01(\rR\n" +
-	"windowDays\"\xac\x01\n" +
+	"windowDays\x12%\n" +
+	"\x0ereplaces_plain\x18f \x01(\bR\rreplacesPlain\"\xac\x01\n" +
 	"\x06Canary\x12\x18\n" +
 	"\apercent\x18\x01 \x01(\rR\apercent\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12&\n" +
@@ -19173,16 +19208,18 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\"`\n" +
 	"\rListJobsReply\x12'\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x13.choir.v1.JobStatusR\x04jobs\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"x\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x9f\x01\n" +
 	"\x11ControlJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
 	"\x06rounds\x18\x03 \x01(\x04R\x06rounds\x12\x1f\n" +
 	"\vkeep_models\x18\x04 \x01(\rR\n" +
-	"keepModels\"?\n" +
+	"keepModels\x12%\n" +
+	"\x0efor_protection\x18\x05 \x01(\bR\rforProtection\"[\n" +
 	"\x0fControlJobReply\x12\x16\n" +
 	"\x06rounds\x18\x01 \x01(\x04R\x06rounds\x12\x14\n" +
-	"\x05early\x18\x02 \x01(\bR\x05early\"&\n" +
+	"\x05early\x18\x02 \x01(\bR\x05early\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"&\n" +
 	"\x10DeleteJobRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x10\n" +
 	"\x0eDeleteJobReply\"F\n" +
@@ -19769,14 +19806,15 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"SignRoster\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06signer\x18\x02 \x01(\tR\x06signer\x12\x1c\n" +
-	"\tsignature\x18\x03 \x01(\fR\tsignature\"\xf3\x01\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"\x9a\x02\n" +
 	"\n" +
 	"ControlJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x16\n" +
 	"\x06rounds\x18\x03 \x01(\x04R\x06rounds\x12\x1f\n" +
 	"\vkeep_models\x18\x04 \x01(\rR\n" +
-	"keepModels\x12\x17\n" +
+	"keepModels\x12%\n" +
+	"\x0efor_protection\x18\x05 \x01(\bR\rforProtection\x12\x17\n" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12.\n" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +

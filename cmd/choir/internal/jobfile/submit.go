@@ -8,7 +8,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
@@ -41,9 +40,7 @@ func (s *Submission) Submit(ctx context.Context, f *client.Federation, talk io.W
 				"the nodes' rows, its categories and ranges tell something about them")
 		}
 	}
-	for _, warning := range reply.Warnings {
-		fmt.Fprintln(talk, "choir: warning:", plaintext.Line(warning))
-	}
+	client.PrintWarnings(talk, reply.Warnings)
 	if note := s.VectorsNote(); note != "" {
 		fmt.Fprintln(talk, "choir: note:", note)
 	}
@@ -88,6 +85,7 @@ func (s *Submission) Replace(
 	if err != nil {
 		return nil, client.JobError(present.Name, err)
 	}
+	client.PrintWarnings(talk, reply.Warnings)
 	if note != "" && len(jobspec.Encoders(present.Spec)) == 0 {
 		fmt.Fprintln(talk, "choir: note:", note)
 	}

@@ -31,6 +31,7 @@ func (c jobName) control(
 	if err != nil {
 		return client.JobError(c.Name, err)
 	}
+	client.PrintWarnings(t.Err, reply.Warnings)
 	if reply.Early {
 		says = "begins its next run"
 	} else if action == state.ActionResume || action == state.ActionContinue {

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/fedavg"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
@@ -29,6 +30,9 @@ type chain struct {
 	listed  shopsfile.File
 	shops   []*shop // all that are listed, also those whose nodes do not run
 	job     *jobfile.Submission
+	privacy fedavg.Privacy // that job.yaml asks for
+	// why job.yaml is no valid job with that privacy; job then lacks it, and is never submitted
+	invalid error
 	written applied // the job as its files have it now
 	model   string  // the job's
 	schema  *data.Schema

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
+	"choir.example/fedavg"
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
@@ -34,16 +36,33 @@ const patience = 15 * time.Second
 const tellAgain = 3 * time.Second // between lines of progress
 
 // readJob reads job.yaml and its schema. A single shop trains alone, unless the file forbids that.
+// If only the file's protection is invalid, a federation that exists starts all the same, so that
+// it serves and its job can be paused.
 func (ch *chain) readJob(ctx context.Context) (err error) {
 	path := ch.folder.Path(shopsfile.Job)
-	alone := func(j *job.Description) {
+	adapt := func(j *job.Description) {
 		if ch.trainsAlone() {
 			j.MinimumCohort = 1
 		}
+		ch.privacy = j.Privacy
+		if ch.invalid != nil {
+			j.Privacy, j.Window = fedavg.Privacy{}, ""
+		}
 	}
-	ch.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: alone}, ch.t.Err)
+	ch.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: adapt}, ch.t.Err)
+	if err != nil && ch.asksForProtection() && ch.folder.Started() {
+		ch.invalid = err
+		ch.job, err = jobfile.ReadContext(ctx, path, jobfile.Overrides{Adapt: adapt}, io.Discard)
+	}
 	if err != nil {
-		return err
+		return cmp.Or(ch.invalid, err)
+	}
+	if ch.invalid == nil {
+		settings, err := jobspec.Settings(ch.job.Spec)
+		if err != nil {
+			return err
+		}
+		ch.privacy = settings.Privacy // with its defaults, and the epsilon of its noise
 	}
 	if ch.job.SchemaFile == "" {
 		return cli.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
@@ -151,6 +170,9 @@ func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
 	if err := ch.pauseWeakerJobs(ctx, f); err != nil {
 		return err
 	}
+	if ch.invalid != nil {
+		return ch.invalidProtection()
+	}
 	name, before, now := ch.written.Name, ch.done.Job, ch.written
 	present, err := f.Operators().GetJob(ctx, &choirv1.GetJobRequest{Name: name, Last: 1})
 	switch {
@@ -172,7 +194,10 @@ func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
 	case now == before:
 		return nil
 	}
-	if err := ch.update(ctx, f, present); err != nil {
+	err = ch.update(ctx, f, present)
+	if err != nil && gap.what != "" {
+		return cli.WithHint(err, ch.howToGoBack())
+	} else if err != nil {
 		return err
 	}
 	ch.done.Job = now
@@ -211,9 +236,8 @@ func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.J
 	for _, c := range reply.Update.GetChanges() {
 		ch.say("  %s", plaintext.Line(c.Key+": "+c.How))
 	}
-	if waits := reply.Update.GetWaits(); waits != "" {
-		ch.say("the update waits %s", waits)
-	} else if len(reply.Update.GetChanges()) > 0 && ch.beginsOnRequest() {
+	// The summary says what an update waits for.
+	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && ch.beginsOnRequest() {
 		ch.say("choir job continue %s begins that run now", to.Name)
 	}
 	return nil

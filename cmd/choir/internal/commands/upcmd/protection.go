@@ -1,6 +1,7 @@
 package upcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -32,7 +33,8 @@ func gapBetween(has, want fedavg.Privacy) protectionGap {
 	case !want.Protects():
 	case !has.Protects():
 		return protectionGap{"differential privacy", true}
-	case want.Epsilon < rounding*has.Epsilon, want.Delta < has.Delta,
+	case want.Epsilon > 0 && want.Epsilon < rounding*has.Epsilon,
+		want.Delta > 0 && want.Delta < has.Delta,
 		want.User != "" && want.User != has.User,
 		mechanism.SharesNoise(has) && !mechanism.SharesNoise(want):
 		return protectionGap{"stronger differential privacy", true}
@@ -47,17 +49,17 @@ func gapBetween(has, want fedavg.Privacy) protectionGap {
 	return protectionGap{}
 }
 
+func (ch *chain) asksForProtection() bool {
+	return ch.privacy.Protects() || mechanism.MasksOf(ch.privacy).On
+}
+
 // gapOf compares a job with job.yaml. The status must come from GetJob.
 func (ch *chain) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 	has, err := jobspec.Settings(&choirv1.JobSpec{Name: s.Name, Algorithm: s.Algorithm})
 	if err != nil {
 		return protectionGap{}, err
 	}
-	want, err := jobspec.Settings(ch.job.Spec)
-	if err != nil {
-		return protectionGap{}, err
-	}
-	gap := gapBetween(has.Privacy, want.Privacy)
+	gap := gapBetween(has.Privacy, ch.privacy)
 	if s.Name == ch.written.Name && ch.done.Job == ch.written && s.Update != nil &&
 		s.Update.Waits == "" && !gap.needsNewJob { // its next round has the file's settings
 		return protectionGap{}, nil
@@ -68,7 +70,7 @@ func (ch *chain) gapOf(s *choirv1.JobStatus) (protectionGap, error) {
 // pauseEarly pauses weaker jobs before a run that is due can begin. Without a majority of the
 // coordinators no round opens either, so it does not wait long, and leaves errors to train.
 func (ch *chain) pauseEarly(ctx context.Context) {
-	if ch.done.Job == ch.written || !jobspec.Declare(ch.job.Spec).Guarded() {
+	if ch.done.Job == ch.written || !ch.asksForProtection() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -81,7 +83,7 @@ func (ch *chain) pauseEarly(ctx context.Context) {
 // pauseWeakerJobs pauses the jobs that job.yaml stands for, if they protect less than it asks for:
 // the job of its name, that of its earlier name, and recurring jobs of its model.
 func (ch *chain) pauseWeakerJobs(ctx context.Context, f *client.Federation) error {
-	if !jobspec.Declare(ch.job.Spec).Guarded() {
+	if !ch.asksForProtection() {
 		return nil
 	}
 	list, err := f.Operators().ListJobs(ctx, &choirv1.ListJobsRequest{})
@@ -113,7 +115,7 @@ func (ch *chain) pauseIfWeaker(ctx context.Context, f *client.Federation, name s
 		return err
 	}
 	_, err = f.Operators().ControlJob(ctx,
-		&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause})
+		&choirv1.ControlJobRequest{Name: name, Action: state.ActionPause, ForProtection: true})
 	if err == nil {
 		ch.say("choir: warning: job %s is paused, because it lacks the %s that %s asks for; nodes "+
 			"keep serving its last release", name, gap.what, shopsfile.Job)
@@ -123,8 +125,29 @@ func (ch *chain) pauseIfWeaker(ctx context.Context, f *client.Federation, name s
 
 // needsNewJob is the error for protection that no update can give a job.
 func (ch *chain) needsNewJob(gap protectionGap) error {
-	name := ch.written.Name
-	return cli.WithHint(fmt.Errorf("job %s cannot get %s after it has started", name, gap.what),
-		fmt.Sprintf("write name: %s-private and model: %s in %s, and restart choir up. To go on as "+
-			"before, undo the edit and run choir job resume %[1]s", name, ch.model, shopsfile.Job))
+	err := fmt.Errorf("job %s cannot get %s after it has started", ch.written.Name, gap.what)
+	return cli.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s", ch.newJobKeys(),
+		shopsfile.Job, ch.howToGoBack()))
+}
+
+// invalidProtection is the error for a job.yaml whose protection does not fit its other keys.
+func (ch *chain) invalidProtection() error {
+	steps := cmp.Or(hintOf(ch.invalid), "correct the file")
+	if ch.privacy.Protects() && ch.job.Spec.EveryMs > 0 {
+		steps = "a private job that recurs needs window: 30d and a file of public rows as validation; " +
+			"without every it trains once, and needs neither"
+	}
+	if ch.privacy.Protects() && ch.written.Name == ch.done.Job.Name {
+		steps += ". It must also be a new job: write " + ch.newJobKeys()
+	}
+	return cli.WithHint(ch.invalid, steps+". Then restart choir up; "+ch.howToGoBack())
+}
+
+func (ch *chain) newJobKeys() string {
+	return fmt.Sprintf("name: %s-private and model: %s", ch.written.Name, ch.model)
+}
+
+func (ch *chain) howToGoBack() string {
+	return "to go on as before, undo the edit and run choir job resume " +
+		cmp.Or(ch.done.Job.Name, ch.written.Name)
 }

@@ -1,0 +1,15 @@
+package client
+
+import (
+	"fmt"
+	"io"
+
+	"choir.example/internal/format/plaintext"
+)
+
+// PrintWarnings prints the warnings of a coordinator's reply.
+func PrintWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(w, "choir: warning:", plaintext.Line(warning))
+	}
+}
