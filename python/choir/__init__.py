@@ -868,6 +868,8 @@ class _CorrectedSteps(_Steps):
         self._replaced = {}  # during step(): the loop's gradient, ours, and the version of ours
         # Of parameters that no optimiser holds:
         self._values = {}  # of those that have had a gradient since the last step
+        self._several = set()  # those that have had more than one
+        self._miscorrected = set()  # those that a manual step then changed
         self._in_grad = set()  # those whose latest correction went into .grad
 
     def hooks(self):
@@ -933,6 +935,7 @@ class _CorrectedSteps(_Steps):
         """Corrects the gradients for a step. The penalty is the loss whose gradient was added."""
         scale, penalty = getattr(optimiser, "grad_scale", None), 0.0
         for p, group in groups.items():
+            self._end_step(p)
             if self._left_to_loop(p):
                 continue
             if p in self._in_grad and p.grad is not None:
@@ -964,20 +967,47 @@ class _CorrectedSteps(_Steps):
         if p in self._held or self._left_to_loop(p):
             if p in self._in_grad and _cleared(p):
                 self._in_grad.remove(p)
+            if p in self._held and p in self._values and p not in self._in_grad:
+                self._end_step(p)
+                if self._at_start(p):  # no step has used the corrections so far
+                    del self._given[p]
             return None
         if hasattr(p, "grad_sample"):
             raise ValueError(f"Opacus' gradients of {self._names[p]} lack the strategy's correction; "
                              "let its DPOptimizer take the steps")
-        if p in self._values and not all(q.equal(values) for q, values in self._values.items()):
-            self._values.clear()  # the loop has taken a step
+        if p in self._values and self._has_stepped(p):
+            for q in list(self._values):
+                if q not in self._in_grad or self._changed(q):
+                    self._end_step(q)
         if p in self._values and not (p in self._in_grad and _cleared(p)):
-            # Only the loop knows whether it takes the sum or the mean of these gradients.
-            raise ValueError(f"{self._names[p]} has several gradients for one step, and each would get "
-                             "the strategy's correction; let an optimiser of torch.optim take the steps")
+            # Only the loop knows whether it takes the sum or the mean of these gradients, or no step.
+            self._several.add(p)
+            return None
         self._values[p] = p.detach().clone()
+        self._several.discard(p)
         self._in_grad.discard(p)
         mu, distance, shift = self._correction(p)
         return mu * distance + shift + gradient
+
+    def _has_stepped(self, p):
+        """Reports whether the loop has taken a manual step since a parameter's last gradient."""
+        if p in self._in_grad or p in self._several:
+            return self._changed(p)
+        # After autograd.grad, only the other parameters reveal a step of zero.
+        return any(map(self._changed, self._values))
+
+    def _changed(self, p):
+        return not p.equal(self._values[p])
+
+    def _at_start(self, p):
+        return p.detach().cpu().equal(self._file.torch(self._names[p]).to(p.dtype))
+
+    def _end_step(self, p):
+        """Forgets a parameter's gradients, and notes if a manual step has used several."""
+        if p in self._several and self._changed(p):
+            self._miscorrected.add(p)
+        self._several.discard(p)
+        self._values.pop(p, None)
 
     def _on_accumulated(self, p):
         if p in self._values and p not in self._held:
@@ -991,12 +1021,16 @@ class _CorrectedSteps(_Steps):
             raise ValueError("the loop went on after an error in step(), so later steps may lack "
                              "the strategy's correction")
         for p, name in self._names.items():
+            self._end_step(p)
+            if p in self._miscorrected:
+                raise ValueError(f"{name} had several gradients for one step, so the strategy's "
+                                 "correction is wrong; let an optimiser of torch.optim take the steps")
             if p in self._given:
                 if name in task._start or self._given[p] and self._term_in_loss():
                     raise ValueError(f"both choir and the loop added the strategy's correction to {name}; "
                                      "call task.correction or set task.corrected before the first backward")
             elif not self._left_to_loop(p) and (p.requires_grad or not self._given):
-                if not p.detach().cpu().equal(self._file.torch(name).to(p.dtype)):
+                if not self._at_start(p):
                     raise ValueError(f"{name} changed without the strategy's correction; let an optimiser "
                                      "step on the model's own parameters, or add task.correction")
         # GradScaler may have skipped every step.

@@ -60,6 +60,7 @@ func TestCorrectionOnceForEachStep(t *testing.T) {
 		"private(parts=2)", "with_closure()", "two_optimisers()", "one_gradient_twice()",
 		"unfrozen_in_loop()", "unfrozen_in_loop()", "late_optimiser(clear=True)", "own_term()",
 		"own_correction('weight', 'bias')", "own_correction('bias')", "half_manual()",
+		"partial(sgd(net.weight)), partial(sgd(net.bias))", "measure(), plain(sgd())",
 	} {
 		check(loop, both, 2, -7./8, -7./8)
 		check(loop, fedavg.LocalConfig{Mu: 1}, 2, -7./16, -7./16)
@@ -67,8 +68,13 @@ func TestCorrectionOnceForEachStep(t *testing.T) {
 	}
 	// Without an optimiser the node assumes a step for each of the three rows.
 	for _, loop := range []string{"manual()", "manual(discard=True)", "functional()",
-		"manual_correction(first=True)"} {
+		"manual_correction(first=True)", "manual(), measure()", "measure(), manual()"} {
 		check(loop, both, 3, -7./8, -7./8)
+	}
+	for _, loop := range []string{"partial(sgd(net.weight))", "partial(sgd(net.weight), parts=2)",
+		"scaled(sgd(net.weight))", "plain(sgd(net.weight), parts=2, clip=4)"} {
+		check(loop, both, 2, 0, -7./8)
+		check(loop, fedavg.LocalConfig{Mu: 1}, 2, 0, -7./16)
 	}
 	check("bias_without_gradient()", both, 2, -7./16, -7./8)
 	check("scaled(sgd(), batches=1)", both, 3, 0, 0) // its only step is skipped
@@ -85,6 +91,9 @@ func TestIgnoredCorrectionFailsTheRound(t *testing.T) {
 		"after_an_error()":               "went on after an error in step()",
 		"manual(parts=2)":                "several gradients for one step",
 		"functional(parts=2)":            "several gradients for one step",
+		"manual(parts=2), plain(sgd())":  "several gradients for one step",
+		"slow_bias()":                    "bias had several gradients for one step",
+		"measure(), unused_optimiser()":  "weight changed without the strategy's correction",
 		"manual_private()":               "let its DPOptimizer take the steps",
 		"manual_correction(first=False)": "both choir and the loop added",
 		"own_term(first=False)":          "both choir and the loop added",

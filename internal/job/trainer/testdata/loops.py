@@ -206,6 +206,31 @@ def half_manual() -> None:
         descend(net.bias)
 
 
+def partial(optimiser: Any, parts: int = 1) -> None:
+    """Never clears the gradients of parameters that the optimiser does not hold."""
+    for _ in range(2):
+        optimiser.zero_grad()
+        for _ in range(parts):
+            (loss() / parts).backward()
+        optimiser.step()
+
+
+def measure() -> None:
+    """Sums gradients without a step, as for Fisher information."""
+    net.zero_grad()
+    for _ in range(3):
+        loss().backward()
+
+
+def slow_bias() -> None:
+    """Steps the bias once, with the gradients of two steps of the weight."""
+    for _ in range(2):
+        net.weight.grad = None
+        loss().backward()
+        descend(net.weight)
+    descend(net.bias)
+
+
 def manual_correction(first: bool) -> None:
     for _ in range(2):
         if not first:
@@ -254,6 +279,7 @@ def train(model: Any, rows: Any, given: choir.Task) -> None:
     gc.collect()  # the optimisers of other loops
     if task.job != "unfrozen_in_loop()":
         net.requires_grad_(True)
+    net.zero_grad()
     eval(task.job)
 
 
