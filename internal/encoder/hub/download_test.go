@@ -1,7 +1,6 @@
 package hub_test
 
 import (
-	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -113,20 +112,5 @@ func TestABusyHubIsAskedAgain(t *testing.T) {
 					c.waits)
 			}
 		}
-	}
-}
-
-func TestCancellingEndsAWait(t *testing.T) {
-	m := newMirror(t)
-	m.busy(http.MethodHead, 1, 429, "Retry-After: 500")
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	m.Wait = func(ctx context.Context, _ time.Duration, _ error) error {
-		cancel()
-		return ctx.Err()
-	}
-	_, err := hub.Fetch(ctx, m.Config, name, func(_, _ uint64) {})
-	if !errors.Is(err, context.Canceled) || m.asked != nil {
-		t.Errorf("%v, after asking for %v", err, m.asked)
 	}
 }

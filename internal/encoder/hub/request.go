@@ -51,7 +51,7 @@ func (m *model) request(
 	revision := url.PathEscape(cmp.Or(m.commit, m.revision))
 	address, err := url.JoinPath(m.Endpoint, m.name, "resolve", revision, file)
 	if err != nil {
-		return nil, errors.New("HF_ENDPOINT is no address")
+		return nil, errors.New("HF_ENDPOINT is not a valid URL")
 	}
 	r, err := http.NewRequestWithContext(ctx, method, address, nil)
 	if err != nil {
@@ -150,8 +150,8 @@ func readEntry(file string, answer *http.Response) (entry, error) {
 		e.commit = hop.Header.Get("X-Repo-Commit")
 	}
 	if !commitPattern.MatchString(e.commit) || !hashPattern.MatchString(e.hash) {
-		return e, fmt.Errorf("%w of %s: the answer lacks its commit or hash, so it is no hub's",
-			ErrUnreachable, file)
+		return e, fmt.Errorf("%w of %s: the answer lacks its commit or hash; "+
+			"the server is not a model hub", ErrUnreachable, file)
 	}
 	return e, e.checkSize(e.size)
 }

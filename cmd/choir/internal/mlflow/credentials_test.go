@@ -52,7 +52,8 @@ func TestCertificatesComeFromTheirVariables(t *testing.T) {
 	dir := ownHome(t)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(
 		func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }))
-	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
+	// TLS 1.3 refuses a client only after its handshake, so the error would vary.
+	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
@@ -67,16 +68,15 @@ func TestCertificatesComeFromTheirVariables(t *testing.T) {
 		append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), certificate...))
 	for _, c := range []struct {
 		server, client string
-		works          bool
-		want           string
+		want           string // part of the error; empty if the call works
 	}{
-		{root, client, true, ""},
-		{filepath.Dir(root), client, true, ""},
-		{"", client, false, ""},
-		{root, "", false, ""},
-		{root + ".missing", client, false, "MLFLOW_TRACKING_SERVER_CERT_PATH: open"},
-		{write(t, filepath.Join(dir, "empty.pem"), nil), client, false, "has no PEM certificate"},
-		{root, root, false, "MLFLOW_TRACKING_CLIENT_CERT_PATH: want a PEM file"},
+		{root, client, ""},
+		{filepath.Dir(root), client, ""},
+		{"", client, "failed to verify certificate"},
+		{root, "", "remote error: tls: handshake failure"},
+		{root + ".missing", client, "MLFLOW_TRACKING_SERVER_CERT_PATH: open"},
+		{write(t, filepath.Join(dir, "empty.pem"), nil), client, "has no PEM certificate"},
+		{root, root, "MLFLOW_TRACKING_CLIENT_CERT_PATH: want a PEM file"},
 	} {
 		t.Setenv("MLFLOW_TRACKING_SERVER_CERT_PATH", c.server)
 		t.Setenv("MLFLOW_TRACKING_CLIENT_CERT_PATH", c.client)
@@ -84,7 +84,7 @@ func TestCertificatesComeFromTheirVariables(t *testing.T) {
 		if err == nil {
 			err = s.call(t.Context(), "experiments/get", nil, &object{})
 		}
-		if (err == nil) != c.works || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
