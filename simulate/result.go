@@ -52,7 +52,7 @@ type Result struct {
 	// SHA-256 of each input, by a key such as data.path: data, schema, encoder, first model, and the
 	// trainer's code. It is nil if the run has none of them, or began without recording them
 	Inputs map[string]string `json:"inputs,omitempty"`
-	// of the choir command that finished the run; Run leaves it empty
+	// of choir in the program that finished the run; "development" if Go recorded none
 	Version string `json:"version,omitempty"`
 }
 

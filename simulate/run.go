@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -117,7 +118,9 @@ func Run(ctx context.Context, x Experiment, cfg RunConfig) (*Result, error) {
 	if t.result.Fidelity == System {
 		rounds = t.system
 	}
-	if err := rounds(ctx); err != nil {
+	err = rounds(ctx)
+	t.result.Version = moduleVersion(debug.ReadBuildInfo())
+	if err != nil {
 		t.result.diverge(err)
 		return t.timedResult(), fmt.Errorf("experiment %s: %w", x.Name, err)
 	}

@@ -119,7 +119,8 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 		return nil, err
 	}
 	o.warnIfUnverified(r, talk)
-	r.Version, o.points = string(o.Version), d.points
+	r.Version = string(o.Version) // only the command knows the name that the linker gave a release
+	o.points = d.points
 	p, failed := simulate.Picture(o.Experiment, simulate.RunConfig{Seed: cfg.Seed, Loader: o.Loader})
 	err = errors.Join(err, failed)
 	if failed == nil {
