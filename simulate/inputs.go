@@ -53,7 +53,8 @@ func (t *trial) inputs() (_ map[string]string, err error) {
 			return nil, setting.In(inputs.Model, err)
 		}
 	}
-	if err := inputs.Trainer(t.x.Trainer.Command, t.x.Trainer.Dir, digests); err != nil {
+	trainer := t.x.Trainer
+	if err := inputs.Trainer(trainer.Command, trainer.Dir, trainer.Env, digests); err != nil {
 		return nil, setting.In("trainer.command", err)
 	}
 	if len(digests) == 0 {

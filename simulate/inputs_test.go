@@ -110,6 +110,55 @@ func TestInputsFollowContent(t *testing.T) {
 	}
 }
 
+// However the trainer is started, its script and its import count, and nothing else in its folder.
+func TestInputsFollowIndirectCommands(t *testing.T) {
+	files := map[string]string{
+		"t.py": "import lib.h\n1", "lib/h.py": "1", "plot.py": "1", "train.log": "1",
+		"run.sh":       "#!/bin/sh\n# plot.py draws it\nexec python3 t.py >train.log\n1",
+		"bin/start":    "#!/bin/sh\n. \"$(dirname \"$0\")/inner.sh\"\n1",
+		"bin/inner.sh": ". ./inner.sh; cd other && PYTHONPATH=\"$PYTHONPATH:../src\" python3 -m u\n1",
+		"scripts/v.py": "import sys; sys.path.insert(0, '.')\nimport lib.h\n1",
+		"other/u.py":   "import deep\n1", "src/deep.py": "1",
+		"real/r.py": "import beside\n1", "real/beside.py": "1", "beside.py": "1",
+		"real/train": "#!/usr/bin/env python3\nimport beside\n1",
+	}
+	for _, c := range []struct {
+		command, env []string
+		want         string
+	}{
+		{[]string{"./run.sh"}, nil, "lib/h.py run.sh t.py"},
+		{[]string{"sh", "-c", "exec python3 t.py"}, nil, "lib/h.py t.py"},
+		{[]string{"bin/start"}, nil, "bin/inner.sh bin/start other/u.py src/deep.py"},
+		{[]string{"python3", "scripts/v.py"}, nil, "lib/h.py scripts/v.py"},
+		{[]string{"python3", "other/u.py"}, []string{"PYTHONPATH=src"}, "other/u.py src/deep.py"},
+		{[]string{"python3", "link.py"}, nil, "beside.py real/beside.py real/r.py"},
+		{[]string{"real/train"}, nil, "beside.py real/beside.py real/train"},
+		{[]string{"installed-trainer"}, nil, ""},
+	} {
+		dir := folderWith(t, files)
+		if err := os.Symlink(filepath.Join("real", "r.py"), filepath.Join(dir, "link.py")); err != nil {
+			t.Fatal(err)
+		}
+		x := Experiment{Trainer: TrainerSettings{Dir: dir, Command: c.command, Env: c.env}}
+		before := inputsOf(t, x, RunConfig{})
+		if lacks := inputs.LacksSource(c.command, before); lacks != (c.want == "") {
+			t.Errorf("%v: LacksSource is %v", c.command, lacks)
+		}
+		var noticed []string
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(files[name]+"2"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if after := inputsOf(t, x, RunConfig{}); !maps.Equal(before, after) {
+				noticed, before = append(noticed, name), after
+			}
+		}
+		if got := strings.Join(noticed, " "); got != c.want {
+			t.Errorf("%v: edits are noticed in %q, want %q", c.command, got, c.want)
+		}
+	}
+}
+
 func TestInputsCoverImagesEncodersAndPublishedFiles(t *testing.T) {
 	images := func(shade uint8) map[string]string {
 		files := map[string]string{"schema.json": `{"name": "t", "unit": "row", "label": "y",

@@ -94,13 +94,15 @@ func dirsDiffer(runs []Run) bool {
 
 // warnOfInputs lists what the report cannot verify about the origin of its runs.
 func (r *Report) warnOfInputs() {
-	unverified := 0
+	unverified, lacksSource := 0, false
 	var versions []string
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
 			if run.Result.Inputs == nil && len(inputs.Paths(&run.Experiment, nil)) > 0 {
 				unverified++
 			}
+			lacksSource = lacksSource || run.Result.Inputs != nil &&
+				inputs.LacksSource(run.Experiment.Trainer.Command, run.Result.Inputs)
 			versions = append(versions, cmp.Or(run.Result.Version, "not recorded"))
 		}
 		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
@@ -114,6 +116,9 @@ func (r *Report) warnOfInputs() {
 		r.doubts = append(r.doubts, fmt.Sprintf(
 			"unverified inputs in %s: without digests, only paths tell files apart, "+
 				"and changes to them go unnoticed", format.Count(unverified, "run")))
+	}
+	if lacksSource {
+		r.doubts = append(r.doubts, inputs.NoSourceWarning)
 	}
 	slices.Sort(versions)
 	if versions = slices.Compact(versions); len(versions) > 1 {

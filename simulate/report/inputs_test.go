@@ -36,6 +36,11 @@ func TestInputsTellSetupsApart(t *testing.T) {
 		r.Result.ModelDigest = fmt.Sprint(accuracy)
 		return r
 	}
+	wrapped := func(seed uint64, command ...string) Run {
+		r := trained("/a", "1", seed, 1)
+		r.Experiment.Trainer.Command = command
+		return r
+	}
 	newer, clipped := on("/a.csv", "1", 1, .5), on("/a.csv", "1", 1, .5)
 	newer.Result.Version, clipped.Result.Saturated = "v2", 1
 	for _, c := range []struct {
@@ -56,6 +61,8 @@ func TestInputsTellSetupsApart(t *testing.T) {
 			"unverified inputs in 1 run"},
 		{on("/a.csv", "1", 0, 1), newer, "x: 0, 1: 0.75", "runs: not recorded, v2"},
 		{on("/a.csv", "1", 0, 1), clipped, "x: 0, 1: 0.75", "compression.range is too small"},
+		{wrapped(0, "sh", "run.sh"), wrapped(1, "sh", "run.sh"), "x: 0, 1: 1.00", "no Python source"},
+		{wrapped(0, "run", "t.py"), wrapped(1, "run", "t.py"), "x: 0, 1: 1.00", ""}, // its hint
 		{trained("/a", "1", 0, 1), trained("/a", "2", 1, .5),
 			`x command=["python3","t.py@1"]: 0: 1.00; x command=["python3","t.py@2"]: 1: 0.50`, ""},
 		{trained("/a", "1", 0, 1), trained("/b", "1", 1, .5), "x: 0, 1: 0.75", "in 2 directories"},

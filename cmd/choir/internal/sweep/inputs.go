@@ -155,10 +155,12 @@ func (o *Run) explainChange(err error) error {
 		fmt.Sprintf("choose another --out, or move %s away to run it again", o.Dir))
 }
 
-// warnIfUnverified says so if a run reads files, and began without recording their digests.
+// warnIfUnverified says so if a run reads files, and did not record all their digests.
 func (o *Run) warnIfUnverified(r *simulate.Result, talk io.Writer) {
 	if r.Inputs == nil && len(inputs.Paths(&o.Experiment, nil)) > 0 {
 		fmt.Fprintf(talk, "%s: the inputs are unverified: the run has no digests of its files, "+
 			"so changes to them go unnoticed\n", o.Experiment.Name)
+	} else if o.Dir != "" && inputs.LacksSource(o.Experiment.Trainer.Command, r.Inputs) {
+		fmt.Fprintf(talk, "%s: %s\n", o.Experiment.Name, inputs.NoSourceWarning)
 	}
 }
