@@ -54,21 +54,36 @@ func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })
 	wg.Go(func() { facts.Dates = c.chronicle.Dates(s) })
 	wg.Go(func() { facts.Outlooks = c.outlooks(ctx, s) })
-	fleet := c.presence.Fleet(ctx, s)
-	names := slices.DeleteFunc(s.NodeNames(), func(n string) bool { return s.Nodes[n].Revoked })
-	var statuses []*choirv1.NodeStatus
-	wg.Go(func() { statuses = c.describeNodes(s, fleet, names, modelNames(s)) })
-	conditions := c.presence.Conditions(ctx, s, fleet)
-	for _, name := range names {
-		facts.Nodes = append(facts.Nodes, monitor.Node{Condition: conditions[name].Decode()})
-	}
+	facts.Nodes = c.nodeFacts(ctx, s)
 	wg.Wait()
+	statuses := make([]*choirv1.NodeStatus, len(facts.Nodes))
+	for i, n := range facts.Nodes {
+		statuses[i] = n.NodeStatus
+	}
 	untrained := c.neverTrained(s, statuses)
-	for i, name := range names {
-		facts.Nodes[i].NodeStatus, facts.Nodes[i].NeverTrained = statuses[i], untrained[name]
+	for i, n := range facts.Nodes {
+		facts.Nodes[i].NeverTrained = untrained[n.Name]
 	}
 	facts.Now = c.deps.Now()
 	return facts
+}
+
+// nodeFacts returns the status and the condition of each node that is not revoked.
+func (c *Coordinator) nodeFacts(ctx context.Context, s *state.State) (nodes []monitor.Node) {
+	fleet := c.presence.Fleet(ctx, s)
+	names := slices.DeleteFunc(s.NodeNames(), func(n string) bool { return s.Nodes[n].Revoked })
+	var statuses []*choirv1.NodeStatus
+	var wg sync.WaitGroup
+	wg.Go(func() { statuses = c.describeNodes(s, fleet, names, modelNames(s)) })
+	conditions := c.presence.Conditions(ctx, s, fleet)
+	for _, name := range names {
+		nodes = append(nodes, monitor.Node{Condition: conditions[name].Decode()})
+	}
+	wg.Wait()
+	for i := range nodes {
+		nodes[i].NodeStatus = statuses[i]
+	}
+	return nodes
 }
 
 // outlooks asks all coordinators once for each running job.

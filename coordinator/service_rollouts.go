@@ -131,7 +131,7 @@ func (c *Coordinator) judge(ctx context.Context, rel *choirv1.Release) canary.Ve
 	if !r.IsCanary() { // it has been promoted meanwhile
 		return canary.Verdict{}
 	}
-	nodes := c.facts(ctx, s).Nodes
+	nodes := c.nodeFacts(ctx, s)
 	if why := monitor.WhyNoCanaryCounts(s, r, nodes); why != "" {
 		// Counts that are older than the reason, or come from older nodes, are not shown.
 		rel.Canary.Own = &choirv1.ServingSum{Nodes: rel.Canary.Own.Nodes}
