@@ -165,6 +165,11 @@ func TestOpenQuoteIsNotSkipped(t *testing.T) {
 	if counted.n > 2<<20 {
 		t.Errorf("%d bytes were read before it was noticed", counted.n)
 	}
+	if err := read(&endless{"column,"}); err == nil ||
+		!strings.HasPrefix(err.Error(), "v.csv:1: a row of more than 1048576 bytes") ||
+		!strings.Contains(err.Error(), "too many columns") {
+		t.Errorf("error %v", err)
+	}
 	if err := read(io.MultiReader(strings.NewReader("age"), &endless{"x"})); err == nil ||
 		!strings.HasPrefix(err.Error(), "v.csv:1: a row of more than") {
 		t.Errorf("a header without end: %v", err)

@@ -403,6 +403,9 @@ func (t *table) bad(err error) error {
 func (t *table) wrong(err error) error {
 	var p *csv.ParseError
 	switch {
+	case errors.Is(err, errLongRow) && t.last == 0:
+		return fmt.Errorf("%s:1: %w Or the header has too many columns: a schema has at most %d",
+			t.name, err, core.MaxColumns)
 	case errors.Is(err, errLongRow):
 		return fmt.Errorf("%s:%d: %w", t.name, t.last+1, err)
 	case !errors.As(err, &p):
