@@ -22,6 +22,8 @@ type exports interface {
 	Schema() *Schema
 	// Owner returns the column that a draft makes the owner; empty to recognise one, unless none.
 	Owner() (column string, none bool)
+	// NodesArePeople is called if the column of DraftOptions.NodesBy seems to name people.
+	NodesArePeople()
 }
 
 // chain drafts one schema for several files.
@@ -57,6 +59,9 @@ func (f Format) draftChain(from exports, want DraftOptions) (out *Draft, err err
 	}
 	for i, e := range c.shops {
 		hows[i] = e.how
+	}
+	if err == nil && want.NodesBy != "" && c.nodesArePeople(out.Schema) {
+		from.NodesArePeople()
 	}
 	return out, err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/format"
+	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )
 
@@ -151,4 +152,26 @@ func (c *chain) explainOwner(all *drafting, d *Draft, owner *shared) {
 			"identified by %.200s; --owner COLUMN chooses the owner", owner.name,
 			strings.Join(others, ", ")))
 	}
+}
+
+// nodesArePeople reports whether the column of DraftOptions.NodesBy is the schema's owner, or seems
+// to name people in the first file.
+func (c *chain) nodesArePeople(s *Schema) bool {
+	name := c.want.NodesBy
+	isOwner := func(col Column) bool {
+		return col.Owner && slices.ContainsFunc(namesOf(s, col.Name),
+			func(own string) bool { return sameName(own, name) })
+	}
+	if slices.ContainsFunc(s.Columns, isOwner) {
+		return true
+	}
+	first := *c.shops[0]
+	if first.columns == nil { // the file has fitted a given schema
+		_ = c.observe(&first) // if no draft can read it, the column's name decides
+	}
+	if nodes, _ := first.named(name); nodes != nil {
+		return nodes.aboutPeople()
+	}
+	h := coltype.Of(name)
+	return h.Person || h.Contact
 }

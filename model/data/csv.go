@@ -49,7 +49,7 @@ type CSV struct {
 	Sheet string `json:",omitempty"`
 	// the file is right, whatever speaks against it
 	AsIs bool `json:",omitempty"`
-	// selects the rows to read; nil for all
+	// is for the choir command, which divides a file among nodes by it; nil selects all rows
 	Filter *rowfilter.Filter `json:",omitempty"`
 	// The file is its reader's own, and may unpack to any size that memory and disk allow. Others
 	// may unpack to 16 MiB, or to 200 times their size.

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -203,9 +204,9 @@ func (d *drafting) decideEach() error {
 	}
 	var doubts []error
 	for _, o := range d.columns {
-		if o.owner {
+		if o.owner || o == nodes && d.taped && o.aboutPeople() {
 			o.nodes, o.column = o == nodes, Column{Name: o.name}
-			o.withhold("ids of people")
+			o.withhold(cmp.Or(o.personalValues(), "ids of people"))
 			continue
 		}
 		if o == nodes {

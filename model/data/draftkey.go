@@ -101,5 +101,6 @@ func (d *drafting) owner(s *Schema) string {
 // identifiesCustomers reports whether the column seems to say whose a row is.
 func (o *observed) identifiesCustomers() bool {
 	h := o.header
-	return h.Person && !h.Staff && !h.Name && o.personal != ""
+	person := h.Person || o.nodes && h.Contact && o.personalValues() != ""
+	return person && !h.Staff && !h.Name && o.personal != ""
 }

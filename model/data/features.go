@@ -73,11 +73,10 @@ func (o *observed) phrases() bool {
 // node alone knows which shop it is, so the shared model must know it, too.
 func (o *observed) listNodes(rows int) {
 	const mostShops, rowsPerShop = 100, 10
-	h, shops := o.header, len(o.words)
-	harmless := !h.Person && !h.Staff && !h.Contact && o.personalValues() == "" && !o.saysWho()
+	shops := len(o.words)
 	plain := core.Readable(o.name) && o.mixed == "" && !o.lists && !o.booleans && !o.rounded
 	few := shops > 1 && shops <= min(mostShops, rows/rowsPerShop)
-	if harmless && plain && few && o.list(rows) {
+	if !o.aboutPeople() && plain && few && o.list(rows) {
 		o.ignored, o.column.Open = "", true // for shops that join later
 		o.note = join("it says which node holds the row, so that models tell them apart", o.note)
 	}

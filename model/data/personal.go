@@ -62,6 +62,12 @@ func (o *observed) saysWho() bool {
 		shareOf(o.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Person }) > .5
 }
 
+// aboutPeople reports whether the column that says which node holds a row seems to name people, and
+// not shops.
+func (o *observed) aboutPeople() bool {
+	return o.owner || o.header.Staff || o.saysWho() || o.personalValues() != ""
+}
+
 // suspect reports whether the column's words could be names or keys of people, for all that its
 // name says.
 func (o *observed) suspect() bool {

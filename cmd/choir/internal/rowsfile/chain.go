@@ -18,6 +18,8 @@ type Chain struct {
 	Schema *data.Schema     // of their tables
 	Text   []byte           // the schema file
 	Shops  []shopsfile.Shop // with the spelling of each file
+
+	PersonalNodes bool // whether the column of DraftOptions.NodesBy seems to name people
 }
 
 // exports stands for the shops' files in a call of DraftFor, which never reads it as one.
@@ -28,6 +30,8 @@ type exports struct {
 	hows  []data.CSV
 	given *data.Schema
 	owner string // see SchemaSource
+
+	personalNodes bool
 }
 
 func (e *exports) Exports() ([]string, []io.ReadSeeker, []data.CSV) {
@@ -35,6 +39,8 @@ func (e *exports) Exports() ([]string, []io.ReadSeeker, []data.CSV) {
 }
 
 func (e *exports) Schema() *data.Schema { return e.given }
+
+func (e *exports) NodesArePeople() { e.personalNodes = true }
 
 // DraftChain drafts a schema that the files of all shops fit, or checks that they fit the user's.
 // It prints its warnings. from.File is not read.
@@ -66,7 +72,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 	for i := range c.Shops {
 		c.Shops[i].Read = from.Flags.completed(from.Format, all.hows[i])
 	}
-	c.Schema = d.Schema
+	c.Schema, c.PersonalNodes = d.Schema, all.personalNodes
 	if from.Schema != "" {
 		return c, nil
 	}

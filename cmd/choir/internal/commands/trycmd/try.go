@@ -26,7 +26,7 @@ type Command struct {
 	cli.OutputFlag
 	Files   []string `arg:"" name:"file" help:"A file of rows for each shop, or a folder of them: CSV, JSON lines, Parquet or .xlsx, with or without gzip. A folder of Parquet parts counts as one file." type:"path"`
 	Label   string   `help:"The column to predict. Default: the draft's guess." placeholder:"COLUMN"`
-	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. choir up then starts these nodes. Default: 10 nodes at random." placeholder:"COLUMN"`
+	NodesBy string   `help:"For a single file: the column that says which node holds a row, such as the shop. choir up then starts these nodes, unless the column names people. Default: 10 nodes at random." placeholder:"COLUMN"`
 	Owner   string   `help:"The column with the customer's id, by which choir data erase finds rows, or none. No model reads it. Default: a column that the draft recognises." placeholder:"COLUMN"`
 	Out     string   `help:"Write the files into DIR. Default: the name of the file or folder with -try, or shops-try." placeholder:"DIR"`
 	Force   bool     `help:"Write over the files of an earlier try."`
@@ -82,7 +82,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if r.Groups != nil {
+	if chain.PersonalNodes {
+		fmt.Fprintf(t.Err, "note: column %s seems to name people, so choir up starts one node for the "+
+			"whole file: %s would list the values, and the audit log keeps node names permanently. If "+
+			"they are shops, see docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
+	} else if r.Groups != nil {
 		chain.Shops = shopsfile.Split(chain.Shops[0], c.NodesBy, r.Groups)
 		noteNames(t, chain.Shops)
 	}
