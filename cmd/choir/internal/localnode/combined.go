@@ -1,6 +1,7 @@
 package localnode
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -33,6 +34,28 @@ func (n *Flag) Combined(file string) *shopsfile.File {
 // ChooseNodeBy is ChooseNode for inputs of the form KEY=VALUE. If one of them is the column that
 // divides the combined file, its value chooses the shop.
 func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
+	if n.takeNamed(t, inputs) {
+		return nil
+	}
+	return n.ChooseNode(t)
+}
+
+// RequireNodeBy is ChooseNodeBy for inputs that are to be stored. Among the shops of a combined
+// file it takes no default, because nothing later would tell that the row is another shop's.
+func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
+	if n.takeNamed(t, inputs) {
+		return nil
+	}
+	shops, listed := n.open(), n.Combined("")
+	if shops == nil || listed == nil {
+		return n.ChooseNode(t)
+	}
+	return cli.Usage(fmt.Sprintf("no input gives a %s that %s lists, so the node is unknown",
+		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))
+}
+
+// takeNamed takes the shop that the inputs name, and reports whether there is one.
+func (n *Flag) takeNamed(t *cli.Terminal, inputs []string) bool {
 	for _, s := range n.open() {
 		names := func(input string) bool {
 			key, value, _ := strings.Cut(input, "=")
@@ -40,8 +63,8 @@ func (n *Flag) ChooseNodeBy(t *cli.Terminal, inputs []string) error {
 		}
 		if s.Rows != nil && slices.ContainsFunc(inputs, names) {
 			n.take(t, s.Name)
-			return nil
+			return true
 		}
 	}
-	return n.ChooseNode(t)
+	return false
 }

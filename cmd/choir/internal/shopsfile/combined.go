@@ -106,8 +106,12 @@ func (f File) CheckValues(file string, counts map[string]int) error {
 	if more := len(unknown) - maxNamed; more > 0 {
 		unknown = append(unknown[:maxNamed], fmt.Sprint(more, " more"))
 	}
-	err = fmt.Errorf("%s: no node takes %s, because %s does not list their %s: %s", file,
-		format.Count(rows, "row"), Name, f.Column(), strings.Join(unknown, ", "))
+	were, their := "were", "their"
+	if rows == 1 {
+		were, their = "was", "its"
+	}
+	err = fmt.Errorf("%s: %s %s not imported, because %s does not list %s %s: %s", file,
+		format.Count(rows, "row"), were, Name, their, f.Column(), strings.Join(unknown, ", "))
 	return cli.WithHint(err, fmt.Sprintf("in %s, add a shop with the value, or add the value to a "+
 		"shop's values; then restart choir up and import the file again. To skip such rows, add the "+
 		"line ignore: [%s]", Name, unknown[0]))

@@ -27,8 +27,9 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 	if c.Labels != "" {
 		return c.importWhole(ctx, t)
 	}
-	if err := c.bufferPipe(ctx); err != nil {
-		return err
+	if c.File == "-" {
+		return cli.Usage("standard input can be read only once, and the shops of a combined file "+
+			"each read all rows", "write the rows to a file, and import that")
 	}
 	each, err := c.forEachShop(t)
 	if err != nil {
@@ -60,20 +61,6 @@ func (c *Command) importWhole(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	return c.importToNode(ctx, t)
-}
-
-// bufferPipe reads standard input into memory, because a copy on disk would outlive erasures.
-func (c *Command) bufferPipe(ctx context.Context) error {
-	if c.File != "-" {
-		return nil
-	}
-	file, _, err := c.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	c.piped, err = io.ReadAll(file)
-	return err
 }
 
 // forEachShop returns the import of each shop that takes rows of the file.
@@ -164,12 +151,7 @@ func (c *Command) readingAtNode(
 func (c *Command) countValues(
 	ctx context.Context, t *cli.Terminal, schema *data.Schema, src node.Source,
 ) (counts map[string]int, err error) {
-	var file io.ReadSeekCloser
-	if c.piped != nil {
-		file, _, err = c.open(ctx)
-	} else {
-		file, err = src.CSV.Open(c.File, schema)
-	}
+	file, err := src.CSV.Open(c.File, schema)
 	if err != nil {
 		return nil, cli.FileError("data", err)
 	}

@@ -3,7 +3,6 @@
 package tableimport
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -47,7 +46,6 @@ type Command struct {
 	Filter *rowfilter.Filter `kong:"-"` // selects the rows to import; nil for all
 
 	combined *shopsfile.File // set if the file may have the rows of several shops
-	piped    []byte          // standard input, if several nodes read it
 }
 
 // Help is the text of --help.
@@ -185,7 +183,7 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	}
 	var file io.ReadSeekCloser // nil for a folder
 	if c.Labels != "" || !rowsfile.IsFolder(c.File) {
-		if file, src.Size, err = c.open(ctx); err != nil {
+		if file, src.Size, err = rowsfile.OpenOrPipe(ctx, c.File); err != nil {
 			c.noteUnreadable(ctx, t)
 			return err
 		}
@@ -224,18 +222,6 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 	}
 	return err
 }
-
-// open opens the file. Its size is 0 for a pipe.
-func (c *Command) open(ctx context.Context) (io.ReadSeekCloser, int64, error) {
-	if c.piped != nil {
-		return memoryFile{bytes.NewReader(c.piped)}, int64(len(c.piped)), nil
-	}
-	return rowsfile.OpenOrPipe(ctx, c.File)
-}
-
-type memoryFile struct{ *bytes.Reader }
-
-func (memoryFile) Close() error { return nil }
 
 // load imports the file into a table.
 func (c *Command) load(

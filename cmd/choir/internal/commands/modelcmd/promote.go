@@ -24,9 +24,9 @@ type promoteCommand struct {
 func (promoteCommand) Help() string {
 	return `Gives the newest release to all nodes after a canary. Nodes report failed requests, latency, and how
 often they were right where the outcome is known. The command refuses a release that does worse than
-the one before, or about which too little is known. choir model show NAME prints these figures.
+the one before, or about which too little is known. choir model show NAME prints these metrics.
 Without any feedback it compares only failures and latency, and says so. Where nodes may send no
-such figures, as under an officer's cap or required masks, it needs --force.
+such metrics, as under an officer's cap or required masks, it needs --force.
 
 Example: choir model promote purchase`
 }

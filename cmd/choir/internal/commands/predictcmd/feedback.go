@@ -36,7 +36,12 @@ Example: choir feedback 2c09d30a2378d684816958b10c68cc7a yes`
 }
 
 // ChooseNode takes the shop that the inputs name.
-func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error { return c.ChooseNodeBy(t, c.Values) }
+func (c *FeedbackCommand) ChooseNode(t *cli.Terminal) error {
+	if c.URL != "" { // the address has chosen the node
+		return c.ChooseNodeBy(t, c.Values)
+	}
+	return c.RequireNodeBy(t, c.Values)
+}
 
 // Run sends the outcome.
 func (c *FeedbackCommand) Run(ctx context.Context, t *cli.Terminal) error {

@@ -83,6 +83,14 @@ func (ch *chain) shopNames() (names []string) {
 
 func (ch *chain) dir() string { return string(ch.folder) }
 
+// inFolder returns ", in FOLDER" for a hint's command, or nothing if the user is there.
+func (ch *chain) inFolder() string {
+	if filepath.Clean(ch.dir()) == "." {
+		return ""
+	}
+	return ", in " + cli.ShellWord(ch.dir())
+}
+
 // shortPath returns a path as seen from the working directory.
 func shortPath(path string) string {
 	here, _ := os.Getwd() // without it, the path stays

@@ -176,7 +176,7 @@ func (ch *chain) prepareNode(ctx context.Context, s *shop) error {
 		}
 		return ch.enrol(ctx, s)
 	case errors.Is(err, node.ErrNotEnrolled):
-		return ch.lostNode(s, fmt.Errorf("its directory %s is lost, or its identity there", cfg.Dir))
+		return ch.lostNode(s, fmt.Errorf("its directory or identity is missing: %s", cfg.Dir))
 	case errors.Is(err, seal.ErrKeyLost):
 		return ch.lostNode(s, fmt.Errorf("its keys in %s are lost", filepath.Join(cfg.Dir, "keys")))
 	case err != nil:

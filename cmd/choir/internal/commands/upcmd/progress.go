@@ -14,6 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/rowfilter"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
@@ -27,14 +28,19 @@ type progress struct {
 	Opened bool              `json:"opened,omitempty"`
 	Shops  map[string]loaded `json:"shops"`
 	Job    applied           `json:"job"`
+	// digests of the combined files in which shops.yaml lists every value, each with that list
+	Checked []string `json:"checked,omitempty"`
 }
 
 // loaded has the digests of the files that a shop's node has last taken. A shop gets its entry
 // before its node enrols, so an enrolled node without one means that up.json was lost.
 type loaded struct {
 	Schema string       `json:"schema"`
-	Rows   string       `json:"rows"`
+	Rows   string       `json:"rows"`          // as in the table's list of imports, so with the filter
 	Read   data.Options `json:"read,omitzero"` // as shops.yaml had it for those rows
+	// For a combined file: the digest of the file alone, and all values whose rows were imported.
+	File     string            `json:"file,omitempty"`
+	Imported *rowfilter.Filter `json:"imported,omitempty"`
 	// the table was lost, and waits for a restore or an import
 	Lost bool `json:"lost,omitempty"`
 }

@@ -3,6 +3,8 @@ package upcmd
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -16,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/format"
+	"choir.example/internal/rowfilter"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -45,7 +48,9 @@ func (ch *chain) importRows(ctx context.Context, reimport []string) error {
 		}
 		ch.warn(fmt.Errorf("shop %s: %w", s.Name, err))
 	}
-	ch.warnOfUnlistedValues(ctx, slices.Concat(refused, missing))
+	if err := ch.warnOfUnlistedValues(ctx, slices.Concat(refused, missing)); err != nil {
+		return err
+	}
 	if loaded == 0 {
 		refused = append(refused, missing...)
 	}
@@ -73,27 +78,46 @@ func (ch *chain) warnOfHashes() {
 			}
 			err := fmt.Errorf("node %s has only hashes of %s in %s, which the encoder cannot read",
 				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
-			ch.warn(cli.WithHint(err, fmt.Sprintf("import their files again, in %s: choir data import "+
-				"--node %s FILE", cli.ShellWord(ch.dir()), s.Name)))
+			ch.warn(cli.WithHint(err, fmt.Sprintf("import their files again%s: choir data import "+
+				"--node %s FILE", ch.inFolder(), s.Name)))
 		}
 	}
 }
 
 // warnOfUnlistedValues reports the rows of combined files that belong to no shop. It reads each
-// file once, with a shop that has not failed.
-func (ch *chain) warnOfUnlistedValues(ctx context.Context, failed []string) {
-	checked := map[string]bool{}
+// file once, with a shop that has not failed, unless the last start found no such rows in it.
+func (ch *chain) warnOfUnlistedValues(ctx context.Context, failed []string) error {
+	listed, err := json.Marshal(ch.listed)
+	if err != nil {
+		return err
+	}
+	seen, checked := map[string]bool{}, []string(nil)
 	for _, s := range ch.shops {
-		if s.Rows == nil || !s.ready || slices.Contains(failed, s.Name) || checked[s.File] ||
-			!cli.Exists(s.File) {
+		if s.Rows == nil || !s.ready || slices.Contains(failed, s.Name) || seen[s.File] {
 			continue
 		}
-		checked[s.File] = true
-		counts, err := ch.importOf(s, s.Read).CountValues(ctx, ch.t)
-		if err = cmp.Or(err, ch.listed.CheckValues(s.File, counts)); err != nil && ctx.Err() == nil {
+		seen[s.File] = true
+		file, err := digestOf(s.File)
+		if err != nil { // loadFile has reported it
+			continue
+		}
+		digest := fmt.Sprintf("%x", sha256.Sum256(append([]byte(file), listed...)))
+		if !slices.Contains(ch.done.Checked, digest) {
+			var counts map[string]int
+			counts, err = ch.importOf(s, s.Read, s.Rows).CountValues(ctx, ch.t)
+			err = cmp.Or(err, ch.listed.CheckValues(s.File, counts))
+		}
+		if err == nil {
+			checked = append(checked, digest)
+		} else if ctx.Err() == nil {
 			ch.warn(err)
 		}
 	}
+	if slices.Equal(checked, ch.done.Checked) {
+		return nil
+	}
+	ch.done.Checked = checked
+	return ch.saveProgress()
 }
 
 // load brings one shop's table up to date.
@@ -129,8 +153,9 @@ func (ch *chain) load(ctx context.Context, s *shop, reimport bool) error {
 
 // loadFile imports a shop's file if it is known to be new. An old file would undo later changes.
 func (ch *chain) loadFile(ctx context.Context, s *shop, had loaded, reimport bool) error {
-	rows, err := digestOf(s.File)
-	rows = s.Rows.Digest(rows)
+	file, err := digestOf(s.File)
+	rows := s.Rows.Digest(file)
+	same := file == had.file()
 	switch {
 	case errors.Is(err, os.ErrNotExist) && had.Rows != "" && !reimport:
 		ch.say("node %s keeps its rows; %s is gone", s.Name, s.File)
@@ -140,28 +165,80 @@ func (ch *chain) loadFile(ctx context.Context, s *shop, had loaded, reimport boo
 			"correct its path in %s; then restart choir up", ch.folder.Path(shopsfile.Name)))
 	case err != nil:
 		return cli.FileError("its file", err)
-	case reimport:
-		err = ch.importFile(ctx, s, had.optionsFor(rows, s.Read))
-	case rows == had.Rows && s.Read == had.Read:
-		return nil
+	case reimport, same && s.Read != had.Read && !s.before.hasLaterImport(had.Rows):
+		err = ch.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
+	case same:
+		return ch.applyEdits(ctx, s, had)
 	case slices.Contains(s.before.files, rows) && (had.Rows == unknownRows || s.Read == had.Read):
 		ch.say("node %s has imported %s before; --reimport %[1]s imports it again", s.Name, s.File)
 	case had.Rows == unknownRows:
 		ch.warn(ch.unknownFile(s))
 	default:
-		err = ch.importFile(ctx, s, had.optionsFor(rows, s.Read))
+		err = ch.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
 	}
 	if err != nil {
 		return err
 	}
 	had.Rows, had.Read, had.Lost = rows, s.Read, false
+	had.File, had.Imported = "", s.Rows
+	if s.Rows != nil {
+		had.File = file
+	}
 	return ch.noteLoaded(s, had)
 }
 
-// optionsFor returns how to read the file with the digest rows. as_is vouches for one file, so it
+// applyEdits follows changes of a shop's line in shops.yaml when its file has not changed. It
+// imports only the rows of added values, because the others may have been corrected since.
+func (ch *chain) applyEdits(ctx context.Context, s *shop, had loaded) error {
+	now, old := had, had.Imported
+	now.Read = s.Read
+	switch {
+	case old == nil: // the node has had the whole file
+	case s.Rows == nil || s.Rows.Column != old.Column:
+		ch.warn(ch.editedLine(s, "rows"))
+		now.Imported = s.Rows
+	default:
+		added := &rowfilter.Filter{Column: old.Column}
+		added.Values = slices.DeleteFunc(slices.Clone(s.Rows.Values),
+			func(value string) bool { return slices.Contains(old.Values, value) })
+		if len(added.Values) == 0 {
+			break
+		}
+		if err := ch.importFile(ctx, s, s.Read, added); err != nil {
+			return err
+		}
+		now.Imported = &rowfilter.Filter{Column: old.Column,
+			Values: slices.Concat(old.Values, added.Values)}
+	}
+	if s.Read != had.Read {
+		ch.warn(ch.editedLine(s, "read"))
+	}
+	if now == had {
+		return nil
+	}
+	return ch.noteLoaded(s, now)
+}
+
+// editedLine is the warning about a changed key in shops.yaml that leaves stored rows as they are.
+func (ch *chain) editedLine(s *shop, key string) error {
+	err := fmt.Errorf("shop %s: %s has changed in %s, but %s is not imported again, because that "+
+		"could undo later imports", s.Name, key, shopsfile.Name, s.File)
+	return cli.WithHint(err, fmt.Sprintf("to import it again, restart with: choir up %s --reimport "+
+		"%s; then repeat the later imports", cli.ShellWord(ch.dir()), s.Name))
+}
+
+// hasLaterImport reports whether the table's newest file is another than the one with a digest.
+func (s stored) hasLaterImport(digest string) bool {
+	return len(s.files) > 0 && s.files[len(s.files)-1] != digest
+}
+
+// file returns the digest of the file alone.
+func (had loaded) file() string { return cmp.Or(had.File, had.Rows) }
+
+// optionsFor returns how to read the file with a digest. as_is vouches for one file, so it
 // must not switch off the checks of all later exports.
-func (had loaded) optionsFor(rows string, read data.Options) data.Options {
-	read.AsIs = read.AsIs && (!had.Read.AsIs || rows == had.Rows)
+func (had loaded) optionsFor(file string, read data.Options) data.Options {
+	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.file())
 	return read
 }
 
@@ -174,16 +251,18 @@ func (ch *chain) flagOf(s *shop) localnode.Flag {
 	return localnode.Flag{Config: ch.folder.NodeConfig(s.Name)}
 }
 
-// importOf returns the import of a shop's file.
-func (ch *chain) importOf(s *shop, read data.Options) *tableimport.Command {
+// importOf returns the import of the rows that a filter selects in a shop's file.
+func (ch *chain) importOf(s *shop, read data.Options, rows *rowfilter.Filter) *tableimport.Command {
 	c := &tableimport.Command{Flag: ch.flagOf(s), File: s.File, Format: read.Format,
-		Flags: rowsfile.FlagsFor(read), Filter: s.Rows, RefuseOverlap: true}
+		Flags: rowsfile.FlagsFor(read), Filter: rows, RefuseOverlap: true}
 	c.Table = ch.schema.Name
 	return c
 }
 
-func (ch *chain) importFile(ctx context.Context, s *shop, read data.Options) error {
-	err := ch.importOf(s, read).Run(ctx, talking(ch.t))
+func (ch *chain) importFile(
+	ctx context.Context, s *shop, read data.Options, rows *rowfilter.Filter,
+) error {
+	err := ch.importOf(s, read, rows).Run(ctx, talking(ch.t))
 	if errors.Is(err, store.ErrOverlap) {
 		return cli.WithHint(err, fmt.Sprintf("nothing was imported, because without a key those rows "+
 			"would count twice. If the file replaces an earlier one, find that with choir data list "+
