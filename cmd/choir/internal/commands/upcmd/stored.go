@@ -58,9 +58,9 @@ func (ch *chain) reconcile(s *shop, schema string) (loaded, error) {
 			had.Rows = unknownRows
 		}
 	case damaged >= 0:
-		return had, cli.WithHint(errors.New(tables[damaged].Damaged), fmt.Sprintf("in %s, run choir "+
-			"data repair --node %s, and give the same --node to commands that it advises; then restart "+
-			"choir up", cli.ShellWord(ch.dir()), s.Name))
+		return had, cli.WithHint(errors.New(tables[damaged].Damaged), fmt.Sprintf("run choir data "+
+			"repair --node %s%s, and give the same --node to commands that it advises; then restart "+
+			"choir up", s.Name, ch.inFolder()))
 	case had.Lost, had.Schema == schema, len(tables) == 0 && (had.Schema != "" || !listed):
 		had.Schema, had.Rows, had.Lost = "", cmp.Or(had.Rows, unknownRows), true
 	case len(tables) > 0 && tableimport.RowsIn(tables[0]) > 0:
