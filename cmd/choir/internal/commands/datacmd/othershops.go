@@ -38,7 +38,8 @@ func checkOtherShops(
 			findings = append(findings, fmt.Sprintf("shop %s holds %s of this id", shop.Name, found.held))
 			commands, elsewhere = append(commands, command+" "+shop.Option), true
 		case found.err != nil:
-			findings = append(findings, fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
+			findings = append(findings,
+				fmt.Sprintf("shop %s cannot be searched: %v", shop.Name, found.err))
 		case found.ownerless && own.held == "": // otherwise those rows are probably guests'
 			findings = append(findings, fmt.Sprintf("shop %s has rows without an owner, which may be "+
 				"this customer's", shop.Name))
