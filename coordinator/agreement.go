@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -22,8 +22,8 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/rpc"
 	"choir.example/model"
 	"choir.example/privacy/audit"
@@ -497,7 +497,7 @@ func TestEquivocationBeforeTheBatch(t *testing.T) {
 		f.refused(t, bad.send(f.ctx()), codes.InvalidArgument, "weight 0")
 		f.incidentOf("a", audit.ReasonShape)
 		m.rounds.Config.BatchDelay = time.Minute
-		k := m.rounds.Collector(attempt.Of(tasks[0].Key), encoding.Plain(shape), false)
+		k := m.rounds.Collector(attempt.Of(tasks[0].Key), updatecodec.Plain(shape), false)
 		k.BeginUpload() // another upload is under way, so the batch waits
 		sent := make(chan *choirv1.Outcome, 1)
 		first, digest := n.sealed(tasks[0], n.payload(tasks[0], 1))

@@ -9,7 +9,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 )
 
 // Until the round is cut a leader's own batches are apart, too. What is then merged is what was
@@ -43,7 +43,7 @@ func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 		r := f.round("c1", 1, state.PhaseOpen)
 		for _, b := range f.member("c1").rounds.Latest("job", r).Batches {
 			p := own[b.ID]
-			if sum := encoding.PlainSum(p.Sum); p.Digest != b.Sum || sum.Count != 1 ||
+			if sum := updatecodec.PlainSum(p.Sum); p.Digest != b.Sum || sum.Count != 1 ||
 				sum.Digest() != b.Sum {
 				t.Errorf("batch %v: %d updates with digest %v, committed is %v", b.ID, sum.Count, p.Digest,
 					b.Sum)
@@ -52,8 +52,8 @@ func TestOwnBatchesAreMergedAfterTheCut(t *testing.T) {
 		wrong := true
 		for id, p := range own {
 			if wrong {
-				encoding.PlainSum(p.Sum).Vectors[0][0]++
-				p.Digest, wrong = encoding.PlainSum(p.Sum).Digest(), false
+				updatecodec.PlainSum(p.Sum).Vectors[0][0]++
+				p.Digest, wrong = updatecodec.PlainSum(p.Sum).Digest(), false
 			}
 			made.Add(key, id, p)
 		}

@@ -21,7 +21,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/model/codec"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

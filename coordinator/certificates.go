@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/seal"
 )
 

@@ -15,10 +15,10 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/metrics/scrape"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/setting"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
 )

@@ -46,8 +46,8 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/internal/tasks"
-	"choir.example/internal/metrics/scrape"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 

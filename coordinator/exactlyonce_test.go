@@ -13,7 +13,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -73,7 +73,7 @@ func TestDuplicateIsLeftOut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		k := second.rounds.Collector(key, encoding.Plain(shape), false)
+		k := second.rounds.Collector(key, updatecodec.Plain(shape), false)
 		k.BeginUpload() // another upload is under way here, so this batch waits
 		sealedA, digestA := nodes[0].sealed(tasks[0], nodes[0].payload(tasks[0], 1))
 		sealedB, digestB := nodes[1].sealed(tasks[1], nodes[1].payload(tasks[1], 2))

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/overview"
 )
 

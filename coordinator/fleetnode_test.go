@@ -13,8 +13,8 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/intake"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/pause"
+	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -177,7 +177,7 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	p, err := c.rounds.ParsedJob(j)
 	if err == nil {
 		r := j.Find(key.Round, key.Number)
-		u, err = c.rounds.Collector(key, encoding.Plain(p.RoundShape(r)), p.PerUpdate(r)).Add(u)
+		u, err = c.rounds.Collector(key, updatecodec.Plain(p.RoundShape(r)), p.PerUpdate(r)).Add(u)
 	}
 	if err == nil {
 		_, err = service.decided(ctx, key, n.name, u.Digest, u.Dropped)

@@ -17,9 +17,9 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/sealedfile"
-	"choir.example/internal/setting"
 	"choir.example/privacy/seal"
 )
 

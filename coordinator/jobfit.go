@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/capability"
-	"choir.example/internal/present/fit"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/present/schemafit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -15,7 +15,7 @@ func (c *Coordinator) addFit(
 	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
 ) {
 	out.OddNodes = c.presence.OddNodes(ctx, s, j)
-	misfit, spec := fit.Of(j.Review.Message(), out.OddNodes), j.MustSpec()
+	misfit, spec := schemafit.Of(j.Review.Message(), out.OddNodes), j.MustSpec()
 	if misfit == nil {
 		return
 	}

@@ -9,9 +9,9 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/meanratio"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

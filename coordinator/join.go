@@ -13,7 +13,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/internal/errkind"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

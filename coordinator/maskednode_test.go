@@ -15,9 +15,9 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/slowline"
@@ -52,7 +52,7 @@ type maskedFleet struct {
 	all   sync.WaitGroup
 
 	mu    sync.Mutex // guards the fields below
-	held  map[sentBy]*encoding.Held
+	held  map[sentBy]*updatecodec.Held
 	ended map[sentBy]string // reason with which a session was over
 }
 
@@ -91,7 +91,7 @@ func withMaskedFleet(t *testing.T, coordinators, nodes int, test func(*testing.T
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &maskedFleet{testFederation: startFederation(t, coordinators),
-			held: map[sentBy]*encoding.Held{}, ended: map[sentBy]string{}}
+			held: map[sentBy]*updatecodec.Held{}, ended: map[sentBy]string{}}
 		f.wait(f.leader(), "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		var names []string
 		for i := range nodes {
@@ -196,7 +196,7 @@ func (f *maskedFleet) sums(j *state.Job, number uint64, groups ...[]*maskedNode)
 	e := p.Round(r.Kind, number, 0)
 	want := fedavg.NewSum(e.Shape)
 	for _, group := range groups {
-		var held []*encoding.Held
+		var held []*updatecodec.Held
 		for _, n := range group {
 			held = append(held, f.held[sentBy{n.name, number}])
 		}
@@ -294,7 +294,7 @@ func (s *maskedSession) run(ctx context.Context) error {
 		return err
 	}
 	node, err := secagg.NewNode(secagg.Config{Key: s.cred.Key, Work: jobspec.WorkDigest(s.task),
-		Weight: held.Weight(), Evaluated: s.validates, Job: encoding.Terms(job.Masks()),
+		Weight: held.Weight(), Evaluated: s.validates, Job: updatecodec.Terms(job.Masks()),
 		Owner: s.demand}, testseed.Reader(s.f.t, s.name))
 	if err != nil {
 		return err
@@ -340,7 +340,7 @@ func (s *maskedSession) header() fedavg.Header {
 }
 
 // work makes an update whose deltas differ from node to node.
-func (s *maskedSession) work() (*encoding.Held, jobspec.Job, error) {
+func (s *maskedSession) work() (*updatecodec.Held, jobspec.Job, error) {
 	job, err := jobspec.Parse(s.task.Job, nil)
 	if err != nil {
 		return nil, job, err

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/metrics/scrape"
 	"choir.example/internal/rpc"
+	"choir.example/internal/telemetry/scrape"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"

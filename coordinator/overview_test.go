@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/protocol"
-	"choir.example/internal/quality"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -150,9 +150,9 @@ func pollWithFigures(models int, random *rand.Rand) *choirv1.PollRequest {
 		Report: &choirv1.NodeReport{Predicts: true}}
 	for i := range models {
 		m := &choirv1.ModelCondition{Model: fmt.Sprintf("m%02d", i), Metric: "auc"}
-		for ago := uint32(quality.MostFigures); ago > 0; ago-- {
-			quality.AddFigure(m, quality.DayOf(time.Now())-ago,
-				quality.NewScore("auc", .8+.02*random.NormFloat64(), 500, 100))
+		for ago := uint32(livequality.MostFigures); ago > 0; ago-- {
+			livequality.AddFigure(m, livequality.DayOf(time.Now())-ago,
+				livequality.NewScore("auc", .8+.02*random.NormFloat64(), 500, 100))
 		}
 		req.Condition.Models = append(req.Condition.Models, m)
 		req.Report.Models = append(req.Report.Models, &choirv1.ModelReport{Model: m.Model, Version: 1})

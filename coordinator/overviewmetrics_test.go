@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
-	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -51,7 +51,7 @@ func troubledFleetMetrics(t *testing.T) (lines []string) {
 		f.wait("c2", "e is revoked", func(s *state.State) bool { return s.Nodes["e"].Revoked })
 		tell(a, &choirv1.PollRequest{Report: toyReport(1, 0, ""), Condition: &choirv1.Condition{
 			Models: []*choirv1.ModelCondition{{Model: spec.Model, Metric: "auc",
-				Days: []uint32{quality.DayOf(time.Now())}, Rows: []uint32{120}, Weights: []uint32{30},
+				Days: []uint32{livequality.DayOf(time.Now())}, Rows: []uint32{120}, Weights: []uint32{30},
 				Values: []float32{.75}}}}})
 		tell(others[0], &choirv1.PollRequest{
 			Report: &choirv1.NodeReport{Trouble: rollout.SawFork, Damage: "its data are damaged"},

@@ -12,7 +12,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/internal/present/jobwatch"
+	"choir.example/internal/rpc/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

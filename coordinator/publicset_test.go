@@ -8,7 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 )
 
 const reconcileAgain = time.Second

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -13,7 +13,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -10,7 +10,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"

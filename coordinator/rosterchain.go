@@ -9,7 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -8,7 +8,7 @@ import (
 
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 )
 
 const (

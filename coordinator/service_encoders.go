@@ -6,8 +6,8 @@ import (
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/encoder"
 	"choir.example/internal/protocol"
+	"choir.example/internal/textencoder"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -31,9 +31,9 @@ func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	case speaks < protocol.V4:
 		return status.Errorf(codes.FailedPrecondition, "%s: encoders need protocol %d, and the "+
 			"coordinators have agreed on %d; upgrade all of them", doing, protocol.V4, speaks)
-	case len(first.Id) != len(state.Digest{}) || first.Total > encoder.MaxBytes:
+	case len(first.Id) != len(state.Digest{}) || first.Total > textencoder.MaxBytes:
 		return status.Errorf(codes.InvalidArgument, "%s: want its digest, and at most %d bytes", doing,
-			encoder.MaxBytes)
+			textencoder.MaxBytes)
 	}
 	id, asks := state.Digest(first.Id), first.Total == 0
 	if !asks {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

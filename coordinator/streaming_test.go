@@ -18,8 +18,8 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -80,7 +80,7 @@ func startStreamed(t *testing.T, nodes int, s fedavg.Settings) *streamed {
 	if f.shape, err = m.rounds.Shape(j, j.Find(1, 1)); err != nil {
 		t.Fatal(err)
 	}
-	f.collector = m.rounds.Collector(attempt.Of(f.tasks[0].Key), encoding.Plain(f.shape), false)
+	f.collector = m.rounds.Collector(attempt.Of(f.tasks[0].Key), updatecodec.Plain(f.shape), false)
 	return f
 }
 

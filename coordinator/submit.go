@@ -8,7 +8,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"

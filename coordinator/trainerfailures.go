@@ -5,7 +5,7 @@ import (
 
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/coordinator/state"
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

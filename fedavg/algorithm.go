@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"

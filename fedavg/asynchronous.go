@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // An Asynchronous strategy has no rounds. A node starts from the newest model, and the server

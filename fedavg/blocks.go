@@ -7,8 +7,8 @@ import (
 	"iter"
 	"slices"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/intcodec/packed"
 	"choir.example/model/codec"
 )

@@ -5,7 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/kernel"
 )
 

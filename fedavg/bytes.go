@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/family"
-	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/job/family"
 	"choir.example/model/codec"
 )
 

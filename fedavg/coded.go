@@ -3,8 +3,8 @@ package fedavg
 import (
 	"slices"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
 )
 
 // A coded payload has all its lists of integers entropy-coded. Its length would tell something of

@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // Cohort draws goal names without replacement: those with the smallest hash under the seed. The

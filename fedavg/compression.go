@@ -3,8 +3,8 @@ package fedavg
 import (
 	"cmp"
 
-	"choir.example/internal/family"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/codec"
 )

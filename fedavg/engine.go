@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/mechanism"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )

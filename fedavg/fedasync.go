@@ -3,7 +3,7 @@ package fedavg
 import (
 	"math"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // FedAsync is asynchronous federated optimization (Xie et al. 2019, Algorithm 1): each arriving

@@ -3,7 +3,7 @@ package fedavg
 import (
 	"context"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model"
 )
 

@@ -3,7 +3,7 @@ package fedavg
 import (
 	"fmt"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // FedSGD is SGD over the whole federation (McMahan et al. 2017, §2): each node takes one step along

@@ -3,8 +3,8 @@ package fedavg
 import (
 	"slices"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/entropy"
 )
 
 // format says how a payload writes its integers. The zero format has all of them, in whole bytes.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Krum takes the one vector with the least sum of squared distances to its n-f-2 nearest

@@ -3,9 +3,9 @@ package fedavg
 import (
 	"cmp"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/intcodec/head"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/codec"
@@ -61,7 +61,7 @@ func (f format) writeEnd(w *canon.Writer, c Cut, es []model.Evaluation) {
 	}
 	if version >= versionReported {
 		for i := range es {
-			reported.Write(w, es[i].Reported)
+			trainermetrics.Write(w, es[i].Reported)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (f format) readEnd(r *canon.Reader, version uint64, es []model.Evaluation) 
 	}
 	if version >= versionReported {
 		for i := range es {
-			es[i].Reported = reported.Read(r)
+			es[i].Reported = trainermetrics.Read(r)
 		}
 	}
 	if versionFor(c, es) != version {

@@ -3,8 +3,8 @@ package fedavg
 import (
 	"cmp"
 
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 

@@ -5,14 +5,14 @@ import (
 	"reflect"
 	"testing"
 
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
 )
 
 func TestTrainersMetricsTravelAndAddUp(t *testing.T) {
 	p := smallPayload()
 	p.Scalars, p.Evaluations = nil, []model.Evaluation{{}}
-	p.Evaluations[0].Reported, _ = reported.Of(map[string]any{"a": -.5, "b": 3e9}, "", 7)
+	p.Evaluations[0].Reported, _ = trainermetrics.Of(map[string]any{"a": -.5, "b": 3e9}, "", 7)
 	shape := shapeOf(&p.Update)
 	checkText(t, "unasked", p.Check(shape), "a trainer's metrics, which the job does not ask for")
 	shape.Reported = true

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 )
 
 // RobustSettings name a robust rule that replaces the mean.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/model/kernel"
 )
 

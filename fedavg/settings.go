@@ -5,11 +5,11 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/intcodec/steps"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 

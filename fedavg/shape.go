@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/intcodec/entropy"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/task"
@@ -93,7 +93,7 @@ func (u *Update) checkTail(s Shape) error {
 			return errors.New("a trainer's metrics, which the job does not ask for")
 		}
 		if err := cmp.Or(checkSums(e, MaxExamples), judge.Check(e, MaxExamples),
-			reported.Check(e.Reported, 1)); err != nil {
+			trainermetrics.Check(e.Reported, 1)); err != nil {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}

@@ -3,7 +3,7 @@ package fedavg
 import (
 	"errors"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )

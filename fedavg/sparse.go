@@ -3,7 +3,7 @@ package fedavg
 import (
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // A sparse vector is encoded as its length, the lengths of its runs, and its values without the

@@ -3,8 +3,8 @@ package fedavg
 import (
 	"fmt"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/encoding/raw"
 )
 
 // stateVersion is the first value of an encoded state.

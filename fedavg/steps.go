@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"choir.example/internal/intcodec/steps"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/codec"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 )
 
 // StrategySettings name a strategy and its parameters. A parameter that is absent or zero has the

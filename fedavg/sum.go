@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/codec"
@@ -212,7 +212,7 @@ func foldEvaluation(dst, src *model.Evaluation, sign int64) {
 	dst.Examples += sign * src.Examples
 	dst.Correct += sign * src.Correct
 	dst.Loss += sign * src.Loss
-	dst.Reported = reported.Fold(dst.Reported, src.Reported, sign)
+	dst.Reported = trainermetrics.Fold(dst.Reported, src.Reported, sign)
 	positives, negatives := foldCounts(&dst.Positives, src.Positives, sign),
 		foldCounts(&dst.Negatives, src.Negatives, sign)
 	if !positives && !negatives {
@@ -323,7 +323,7 @@ func (s *Sum) check(coordinates int64) error {
 			counts = task.ForClasses(1).Check
 		}
 		if err := cmp.Or(checkSums(e, nodes*MaxExamples), counts(e, nodes*MaxExamples),
-			reported.Check(e.Reported, s.Count)); err != nil {
+			trainermetrics.Check(e.Reported, s.Count)); err != nil {
 			return fmt.Errorf("evaluation %d: %w", i, err)
 		}
 	}

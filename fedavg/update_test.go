@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/model"
 )
 

@@ -6,20 +6,20 @@ import (
 
 	choirv1 "choir.example/proto/choir/v1"
 
-	"choir.example/internal/present/fit"
+	"choir.example/internal/present/schemafit"
 )
 
 func TestLines(t *testing.T) {
-	got := fit.Of(&choirv1.Review{CheckedRows: 9, Columns: []*choirv1.ColumnReview{{Beyond: 9}}}, nil)
+	got := schemafit.Of(&choirv1.Review{CheckedRows: 9, Columns: []*choirv1.ColumnReview{{Beyond: 9}}}, nil)
 	if got != nil || got.Lines("j", "t", true, false) != nil {
 		t.Errorf("rows that fit: %+v", got)
 	}
-	j := fit.Of(&choirv1.Review{LeftOutRows: 520, Columns: []*choirv1.ColumnReview{
+	j := schemafit.Of(&choirv1.Review{LeftOutRows: 520, Columns: []*choirv1.ColumnReview{
 		{Name: "km", Beyond: 70}, {Name: "shop", LeftOutRows: 1}, {Name: "sold", LeftOutRows: 519},
 		{Name: "offer", LeftOutValues: 3}}},
 		[]*choirv1.OddNode{
 			{Node: "harbour", Columns: []*choirv1.OddColumn{{Column: "total", How: "far"}}}})
-	one := fit.LeftOut(3, []fit.Column{{Name: "sold", Rows: 3}})
+	one := schemafit.LeftOut(3, []schemafit.Column{{Name: "sold", Rows: 3}})
 	if one != "it leaves out 3 rows because of sold" {
 		t.Errorf("one column: %s", one)
 	}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/raw/float16"
+	"choir.example/internal/encoding/float16"
 )
 
 func TestKnownNumbers(t *testing.T) {

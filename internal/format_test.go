@@ -3,7 +3,7 @@ package internal_test
 import (
 	"testing"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 )
 
 func TestBytes(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 )
 
 func onDay(n int) time.Time { return time.Date(2026, 3, 2+n, 22, 40, 0, 0, time.UTC) }

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/model/data"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/telemetry/scrape"
 )
 
 const token = "a token that only tests know"

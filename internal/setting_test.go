@@ -6,7 +6,7 @@ import (
 	"io"
 	"testing"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 func TestError(t *testing.T) {

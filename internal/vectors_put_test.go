@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/encoder/encodertest"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

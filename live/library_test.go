@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/textencoder/encodertest"
 )
 
 const (

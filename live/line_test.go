@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/catalogue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/losses"

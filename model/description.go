@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 )

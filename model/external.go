@@ -8,9 +8,9 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/internal/safetensors"
-	"choir.example/internal/setting"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"

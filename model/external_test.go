@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/external"

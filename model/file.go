@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/job/capability"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/flat"
 )
 

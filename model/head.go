@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/family"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/catalogue"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"

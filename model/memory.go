@@ -3,7 +3,7 @@ package model
 import (
 	"fmt"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/external"
 )
 

@@ -18,7 +18,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 )

@@ -3,7 +3,7 @@ package model
 import (
 	"slices"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"

@@ -1,6 +1,6 @@
 package model
 
-import "choir.example/internal/family"
+import "choir.example/internal/job/family"
 
 // Predictor computes a network's outputs. It is safe for concurrent use. After the first prediction
 // a single caller at a time causes no allocation. Concurrent callers use additional workspaces,

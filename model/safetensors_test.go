@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 )

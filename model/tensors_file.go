@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/flat"
 )
 

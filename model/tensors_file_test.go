@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 )
 
 // foreign returns a safetensors file as other programs write it: tensors in the given order, and no

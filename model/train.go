@@ -9,9 +9,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"

@@ -3,7 +3,7 @@ package model
 import (
 	"cmp"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )

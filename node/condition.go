@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/platform/diskspace"
-	"choir.example/internal/quality"
-	"choir.example/node/internal/live"
+	"choir.example/node/internal/livemetrics"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // LiveQuality is how a model has done on the node, by day. Its method Lines words that.
-type LiveQuality = live.Quality
+type LiveQuality = livemetrics.Quality
 
 // permission is what a coordinator has last said about figures.
 type permission struct {
@@ -131,7 +131,7 @@ func (n *Node) condition() *choirv1.Condition {
 	}
 	for _, used := range n.server.InUse() {
 		if p.asked[used.Name] > 0 && !slices.Contains(p.protected, used.Name) &&
-			len(c.Models) < quality.MostModels {
+			len(c.Models) < livequality.MostModels {
 			c.Models = append(c.Models, n.live.Condition(used.Name))
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/metrics/scrape"
-	"choir.example/internal/setting"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"

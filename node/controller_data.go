@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"strings"
 
+	"choir.example/internal/data/importlog"
 	"choir.example/internal/errkind"
-	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"

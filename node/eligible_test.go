@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -95,7 +95,7 @@ func TestDeclinesAreVisible(t *testing.T) {
 	}
 	task.Job.MinimumExamples = 5
 	if err := n.trainer.Work(t.Context(), training.NewTask(task),
-		func(*fedavg.Update, encoding.Encoding) error { return nil }); err != nil {
+		func(*fedavg.Update, updatecodec.Encoding) error { return nil }); err != nil {
 		t.Errorf("with enough examples: %v", err)
 	}
 }

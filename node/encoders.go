@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"sync"
 
-	"choir.example/node/internal/backlog"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/embedding"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/examples"
 )
 
@@ -16,9 +16,9 @@ const memoryPerLane = 128 << 20
 // openEncoders finds the encoders in the node's directory.
 func (n *Node) openEncoders(pool *examples.Pool) {
 	lanes := min(int(pool.Budget().Memory/memoryPerLane), runtime.GOMAXPROCS(0))
-	n.encoders = encoders.Open(n.cfg.Dir, n.box, encoders.Deps{Copy: n.client.Copy,
+	n.encoders = encodercache.Open(n.cfg.Dir, n.box, encodercache.Deps{Copy: n.client.Copy,
 		Reserve: pool.ReserveEncoder, Lanes: lanes, Now: n.deps.Now, Log: n.deps.Log})
-	pool.Backlog = backlog.New(n.tables, n.encoders, n.deps.Log)
+	pool.Backlog = embedding.New(n.tables, n.encoders, n.deps.Log)
 }
 
 // keepEncoders fetches and drops encoders until ctx ends or the returned function is called.

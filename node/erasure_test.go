@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/rpc/ownerid"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/storetest"

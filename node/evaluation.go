@@ -3,8 +3,8 @@ package node
 import (
 	"slices"
 
-	"choir.example/node/internal/compare"
-	"choir.example/node/internal/live"
+	"choir.example/node/internal/acceptance"
+	"choir.example/node/internal/livemetrics"
 )
 
 // LocalEvaluation says how good models are on the node's own validation rows. It never leaves the
@@ -29,7 +29,7 @@ type LocalEvaluation struct {
 // String says it in a line, such as
 // "questions: accuracy alone .871, with the others .904 (release 2)".
 func (e LocalEvaluation) String() string {
-	return compare.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
+	return acceptance.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
 		Alone: e.Alone, Personal: e.Personal}.String()
 }
 
@@ -39,10 +39,10 @@ func (e LocalEvaluation) String() string {
 type Worth = LocalEvaluation
 
 // RefusedRelease is a release that a node does not serve.
-type RefusedRelease = compare.RefusedRelease
+type RefusedRelease = acceptance.RefusedRelease
 
 // LaterEvaluation compares models on rows that trained and chose none of them.
-type LaterEvaluation = live.Later
+type LaterEvaluation = livemetrics.Later
 
 func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	for _, r := range n.evaluator.Results() {

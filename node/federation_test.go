@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"

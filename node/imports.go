@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

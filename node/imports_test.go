@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	choirv1 "choir.example/proto/choir/v1"

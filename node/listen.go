@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/node/internal/transport"
 	"choir.example/node/internal/worker"
 	choirv1 "choir.example/proto/choir/v1"

@@ -3,13 +3,13 @@ package node
 import (
 	"slices"
 
-	"choir.example/node/internal/live"
+	"choir.example/node/internal/livemetrics"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // liveMetrics collects the newest live quality of the models in use.
-type liveMetrics struct{ watch *live.Watch }
+type liveMetrics struct{ watch *livemetrics.Watch }
 
 // Describe names no metrics in advance, which Prometheus allows.
 func (liveMetrics) Describe(chan<- *prometheus.Desc) {}

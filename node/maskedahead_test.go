@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -41,7 +41,7 @@ func (a *attempt) prepare(t *choirv1.Task) *attempt {
 		announced = append(announced,
 			fedtest.Must(secagg.ReadKeys(work, m.name, m.key, a.message(m, early.Task, stepKeys))))
 	}
-	early.roster, _ = secagg.Arrange(a.Key.Job, work, encoding.Terms(jobspec.Declare(a.Job).Masks),
+	early.roster, _ = secagg.Arrange(a.Key.Job, work, updatecodec.Terms(jobspec.Declare(a.Job).Masks),
 		announced, nil)
 	for _, m := range a.in {
 		a.ask(m, early.Task, stepShares, early.roster.Groups[0].Message())

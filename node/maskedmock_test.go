@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/platform/pause"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -360,7 +360,7 @@ func (a *attempt) step(step choirv1.Step) {
 			announced = append(announced, a.announcement(m, a.Task))
 		}
 		a.roster, _ = secagg.Arrange(a.Key.Job, jobspec.WorkDigest(a.Task),
-			encoding.Terms(jobspec.Declare(a.Job).Masks), announced, nil)
+			updatecodec.Terms(jobspec.Declare(a.Job).Masks), announced, nil)
 	}
 	g := a.roster.Groups[0]
 	for i, m := range a.in {
@@ -394,7 +394,7 @@ func (a *attempt) unmask() *fedavg.Sum {
 	sharers := a.all(stepShares).Senders()
 	masked := fedtest.Must(round.Masked(a.roster, []secagg.Set{sharers}))
 	sum, answers := masked.NewSum(), make(secagg.Messages, len(a.in))
-	var plain []*encoding.Held
+	var plain []*updatecodec.Held
 	for i := range a.survivors.All() {
 		m := a.in[i]
 		payload := a.message(m, a.Task, stepInput)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/node/inference"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/worker"

@@ -18,19 +18,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/node/inference"
-	"choir.example/node/internal/adapt"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
-	"choir.example/node/internal/compare"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/identity"
-	"choir.example/node/internal/live"
+	"choir.example/node/internal/livemetrics"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/outbox"
+	"choir.example/node/internal/personalize"
 	"choir.example/node/internal/releases"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/training"
@@ -66,18 +66,18 @@ type Node struct {
 	schedule *schedule.Schedule
 	trainer  *training.Trainer
 	cache    *blobs.Cache
-	encoders *encoders.Keeper
+	encoders *encodercache.Keeper
 	outbox   *outbox.Outbox
 	sessions *masking.Sessions
 	worker   *worker.Worker
 
 	// predictions
 	server     *inference.Server // nil without HTTP and InProcess
-	evaluator  *compare.Evaluator
+	evaluator  *acceptance.Evaluator
 	releases   *releases.Follower
-	adapter    *adapt.Adapter
+	adapter    *personalize.Adapter
 	permission atomic.Pointer[permission]
-	live       *live.Watch
+	live       *livemetrics.Watch
 
 	metrics *metrics
 	health  *health        // nil without Health

@@ -4,20 +4,20 @@ import (
 	"path/filepath"
 	"time"
 
-	"choir.example/internal/metrics/scrape"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/node/inference"
-	"choir.example/node/internal/adapt"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
 	"choir.example/node/internal/budget"
-	"choir.example/node/internal/columns"
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/examples"
-	"choir.example/node/internal/live"
+	"choir.example/node/internal/livemetrics"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/membership"
 	"choir.example/node/internal/orders"
 	"choir.example/node/internal/outbox"
+	"choir.example/node/internal/personalize"
 	"choir.example/node/internal/releases"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/training"
@@ -118,7 +118,7 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	n.trainer = w
 	n.openEncoders(w.Examples)
 	w.Encoders = n.encoders
-	w.Columns = columns.Open(n.cfg.Dir, n.box, n.tables, n.withholds, n.deps.Log)
+	w.Columns = columncheck.Open(n.cfg.Dir, n.box, n.tables, n.withholds, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
@@ -181,13 +181,13 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 // openReleases prepares what brings releases to the prediction server, and recalls them.
 func (n *Node) openReleases() {
 	n.cache = blobs.NewCache(n.cfg.Dir, n.box, n.env.keepTransfers)
-	n.evaluator = &compare.Evaluator{
+	n.evaluator = &acceptance.Evaluator{
 		ServeWorse: n.cfg.ServeWorse, TrainAlone: n.cfg.Alone && n.server != nil,
 		Server: n.server, Tables: n.tables, Examples: n.trainer.Examples, IsBusy: n.trainer.IsBusy,
 		Log: n.deps.Log,
 	}
 	n.evaluator.Open(n.cfg.Dir, n.box)
-	n.live = live.Open(n.cfg.Dir, n.box, live.Deps{Server: n.server, Evaluator: n.evaluator,
+	n.live = livemetrics.Open(n.cfg.Dir, n.box, livemetrics.Deps{Server: n.server, Evaluator: n.evaluator,
 		Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.BeforeChange = n.live.Settle
 	n.releases = releases.New(
@@ -226,10 +226,10 @@ func (n *Node) connectWorker() {
 
 // connectAdapter prepares the personal models, and tells them of releases.
 func (n *Node) connectAdapter() {
-	n.adapter = adapt.New(
-		adapt.Config{Dir: n.cfg.Dir, Personalise: n.cfg.Personalise,
+	n.adapter = personalize.New(
+		personalize.Config{Dir: n.cfg.Dir, Personalise: n.cfg.Personalise,
 			Protects: n.cfg.rules().Protects()},
-		adapt.Deps{Server: n.server, Evaluator: n.evaluator, Schedule: n.schedule,
+		personalize.Deps{Server: n.server, Evaluator: n.evaluator, Schedule: n.schedule,
 			Now: n.deps.Now, Log: n.deps.Log})
 	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Tidy
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"choir.example/internal/mend"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
@@ -78,7 +78,7 @@ func (n *Node) forgetEnded(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	for _, job := range reply.Forget {
 		if slices.Contains(req.Keeps, job) {
 			n.cache.Forget(job)
-			n.encoders.Want(encoders.Job(job))
+			n.encoders.Want(encodercache.Job(job))
 			n.trainer.Columns.End(job)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/node/internal/columns"
+	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -21,7 +21,7 @@ func TestAnEndedJobIsNotFollowedForEver(t *testing.T) {
 			t.Fatal(err)
 		}
 		storetest.Import(t, n.Store(), store.Train, nodetest.Header+"30,900,red,true,true\n")
-		job, watch := columns.Job{Name: "job", Schema: nodetest.Schema(t)}, n.trainer.Columns
+		job, watch := columncheck.Job{Name: "job", Schema: nodetest.Schema(t)}, n.trainer.Columns
 		job.Schema.Columns[1].Max = 100
 		want := func(days time.Duration, findings int) {
 			t.Helper()

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 )
 
 const (

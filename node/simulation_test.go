@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"

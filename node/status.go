@@ -8,11 +8,11 @@ import (
 
 	"choir.example/internal/mend"
 	"choir.example/node/inference"
-	"choir.example/node/internal/adapt"
-	"choir.example/node/internal/backlog"
-	"choir.example/node/internal/columns"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/columncheck"
+	"choir.example/node/internal/embedding"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/masking"
+	"choir.example/node/internal/personalize"
 	"choir.example/node/internal/witness"
 	"choir.example/node/internal/worker"
 	"choir.example/node/store"
@@ -46,9 +46,9 @@ type Status struct {
 	// which rows it leaves out, and what sets the limit
 	Cuts []string `json:"cuts,omitempty"`
 	// how far kept texts are encoded, and rows that have only hashes; stays on this machine
-	Texts []backlog.Status `json:"texts,omitempty"`
+	Texts []embedding.Status `json:"texts,omitempty"`
 	// the pretrained text encoders that it has or fetches
-	Encoders []encoders.Status `json:"encoders,omitempty"`
+	Encoders []encodercache.Status `json:"encoders,omitempty"`
 	// what jobs' schemas leave out of its rows, and columns that are far from the federation's
 	Fit []JobFit `json:"fit,omitempty"`
 	// records under the newest head of the audit log that the node has verified
@@ -98,10 +98,10 @@ type Status struct {
 }
 
 // JobFit says how the node's rows do not fit a job. Its method Lines words that, with the cures.
-type JobFit = columns.Findings
+type JobFit = columncheck.Findings
 
 // PersonalModel says whether a personal model answers for a release. Its method String words that.
-type PersonalModel = adapt.Status
+type PersonalModel = personalize.Status
 
 // JobPart is what a node contributed to a job.
 type JobPart struct {
@@ -147,7 +147,7 @@ func (n *Node) Status() (*Status, error) {
 	for _, table := range tables {
 		s.Cuts = append(s.Cuts, limits.Cuts(table, historyRows)...)
 	}
-	s.Texts = backlog.Statuses(tables)
+	s.Texts = embedding.Statuses(tables)
 	s.Fit = n.trainer.Columns.Findings(context.Background())
 	waiting, err := n.outbox.Spool.Names()
 	s.Waiting = len(waiting)

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/format"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/quality"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -101,7 +101,7 @@ func toldOfModel(m *choirv1.ModelCondition) (lines []string) {
 			rows += fmt.Sprintf(" (%d pairs of yes and no per row)", m.Weights[i])
 		}
 		figures = append(figures, fmt.Sprintf("%s on %s up to %s",
-			quality.Format(float64(m.Values[i])), rows, date(m.Days[i])))
+			livequality.Format(float64(m.Values[i])), rows, date(m.Days[i])))
 	}
 	if len(figures) > 0 {
 		lines = append(lines, fmt.Sprintf("model %s, shared %s: %s", m.Model, m.Metric,

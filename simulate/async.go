@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/simulate/federation"
 
 	"golang.org/x/sync/errgroup"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/simulate/attack"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/attack"

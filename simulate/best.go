@@ -5,11 +5,11 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/task"
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/partition"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"

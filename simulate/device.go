@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 )
 
 // device is how fast a node computes and communicates. It follows from the run's seed and the

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/simulate/partition"
 )
 

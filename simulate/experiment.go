@@ -2,8 +2,8 @@ package simulate
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job"
-	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainer"
-	"choir.example/internal/metrics/reported"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -34,19 +34,19 @@ type trainers struct {
 
 	statesLost bool // see refuseStates
 
-	evaluated []reported.Metric // of the last measurement
-	mu        sync.Mutex        // guards the fields below
+	evaluated []trainermetrics.Metric // of the last measurement
+	mu        sync.Mutex              // guards the fields below
 	states    nodeStates
 	round     uint64
-	trained   map[string][]reported.Metric // in that round, by node
+	trained   map[string][]trainermetrics.Metric // in that round, by node
 }
 
 // note keeps the metrics of the latest round's trainings.
-func (p *trainers) note(who trainer.Who, metrics []reported.Metric) {
+func (p *trainers) note(who trainer.Who, metrics []trainermetrics.Metric) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if who.Round > p.round || p.trained == nil {
-		p.round, p.trained = who.Round, map[string][]reported.Metric{}
+		p.round, p.trained = who.Round, map[string][]trainermetrics.Metric{}
 	}
 	if who.Round == p.round {
 		p.trained[who.Node] = metrics
@@ -60,7 +60,7 @@ func (p *trainers) report(r *Result) {
 	}
 	sum := p.evaluated
 	for _, metrics := range p.trained {
-		sum = reported.Fold(sum, metrics, 1)
+		sum = trainermetrics.Fold(sum, metrics, 1)
 	}
 	r.Metrics = map[string]float64{}
 	for _, m := range sum {

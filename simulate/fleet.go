@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/simulate/attack"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/family"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/family"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/inputs"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/filedigest"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
@@ -39,7 +39,7 @@ func Inputs(x Experiment, cfg RunConfig) (map[string]string, error) {
 func (t *trial) inputs() (_ map[string]string, err error) {
 	digests := map[string]string{}
 	if own := t.x.Own.Data; own != nil {
-		digests[inputs.OwnData], err = inputs.Digest(func(w io.Writer) error {
+		digests[filedigest.OwnData], err = filedigest.Digest(func(w io.Writer) error {
 			return writeDataset(w, own)
 		})
 		if err != nil {
@@ -49,12 +49,12 @@ func (t *trial) inputs() (_ map[string]string, err error) {
 		maps.Copy(digests, t.data.Digests)
 	}
 	if a := t.x.Architecture; a.IsExternal() && a.Model != "" {
-		if digests[inputs.Model], err = inputs.File(a.Model); err != nil {
-			return nil, setting.In(inputs.Model, err)
+		if digests[filedigest.Model], err = filedigest.File(a.Model); err != nil {
+			return nil, setting.In(filedigest.Model, err)
 		}
 	}
 	trainer := t.x.Trainer
-	if err := inputs.Trainer(trainer.Command, trainer.Dir, trainer.Env, digests); err != nil {
+	if err := filedigest.Trainer(trainer.Command, trainer.Dir, trainer.Env, digests); err != nil {
 		return nil, setting.In("trainer.command", err)
 	}
 	if len(digests) == 0 {
@@ -101,7 +101,7 @@ func (t *trial) identifyInputs() error {
 	if earlier == nil {
 		return nil
 	}
-	return inputs.Compare(t.x, earlier, now)
+	return filedigest.Compare(t.x, earlier, now)
 }
 
 // readInputs reads the digests with which coordinators and nodes began; nil if there is no record.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -141,7 +141,7 @@ func TestInputsFollowIndirectCommands(t *testing.T) {
 		}
 		x := Experiment{Trainer: TrainerSettings{Dir: dir, Command: c.command, Env: c.env}}
 		before := inputsOf(t, x, RunConfig{})
-		if lacks := inputs.LacksSource(c.command, before); lacks != (c.want == "") {
+		if lacks := filedigest.LacksSource(c.command, before); lacks != (c.want == "") {
 			t.Errorf("%v: LacksSource is %v", c.command, lacks)
 		}
 		var noticed []string
@@ -252,7 +252,7 @@ func TestResumeComparesInputs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		var changed *inputs.Changed
+		var changed *filedigest.Changed
 		if _, err := Run(testseed.Context(t), edited, cfg); !errors.As(err, &changed) ||
 			!slices.Equal(changed.Inputs, []string{"data.path (" + edited.Data.Path + ")"}) {
 			t.Errorf("%s, edited rows: %v", fidelity, err)

@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/secagg"
 )
 
@@ -88,11 +88,11 @@ const everybody = ^secagg.Set(0)
 func (*maskedCarrier) collects() bool { return true }
 
 func (c *maskedCarrier) updateBytes() int64 {
-	return encoding.Training(c.algorithm, 2).TypicalBytes() // round 1 may be one that counts
+	return updatecodec.Training(c.algorithm, 2).TypicalBytes() // round 1 may be one that counts
 }
 
 func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure error) {
-	r, held := encoding.Training(c.algorithm, uint64(m.number)), map[string]*encoding.Held{}
+	r, held := updatecodec.Training(c.algorithm, uint64(m.number)), map[string]*updatecodec.Held{}
 	r.Steps = m.steps
 	var members []secagg.Member
 	for i, u := range m.each {
@@ -116,7 +116,7 @@ func (c *maskedCarrier) add(m *mathRound) (_ *fedavg.Sum, sent int64, failure er
 		counted[p.name] = true
 	}
 	for _, g := range roster.Groups {
-		var group []*encoding.Held
+		var group []*updatecodec.Held
 		var weights []uint64
 		for _, member := range g.Members {
 			if counted[member.Name] {
@@ -155,7 +155,7 @@ func (c *maskedCarrier) arrange(round int, members []secagg.Member) (*secagg.Ros
 		nodes = append(nodes, &a)
 	}
 	sets := secagg.Sets{Whole: c.groupsAreSets(round)}
-	roster, _, _ := sets.Arrange(jobName, [32]byte{}, encoding.Terms(c.masks()), nodes)
+	roster, _, _ := sets.Arrange(jobName, [32]byte{}, updatecodec.Terms(c.masks()), nodes)
 	return roster, nil
 }
 
@@ -169,7 +169,7 @@ func (c *maskedCarrier) announcement(name string) (secagg.Announcement, error) {
 	var seed [32]byte
 	copy(seed[:], name)
 	key := ed25519.NewKeyFromSeed(seed[:])
-	n, err := secagg.NewNode(secagg.Config{Key: key, Weight: 1, Job: encoding.Terms(c.masks())},
+	n, err := secagg.NewNode(secagg.Config{Key: key, Weight: 1, Job: updatecodec.Terms(c.masks())},
 		rand.NewChaCha8(seed))
 	if err != nil {
 		return secagg.Announcement{}, err

@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/family"
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

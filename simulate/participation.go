@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/simulate/federation"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/model/task"
 	"choir.example/simulate/federation"
 

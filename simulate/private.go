@@ -2,9 +2,9 @@ package simulate
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

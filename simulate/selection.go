@@ -5,8 +5,8 @@ import (
 	"math/bits"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
 
 	"gonum.org/v1/gonum/mathext/prng"
 )

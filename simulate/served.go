@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"choir.example/internal/personal"
+	"choir.example/internal/predict/personal"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/simulate/federation"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/stopping"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/privacy/secagg"
 )
@@ -25,7 +25,7 @@ func (c *maskedCarrier) fixSets(validates map[string]bool) (sets [][]string, _ e
 		a.Validates = has
 		nodes = append(nodes, &a)
 	}
-	roster, _, _ := secagg.Sets{Whole: true}.Arrange(jobName, [32]byte{}, encoding.Terms(c.masks()),
+	roster, _, _ := secagg.Sets{Whole: true}.Arrange(jobName, [32]byte{}, updatecodec.Terms(c.masks()),
 		nodes)
 	for _, g := range roster.Groups {
 		var names []string
@@ -95,5 +95,5 @@ func (t *trial) fixedSets() [][]string {
 // groupsAreSets reports whether each group of a masked round is a fixed set: it sums counts.
 func (t *trial) groupsAreSets(round int) bool {
 	return t.masks().On && !t.x.Privacy.Protects() &&
-		encoding.Training(t.algorithm, uint64(round)).Tally != nil
+		updatecodec.Training(t.algorithm, uint64(round)).Tally != nil
 }

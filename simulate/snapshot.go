@@ -13,7 +13,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
 )
 
 // Snapshot is the state of a run after one of its rounds. A run that is resumed from it through
@@ -200,7 +200,7 @@ func (t *trial) identity() (_ string, err error) {
 	x.Personalise = nil // it changes no round
 	var settings any = &x
 	if t.result.Inputs != nil {
-		if settings, err = inputs.Settings(&x, t.result.Inputs, inputs.Unnamed); err != nil {
+		if settings, err = filedigest.Settings(&x, t.result.Inputs, filedigest.Unnamed); err != nil {
 			return "", err
 		}
 	}

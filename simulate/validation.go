@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"math/rand/v2"
 
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"
 )

@@ -66,5 +66,5 @@ in_python() (
 # fetch_encoders downloads the pretrained encoders into the hub's cache, as the HF_* variables say.
 given_offline=${HF_HUB_OFFLINE:-0}
 fetch_encoders() {
-  HF_HUB_OFFLINE=$given_offline "$CHOIR_PYTHON" internal/encoder/testdata/published.py fetch
+  HF_HUB_OFFLINE=$given_offline "$CHOIR_PYTHON" internal/textencoder/testdata/published.py fetch
 }

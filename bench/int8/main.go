@@ -28,7 +28,7 @@ import (
 	"syscall"
 	"time"
 
-	"choir.example/internal/encoder"
+	"choir.example/internal/textencoder"
 	"choir.example/model"
 	"choir.example/model/kernel"
 )
@@ -133,13 +133,13 @@ func readTexts(path string) ([][]string, error) {
 }
 
 func encoderRows(r *rival, texts [][]string) ([]row, error) {
-	sides := map[encoder.Precision]side{}
-	for _, p := range []encoder.Precision{encoder.Int8, encoder.Float32} {
-		file, err := encoder.Convert(os.DirFS(r.Folder), p)
+	sides := map[textencoder.Precision]side{}
+	for _, p := range []textencoder.Precision{textencoder.Int8, textencoder.Float32} {
+		file, err := textencoder.Convert(os.DirFS(r.Folder), p)
 		if err != nil {
 			return nil, err
 		}
-		e, err := encoder.Open(file)
+		e, err := textencoder.Open(file)
 		if err != nil {
 			return nil, err
 		}
@@ -148,8 +148,8 @@ func encoderRows(r *rival, texts [][]string) ([]row, error) {
 	}
 	const name = "all-MiniLM-L6-v2"
 	theirs := func(turn int) time.Duration { return r.encode(texts[turn]) / textsInTurn }
-	return []row{{name, "onnxruntime int8", 1.1, sides[encoder.Int8], theirs},
-		{name, "float32", 1.5, sides[encoder.Int8], sides[encoder.Float32]}}, nil
+	return []row{{name, "onnxruntime int8", 1.1, sides[textencoder.Int8], theirs},
+		{name, "float32", 1.5, sides[textencoder.Int8], sides[textencoder.Float32]}}, nil
 }
 
 // imageSides returns the predictors that a node would have for the variants of a network.

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/rollout"
-	"choir.example/internal/quality"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
@@ -89,7 +89,7 @@ func (f *troubledFleet) addModel(t *testing.T, name string, days, releaseEvery i
 					Evaluation: state.Evaluation{Examples: 8, AUC: m.Promised.Millionths}}}})
 		}
 		value := .78 + .03*random.Float64() - .06*math.Max(0, float64(i-85))
-		m.Curve = append(m.Curve, &choirv1.LivePoint{Day: quality.DayOf(at), Value: value})
+		m.Curve = append(m.Curve, &choirv1.LivePoint{Day: livequality.DayOf(at), Value: value})
 		m.Live, m.LiveRows, m.LiveNodes = auc(value), 300*uint64(n), n-1
 	}
 	f.overview.Models = append(f.overview.Models, m)
@@ -163,8 +163,8 @@ func (f *troubledFleet) Condition(
 	}
 	own := &choirv1.ModelCondition{Model: f.overview.Models[1].Model, Metric: "auc",
 		Drifted: []*choirv1.DriftedColumn{{Column: longest("amount"), How: "higher", Percent: 90,
-			Day: quality.DayOf(fleetTime)}}}
-	for i, p := range f.overview.Models[1].Curve[90-quality.MostFigures:] {
+			Day: livequality.DayOf(fleetTime)}}}
+	for i, p := range f.overview.Models[1].Curve[90-livequality.MostFigures:] {
 		own.Days, own.Rows = append(own.Days, p.Day), append(own.Rows, 120)
 		own.Values = append(own.Values, float32(p.Value-.04+.03*math.Sin(float64(i*i))))
 	}

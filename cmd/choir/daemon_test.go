@@ -14,7 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/testutil/tier"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/textencoder/encodertest"
 	"choir.example/node/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

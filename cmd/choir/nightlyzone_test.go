@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/model"
 	"choir.example/model/data"
 )

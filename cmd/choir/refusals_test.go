@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )

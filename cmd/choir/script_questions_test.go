@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/textencoder/encodertest"
 
 	"github.com/rogpeppe/go-internal/testscript"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
 )
 

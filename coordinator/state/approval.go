@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 )
 
 const (

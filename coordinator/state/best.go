@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sort"
 
+	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/stopping"
 	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"

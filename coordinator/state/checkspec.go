@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/gate"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/eval/gate"
+	"choir.example/internal/job/trainermetrics"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -100,7 +100,7 @@ func (t *transition) readEvaluation(
 	switch err := judge.Check(&m, most); {
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
-	case !slices.Equal(m.Sums, encoding.EvaluationIn(t.Speaks(), judge, m).Sums):
+	case !slices.Equal(m.Sums, updatecodec.EvaluationIn(t.Speaks(), judge, m).Sums):
 		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
 	case !gate.Valid(e.Distance) || e.Distance > 0 && e.Examples == 0:
 		return e, fmt.Errorf("%w: evaluation: a distance of %d millionths on %d examples", ErrFormat,
@@ -120,7 +120,7 @@ func readReported(means []*choirv1.Figure) (map[string]int64, error) {
 	}
 	all := map[string]int64{}
 	for i, m := range means {
-		if i == reported.MostInUpdate || !reported.Named(m.Key) || i > 0 && means[i-1].Key >= m.Key {
+		if i == trainermetrics.MostInUpdate || !trainermetrics.Named(m.Key) || i > 0 && means[i-1].Key >= m.Key {
 			return nil, fmt.Errorf("%w: metric %.50q is badly named, out of order, or one too many",
 				ErrFormat, m.Key)
 		}

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/tally"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/job/stopping"
+	"choir.example/internal/eval/stopping"
 )
 
 // Withheld says why no variant of the release was published, empty if one was. All variants are

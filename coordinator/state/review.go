@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

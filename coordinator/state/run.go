@@ -3,8 +3,8 @@ package state
 import (
 	"fmt"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"

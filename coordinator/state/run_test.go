@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"

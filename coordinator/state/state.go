@@ -21,7 +21,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"

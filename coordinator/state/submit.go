@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"maps"
 
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"

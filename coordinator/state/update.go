@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"

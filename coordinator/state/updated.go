@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/capability"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

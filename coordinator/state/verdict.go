@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math/big"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

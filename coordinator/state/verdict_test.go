@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 )
 
 // reviewOf is a review of so many nodes and rows, in which the new model gains so many standard

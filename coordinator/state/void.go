@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

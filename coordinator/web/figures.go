@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/meanratio"
-	"choir.example/internal/plot"
+	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/present/plot"
 	"choir.example/model/task"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strconv"
 
-	"choir.example/internal/plot"
+	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/plot"
-	"choir.example/internal/quality"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -66,7 +66,7 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	now := c.now(s)
 	for _, t := range b.Condition.GetTables() {
 		// A node that is off cannot tell of its imports.
-		b.Tables = append(b.Tables, tableRow{t, quality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
+		b.Tables = append(b.Tables, tableRow{t, livequality.IsOverdue(t, time.UnixMilli(b.LastContactMs))})
 	}
 	b.Models = nodeModels(b.Condition.GetModels(), whole, now)
 	return view{"node", "nodes", "Node " + name, b}, nil
@@ -89,7 +89,7 @@ func nodeModels(
 		}
 		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())
 		if last := len(line.X) - 1; last >= 0 {
-			row.Newest = &newestFigure{capital(title), quality.Format(line.Y[last]), own.Days[last],
+			row.Newest = &newestFigure{capital(title), livequality.Format(line.Y[last]), own.Days[last],
 				own.Rows[last]}
 			row.Chart = liveChart(title, line, all, now.UnixMilli(), fleetLine("all nodes", all))
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"

@@ -22,7 +22,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/plot"
+	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

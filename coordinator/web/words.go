@@ -12,11 +12,11 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/format"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
-	"choir.example/internal/quality"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -89,7 +89,7 @@ func metric(f *choirv1.Figure) string {
 	if f == nil {
 		return "–"
 	}
-	return f.Title + " " + quality.Format(float64(f.Millionths)/1e6)
+	return f.Title + " " + livequality.Format(float64(f.Millionths)/1e6)
 }
 
 // plural formats a number with its noun.

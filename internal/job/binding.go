@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // A binding ties a key of a description to a field of a specification.

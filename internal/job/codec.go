@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"choir.example/fedavg"
-	"choir.example/internal/family"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 )
 

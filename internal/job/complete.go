@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 )

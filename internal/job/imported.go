@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 )

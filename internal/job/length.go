@@ -4,9 +4,9 @@ import (
 	"cmp"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/data"
 )
 

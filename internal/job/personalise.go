@@ -3,10 +3,10 @@ package job
 import (
 	"reflect"
 
-	"choir.example/internal/capability"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/personal"
-	"choir.example/internal/setting"
+	"choir.example/internal/predict/personal"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

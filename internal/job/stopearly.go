@@ -1,8 +1,8 @@
 package job
 
 import (
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/eval/stopping"
 )
 
 // StopEarly ends the training when it no longer improves.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

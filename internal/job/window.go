@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
 	"choir.example/model"
 )
 

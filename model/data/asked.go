@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/data/written"
 	"choir.example/internal/errkind"
-	"choir.example/internal/format/written"
 	core "choir.example/model/internal/data"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	core "choir.example/model/internal/data"
 )
 
@@ -183,7 +183,7 @@ func (s speller) play(o *observed, positive string) func() string {
 // inherit gives the pooled column what only the single files show.
 func (c *chain) inherit(s *shared, label bool) {
 	all := s.all
-	all.watch = doubt.Column{} // each file is doubted alone, when it is checked
+	all.watch = validate.Column{} // each file is doubted alone, when it is checked
 	var numbers, words *export
 	largest := 0
 	c.each(s, func(e *export, o *observed) {

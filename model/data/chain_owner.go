@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )

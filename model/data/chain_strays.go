@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )

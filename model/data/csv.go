@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
-	"choir.example/internal/rowfilter"
-	"choir.example/internal/setting"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
 )
@@ -55,7 +55,7 @@ type CSV struct {
 	// may unpack to 16 MiB, or to 200 times their size.
 	Own bool `json:"-"`
 	// is for a node's tables, which compare the file with their earlier rows; may be nil
-	Review *doubt.Review `json:"-"`
+	Review *validate.Review `json:"-"`
 	// rows may lack their label, which is then NaN, and the file its column
 	Unlabelled bool `json:"-"`
 	// the rows are a few events and no export, so all its JSON objects may lack the owner

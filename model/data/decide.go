@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	core "choir.example/model/internal/data"
 )
 

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	core "choir.example/model/internal/data"
 )
 
 // watch shows the values of a file to package doubt, by column.
 type watch struct {
-	columns []doubt.Column
-	review  *doubt.Review
+	columns []validate.Column
+	review  *validate.Review
 	asIs    bool
 	line    *int   // of the present row
 	table   *table // nil for a file of lines
@@ -27,8 +27,8 @@ type watch struct {
 }
 
 func newWatch(s *Schema, how CSV) watch {
-	return watch{columns: make([]doubt.Column, len(s.Columns)), line: new(int),
-		review: cmp.Or(how.Review, &doubt.Review{}), asIs: how.AsIs, row: 1,
+	return watch{columns: make([]validate.Column, len(s.Columns)), line: new(int),
+		review: cmp.Or(how.Review, &validate.Review{}), asIs: how.AsIs, row: 1,
 		lacking: make([]int, len(s.Columns))}
 }
 
@@ -71,7 +71,7 @@ func (f *reading) review() (err error) {
 	how, w := &f.fields.how, &f.watch
 	r := w.review
 	r.Open = f.skipped.NoOutcome
-	var all []doubt.Doubt
+	var all []validate.Doubt
 	for _, d := range w.table.doubts() {
 		if k := w.fields[d.field]; k >= 0 {
 			d.Column = f.schema.Columns[k].Name
@@ -91,7 +91,7 @@ func (f *reading) review() (err error) {
 	}
 	all = append(all, f.fields.times.doubts()...)
 	for _, text := range f.fields.warnings(f.schema) {
-		all = append(all, doubt.Doubt{Kind: doubt.Spelling, What: text})
+		all = append(all, validate.Doubt{Kind: validate.Spelling, What: text})
 	}
 	if w.table != nil {
 		r.Totals = w.table.totals.Found()
@@ -104,7 +104,7 @@ func (f *reading) review() (err error) {
 // mostPixelsAreOdd reports whether most pixels look wrong, as when all were divided by 255. Single
 // ones say nothing: a pixel is dark in some images and bright in others.
 func (w *watch) mostPixelsAreOdd(s *Schema) bool {
-	trial := doubt.Review{Past: w.review.Past, Recent: w.review.Recent}
+	trial := validate.Review{Past: w.review.Past, Recent: w.review.Recent}
 	pixels, odd := 0, 0
 	for k := range w.columns {
 		if c := &s.Columns[k]; isPixel(s, c) {
@@ -125,24 +125,24 @@ func isPixel(s *Schema, c *Column) bool {
 // review is that of reading, for the columns as the draft has decided them. A column that the
 // schema leaves out stops nothing.
 func (d *drafting) review(out *Draft) error {
-	var r doubt.Review
-	var all []doubt.Doubt
+	var r validate.Review
+	var all []validate.Doubt
 	for _, o := range d.columns {
 		found := withNew(o.raised, r.Judge(o.name, &o.watch, d.how.AsIs))
 		k := core.ColumnIndex(out.Schema, o.name)
 		suggested := o.name == out.Owner || slices.Contains(out.Key, o.name)
 		for _, one := range found {
 			one.Column = o.name
-			if one.Kind == doubt.Units && d.how.SkipBad > 0 { // the import leaves such rows out
-				one.Level = doubt.Possible
+			if one.Kind == validate.Units && d.how.SkipBad > 0 { // the import leaves such rows out
+				one.Level = validate.Possible
 			}
 			switch {
-			case k >= 0 && (one.Kind == doubt.Formulas ||
-				one.Kind == doubt.Rounded && identifies(&out.Schema.Columns[k]) ||
-				one.Kind != doubt.Rounded && out.Schema.Columns[k].Kind == Numeric):
-			case one.Kind == doubt.Rounded && (suggested || k < 0 && !o.fits(Time)),
-				one.Kind == doubt.Formulas:
-				one.Level = doubt.Possible
+			case k >= 0 && (one.Kind == validate.Formulas ||
+				one.Kind == validate.Rounded && identifies(&out.Schema.Columns[k]) ||
+				one.Kind != validate.Rounded && out.Schema.Columns[k].Kind == Numeric):
+			case one.Kind == validate.Rounded && (suggested || k < 0 && !o.fits(Time)),
+				one.Kind == validate.Formulas:
+				one.Level = validate.Possible
 			default:
 				continue
 			}
@@ -167,10 +167,10 @@ func (t *table) note(columns []*observed) {
 }
 
 // withNew adds the doubts whose kind their column does not have yet.
-func withNew(all, more []doubt.Doubt) []doubt.Doubt {
+func withNew(all, more []validate.Doubt) []validate.Doubt {
 	for _, d := range more {
 		if !slices.ContainsFunc(all,
-			func(old doubt.Doubt) bool { return old.Kind == d.Kind && old.Column == d.Column }) {
+			func(old validate.Doubt) bool { return old.Kind == d.Kind && old.Column == d.Column }) {
 			all = append(all, d)
 		}
 	}
@@ -179,13 +179,13 @@ func withNew(all, more []doubt.Doubt) []doubt.Doubt {
 
 // raised is a doubt about a field of a table, which only the reader of its format can have.
 type raised struct {
-	doubt.Doubt
+	validate.Doubt
 	field int
 }
 
 // raise notes a doubt about a field, unless that has one of its kind. It counts only if the field
 // is read.
-func (t *table) raise(field int, d doubt.Doubt) {
+func (t *table) raise(field int, d validate.Doubt) {
 	if field < len(t.header) && !slices.ContainsFunc(t.raised,
 		func(old raised) bool { return old.field == field && old.Kind == d.Kind }) {
 		t.raised = append(t.raised, raised{d, field})
@@ -202,7 +202,7 @@ func (t *table) doubts() []raised {
 }
 
 // placed names the part for the lines of doubts, if the table is a folder. It may be nil.
-func (t *table) placed(all []doubt.Doubt) []doubt.Doubt {
+func (t *table) placed(all []validate.Doubt) []validate.Doubt {
 	for i := 0; t != nil && i < len(all); i++ {
 		if d := &all[i]; d.Line > 0 {
 			d.Part, d.Line = t.place(d.Line)
@@ -217,7 +217,7 @@ func (t *table) expectTotals(how CSV) {
 	t.opening = slices.Clone(ahead[:min(len(ahead), 200)])
 	if !how.AsIs || how.SkipBad > 0 { // who leaves out bad rows does not want a total stored
 		comma := how.DecimalComma || hasDecimalComma(how.Numbers) || how.Numbers == "" && t.comma == ';'
-		t.totals = doubt.NewTotals(t.header, comma, ahead, whole, how.SkipBad > 0)
+		t.totals = validate.NewTotals(t.header, comma, ahead, whole, how.SkipBad > 0)
 	}
 }
 
@@ -228,15 +228,15 @@ func (t *table) checkHeader(skipBad bool) error {
 		return nil
 	}
 	rows := t.opening
-	t.twoHeaders = skipBad && doubt.SecondHeader(t.header, rows)
+	t.twoHeaders = skipBad && validate.SecondHeader(t.header, rows)
 	if t.twoHeaders {
 		rows = rows[1:]
 	}
-	d := doubt.Header(t.last, t.header, rows, t.last > 1)
+	d := validate.Header(t.last, t.header, rows, t.last > 1)
 	if d == nil {
 		return nil
 	}
-	_, err := new(doubt.Review).Decide(t.name, []doubt.Doubt{*d}, t.asIs)
+	_, err := new(validate.Review).Decide(t.name, []validate.Doubt{*d}, t.asIs)
 	return err
 }
 
@@ -246,7 +246,7 @@ func (t *table) headless(s *Schema) error {
 	if likeHeader(t.header, s) > 0 || t.typed != nil && t.typed.columns != nil {
 		return nil
 	}
-	if d := doubt.Header(t.last, t.header, t.opening, false); d != nil {
+	if d := validate.Header(t.last, t.header, t.opening, false); d != nil {
 		return errors.New(d.In(t.name))
 	}
 	return nil
@@ -273,7 +273,7 @@ func (t *table) headerAgain(fields []string) error {
 
 // blameHeader adds to the error of the first row that it goes on with the header.
 func (t *table) blameHeader(err error) error {
-	if err == nil || t.last != t.first || !doubt.SecondHeader(t.header, t.opening) {
+	if err == nil || t.last != t.first || !validate.SecondHeader(t.header, t.opening) {
 		return err
 	}
 	return fmt.Errorf("%w; the header seems to have two rows, and --skip-bad 1 leaves this "+

@@ -7,27 +7,27 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 )
 
 // nights reads files of the till in turn. Only the last notes stay, as if older imports expired.
 type nights struct {
 	t     *testing.T
-	notes doubt.Notes
+	notes validate.Notes
 }
 
 // want checks that a file is "refused", "warned" or "taken", and returns the number of its rows.
 func (n *nights) want(want, file string, how CSV) int {
 	n.t.Helper()
-	how.Review = &doubt.Review{Past: map[string]*doubt.Past{}}
+	how.Review = &validate.Review{Past: map[string]*validate.Past{}}
 	for name, note := range n.notes {
-		how.Review.Past[name] = &doubt.Past{}
+		how.Review.Past[name] = &validate.Past{}
 		how.Review.Past[name].Import(note)
 	}
 	rows, skipped, err := readTill(n.t, file, how)
 	got := "taken"
 	switch {
-	case errors.Is(err, doubt.ErrDoubt):
+	case errors.Is(err, validate.ErrDoubt):
 		got = "refused"
 	case err != nil:
 		n.t.Fatal(err)
@@ -204,7 +204,7 @@ func TestNameWithTheWordTotalIsNoTotal(t *testing.T) {
 		two + "Grand Total,,9.99,\n":               true,
 	} {
 		_, _, err := readTill(t, tillHeader+rows, CSV{})
-		if errors.Is(err, doubt.ErrTotals) != total || !total && err != nil {
+		if errors.Is(err, validate.ErrTotals) != total || !total && err != nil {
 			t.Errorf("%v in\n%s", err, rows)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -51,7 +51,7 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 				rows + total: n + 2, rows + ",,,\n" + total + "\n,,,\n": n + 3, total + rows: 2,
 			} {
 				_, _, err := readTill(t, tillHeader+body, CSV{})
-				if !errors.Is(err, doubt.ErrTotals) ||
+				if !errors.Is(err, validate.ErrTotals) ||
 					!strings.HasPrefix(err.Error(), fmt.Sprintf("f:%d: ", line)) {
 					t.Errorf("%d rows, %q in line %d: %v", n, total, line, err)
 				}
@@ -68,7 +68,7 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 		t.Errorf("as it is: %d rows, %v", got, err)
 	}
 	_, err := FormatCSV.Draft(strings.NewReader(text), "f", CSV{})
-	if !errors.Is(err, doubt.ErrTotals) {
+	if !errors.Is(err, validate.ErrTotals) {
 		t.Errorf("draft: %v", err)
 	}
 	more, second := tillRows(2, 25)
@@ -123,7 +123,7 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 		}
 		_, skipped, err := readTill(t, rows, CSV{})
 		got := ""
-		if errors.Is(err, doubt.ErrDoubt) {
+		if errors.Is(err, validate.ErrDoubt) {
 			got = "error " + err.Error()
 		} else if err != nil || len(skipped.Warnings) > 0 {
 			got = fmt.Sprint("warning ", strings.Join(skipped.Warnings, ""), err)
@@ -140,7 +140,7 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 func TestDraftDoubtsOnlyTheColumnsThatItTakes(t *testing.T) {
 	rows, _ := tillRows(1, 60)
 	_, err := FormatCSV.Draft(strings.NewReader(tillHeader+rows+"c1,1,$5,1\nc1,1,¥5,1\n"), "f", CSV{})
-	if !errors.Is(err, doubt.ErrDoubt) || !strings.HasPrefix(err.Error(), "f:63: column amount") {
+	if !errors.Is(err, validate.ErrDoubt) || !strings.HasPrefix(err.Error(), "f:63: column amount") {
 		t.Error(err)
 	}
 	cents := "c1,1,999,1\nc2,1,1250,1\nc3,2,4000,0\nc1,1,499,1\nc2,2,2500,0\nc4,3,2997,0\n"

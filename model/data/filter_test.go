@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/rowfilter"
+	"choir.example/internal/data/rowfilter"
 )
 
 func TestFilterSkipsOtherRowsUnread(t *testing.T) {

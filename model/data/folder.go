@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/model/internal/parquet"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/format"
-	"choir.example/internal/placeholder"
+	"choir.example/internal/data/placeholder"
+	"choir.example/internal/present/format"
 	core "choir.example/model/internal/data"
 )
 

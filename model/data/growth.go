@@ -13,9 +13,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"choir.example/internal/data/placeholder"
 	"choir.example/internal/errkind"
 	"choir.example/internal/format/exact"
-	"choir.example/internal/placeholder"
 	core "choir.example/model/internal/data"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/placeholder"
+	"choir.example/internal/data/placeholder"
 	core "choir.example/model/internal/data"
 )
 

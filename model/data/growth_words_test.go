@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/placeholder"
+	"choir.example/internal/data/placeholder"
 )
 
 const nullCure = "add a real value to its categories, or name a missing one with --missing"

@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	core "choir.example/model/internal/data"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 )
 
 func petSchema(shape []int, more ...Column) *Schema {

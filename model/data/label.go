@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	core "choir.example/model/internal/data"
 )
 

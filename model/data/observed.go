@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )
@@ -27,9 +27,9 @@ type observed struct {
 	spelling spelling
 	trials   []trial // kinds that all values so far may have
 
-	watch  doubt.Column
-	raised []doubt.Doubt // by the reader of the file
-	line   *int          // of the present row
+	watch  validate.Column
+	raised []validate.Doubt // by the reader of the file
+	line   *int             // of the present row
 
 	values int // number of values that are not missing
 	// number of those that are words such as NA, which count as missing unless the column is a

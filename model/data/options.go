@@ -3,7 +3,7 @@ package data
 import (
 	"strings"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	core "choir.example/model/internal/data"
 )
 

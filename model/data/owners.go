@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/errkind"
-	"choir.example/internal/rowfilter"
 	core "choir.example/model/internal/data"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 )
 
 // pixelFile has images whose first pixel is nearly black in half of them, as at an object's edge.
@@ -32,16 +32,16 @@ func TestOnlyTheScaleOfMostPixelsIsDoubted(t *testing.T) {
 	s := &Schema{Name: "images", Unit: "image", Label: "ok", Image: []int{2, 3},
 		Columns: []Column{{Name: "ok", Kind: Boolean}}}
 	s.Complete()
-	past := map[string]*doubt.Past{}
+	past := map[string]*validate.Past{}
 	for _, c := range s.Columns[:6] {
-		past[c.Name] = &doubt.Past{}
-		past[c.Name].Import(doubt.Note{})
+		past[c.Name] = &validate.Past{}
+		past[c.Name].Import(validate.Note{})
 	}
-	read := func(file string, r *doubt.Review, each func(Row)) (Skipped, error) {
+	read := func(file string, r *validate.Review, each func(Row)) (Skipped, error) {
 		return FormatCSV.Read(strings.NewReader(file), "f", s, CSV{Review: r},
 			func(_ int, row Row) error { each(row); return nil })
 	}
-	first := &doubt.Review{Strict: true}
+	first := &validate.Review{Strict: true}
 	skipped, err := read(pixelFile(1), first, func(row Row) {
 		for k, c := range s.Columns[:6] {
 			past[c.Name].Number(row[k], 1)
@@ -50,8 +50,8 @@ func TestOnlyTheScaleOfMostPixelsIsDoubted(t *testing.T) {
 	if err != nil || len(skipped.Warnings) > 0 || len(first.Notes) > 0 {
 		t.Errorf("a dark edge: %v, warnings %q, notes %v", err, skipped.Warnings, first.Notes)
 	}
-	_, err = read(pixelFile(1./255), &doubt.Review{Strict: true, Past: past}, func(Row) {})
-	if !errors.Is(err, doubt.ErrDoubt) {
+	_, err = read(pixelFile(1./255), &validate.Review{Strict: true, Past: past}, func(Row) {})
+	if !errors.Is(err, validate.ErrDoubt) {
 		t.Errorf("pixels from 0 to 1 after ones from 0 to 255: %v", err)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"math"
 	"strings"
 
+	"choir.example/internal/data/written"
 	"choir.example/internal/errkind"
-	"choir.example/internal/format"
-	"choir.example/internal/format/written"
+	"choir.example/internal/present/format"
 	core "choir.example/model/internal/data"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/placeholder"
+	"choir.example/internal/data/placeholder"
 	"choir.example/model/internal/coltype"
 	core "choir.example/model/internal/data"
 )

@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/doubt"
-	"choir.example/internal/format/written"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/data/written"
 	core "choir.example/model/internal/data"
 )
 
@@ -35,11 +35,11 @@ type table struct {
 	indexes []int      // columns whose names say that they hold row numbers
 	typed   *typedRows // nil for CSV
 
-	whole   bool          // whether head is all of the file
-	asIs    bool          // whether the file is said to be right
-	totals  *doubt.Totals // nil if they count as rows
-	first   int           // line of the first row
-	opening [][]string    // the first rows, to compare the header with
+	whole   bool             // whether head is all of the file
+	asIs    bool             // whether the file is said to be right
+	totals  *validate.Totals // nil if they count as rows
+	first   int              // line of the first row
+	opening [][]string       // the first rows, to compare the header with
 	raised  []raised
 	notes   sideNotes
 
@@ -241,7 +241,7 @@ func (t *table) findHeader(head []byte, s *Schema) (above int) {
 		t.comma = try[0]
 	}
 	if s == nil && len(try) == 1 && most > 0 {
-		return doubt.HeaderAt(lines, scores)
+		return validate.HeaderAt(lines, scores)
 	}
 	return above
 }

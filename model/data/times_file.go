@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/timezone"
 	"choir.example/internal/errkind"
-	"choir.example/internal/setting"
-	"choir.example/internal/timezone"
 	core "choir.example/model/internal/data"
 )
 

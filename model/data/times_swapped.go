@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	core "choir.example/model/internal/data"
 )
 
@@ -38,11 +38,11 @@ func (w *swapWatch) see(text, usual string) {
 }
 
 // doubts returns the doubt about the order of day and month, if there is one.
-func (f *fileTimes) doubts() []doubt.Doubt {
+func (f *fileTimes) doubts() []validate.Doubt {
 	if !f.swaps.far || f.swaps.cleared || f.order != "" {
 		return nil
 	}
-	return []doubt.Doubt{{Kind: doubt.Dates, Level: doubt.Likely,
+	return []validate.Doubt{{Kind: validate.Dates, Level: validate.Likely,
 		What: fmt.Sprintf("read %s like earlier files, its dates are weeks away from the table's "+
 			"newest rows, and with day and month swapped they are next to them", f.usual),
 		Cure: "say with --dates how it is written"}}

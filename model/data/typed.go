@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
 	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
@@ -181,7 +181,7 @@ func (c CSV) openSheet(t *table, file grid.File, s *Schema) error {
 	}
 	at := slices.Index(scores, slices.Max(scores[:min(len(scores), maxAbove+1)]))
 	if s == nil {
-		at = doubt.HeaderAt(lines, scores)
+		at = validate.HeaderAt(lines, scores)
 	}
 	t.setHeader(rows.ahead[at].fields)
 	t.last, rows.ahead = rows.ahead[at].line, rows.ahead[at+1:]

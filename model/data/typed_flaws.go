@@ -3,7 +3,7 @@ package data
 import (
 	"fmt"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/model/internal/grid"
 )
 
@@ -95,14 +95,14 @@ func (m marks) uncalculated() int {
 func (t *table) raiseFlaws() {
 	for i := range t.header {
 		if line := t.marksOf(i).uncalculated(); line != 0 {
-			t.raise(i, doubt.Doubt{Kind: doubt.Formulas, Level: doubt.Sure, Line: line,
+			t.raise(i, validate.Doubt{Kind: validate.Formulas, Level: validate.Sure, Line: line,
 				What: "its formula was never calculated", Cure: calculateCure})
 		}
 	}
 }
 
 // showRounded tells a column, after the last row, whether the numbers of a field look rounded.
-func (t *table) showRounded(field int, c *doubt.Column) {
+func (t *table) showRounded(field int, c *validate.Column) {
 	m := t.marksOf(field)
 	c.Rounded(m.roundedNumber(), m.lostAt[grid.All] != 0)
 }

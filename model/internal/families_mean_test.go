@@ -3,8 +3,8 @@ package internal_test
 import (
 	"math"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

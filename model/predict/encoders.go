@@ -6,8 +6,8 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"choir.example/internal/canon/blob"
-	"choir.example/internal/encoder"
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/textencoder"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 )
@@ -22,7 +22,7 @@ func openEncoder(c *data.Column, file []byte) (textEncoder, error) {
 	if id := blob.ID(file); hex.EncodeToString(id[:]) != c.Digest {
 		return nil, fmt.Errorf("%w: the encoder of column %s is damaged", model.ErrFormat, c.Name)
 	}
-	e, err := encoder.Open(file)
+	e, err := textencoder.Open(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
 	}

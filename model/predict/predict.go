@@ -15,8 +15,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/predictor"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 	"choir.example/model/task"

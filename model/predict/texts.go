@@ -1,8 +1,8 @@
 package predict
 
 import (
-	"choir.example/internal/predictor"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/internal/data"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/encoder/encodertest"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"

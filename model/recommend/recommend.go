@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -1,7 +1,7 @@
 package task
 
 import (
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 )
 

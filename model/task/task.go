@@ -16,7 +16,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/internal/data"
 )

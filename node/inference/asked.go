@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 )
 

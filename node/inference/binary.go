@@ -7,7 +7,7 @@ import (
 	"math"
 	"strconv"
 
-	"choir.example/internal/raw/float16"
+	"choir.example/internal/encoding/float16"
 	"choir.example/model/data"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"

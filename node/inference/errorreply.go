@@ -3,7 +3,7 @@ package inference
 import (
 	"errors"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -26,8 +26,8 @@ var reasons = []struct {
 	err  error
 }{
 	{"DISK_FULL", store.ErrDiskFull},
-	{"DOUBT", doubt.ErrDoubt},
-	{"TOTALS", doubt.ErrTotals},
+	{"DOUBT", validate.ErrDoubt},
+	{"TOTALS", validate.ErrTotals},
 	{"DECIMAL_COMMA", data.ErrDecimalComma},
 	{"THOUSANDS", data.ErrThousands},
 	{"DATES", data.ErrDates},

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/store"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/model/data"
 
 	"golang.org/x/sync/semaphore"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/internal/format/jsontext"
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/format/exact"
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 )
 

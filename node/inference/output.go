@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"choir.example/internal/format/jsontext"
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )

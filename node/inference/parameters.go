@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/predictor"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/predict/predictor"
 )
 
 // knownParameters are the parameters of a request that get no warning. Clients of MLServer send the

@@ -3,7 +3,7 @@ package inference
 import (
 	"slices"
 
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -153,8 +153,8 @@ var rowRefusals = []struct {
 		"make room on the node, and send the batch again"},
 	{store.ErrNotStored, http.StatusServiceUnavailable,
 		"send the batch again later; choir node status names damage"},
-	{doubt.ErrDoubt, 0, "correct the batch; if it is right as it is, add ?as_is"},
-	{doubt.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
+	{validate.ErrDoubt, 0, "correct the batch; if it is right as it is, add ?as_is"},
+	{validate.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
 	{data.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
 	{data.ErrDecimalComma, 0, "add ?numbers=1249,5"},
 	{data.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},

@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"slices"
 
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/predictor"
-	"choir.example/internal/scoring"
+	"choir.example/internal/predict/predictor"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

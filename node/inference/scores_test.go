@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/scoring"
+	"choir.example/internal/predict/scoring"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"

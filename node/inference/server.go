@@ -23,7 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/metrics/latency"
+	"choir.example/internal/telemetry/latency"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/scoring"
+	"choir.example/internal/predict/scoring"
 	"choir.example/model/data"
 )
 

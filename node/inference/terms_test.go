@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/predictor"
+	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"

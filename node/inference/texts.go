@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/texttest"
@@ -20,7 +20,7 @@ import (
 func wantLines(t *testing.T, table *store.Store, want string) {
 	t.Helper()
 	var lines []string
-	for _, s := range backlog.Statuses([]*store.Store{table}) {
+	for _, s := range embedding.Statuses([]*store.Store{table}) {
 		lines = append(lines, s.Lines()...)
 	}
 	if got := strings.Join(lines, "\n"); got != want {
@@ -38,7 +38,7 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 			tables := storetest.Tables(t, dir)
 			table := texttest.Table(t, tables)
 			ctx, cancel := context.WithCancel(t.Context())
-			go backlog.New(tables, e, slog.New(slog.NewTextHandler(&log, nil))).Run(ctx, when)
+			go embedding.New(tables, e, slog.New(slog.NewTextHandler(&log, nil))).Run(ctx, when)
 			return table, func() {
 				cancel()
 				synctest.Wait()
@@ -61,7 +61,7 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 		table, stop := start()
 		storetest.Import(t, table, store.Train, texttest.CSV(0, 100))
 		storetest.Import(t, table, store.Held, texttest.CSV(100, 110))
-		if _, err := backlog.Want(t.Context(), table, e.Schema); err != nil {
+		if _, err := embedding.Want(t.Context(), table, e.Schema); err != nil {
 			t.Fatal(err)
 		}
 		after(59*time.Minute, 0)
@@ -87,8 +87,8 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 		e.Gone.Store(true)
 		after(time.Minute, 106)
 		wantLines(t, table, "")
-		if backlog.Left(table, e.Schema) != 106 || log.Len() > 0 {
-			t.Errorf("%d rows lack vectors, want all; log: %s", backlog.Left(table, e.Schema), &log)
+		if embedding.Left(table, e.Schema) != 106 || log.Len() > 0 {
+			t.Errorf("%d rows lack vectors, want all; log: %s", embedding.Left(table, e.Schema), &log)
 		}
 	})
 }
@@ -104,11 +104,11 @@ func TestStatusCountsHashedRows(t *testing.T) {
 	wantLines(t, table, "table texts has only hashes of text in 40 rows, which jobs with an encoder "+
 		"leave out; import their files again, which gives them their texts")
 	e := texttest.NewEncoders(t)
-	err := backlog.New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)
+	err := embedding.New(tables, e, slog.Default()).Finish(t.Context(), table, e.Schema, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := backlog.Statuses([]*store.Store{table})[0].Encoded[0].Rows; got != 0 {
+	if got := embedding.Statuses([]*store.Store{table})[0].Encoded[0].Rows; got != 0 {
 		t.Errorf("%d hashed rows count as encoded", got)
 	}
 	storetest.Import(t, table, store.Train, texttest.CSV(0, 40))

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/node/internal/orders"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

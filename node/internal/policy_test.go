@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/refusal"

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"

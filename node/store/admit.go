@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/node/store/internal/forget"
 )
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/importlog"
 	"choir.example/internal/errkind"
-	"choir.example/internal/importlog"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )

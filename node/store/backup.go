@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 )
 

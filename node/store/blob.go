@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 
 	"go.etcd.io/bbolt"

@@ -3,7 +3,7 @@ package store
 import (
 	"encoding/binary"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // block is the directory's entry for some rows of one import. It never changes: a change of the

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
 
@@ -65,6 +65,6 @@ func (r *reviewed) correct(column string) {
 		func(text string) bool { return strings.Contains(text, ": column "+column+": ") })
 	if note := r.Notes[column]; note.Jumped && !note.Confirmed {
 		note.Jumped, note.Part = false, false
-		r.Notes = merged(r.Notes, doubt.Notes{column: note})
+		r.Notes = merged(r.Notes, validate.Notes{column: note})
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
 
@@ -27,35 +27,35 @@ const (
 
 // reviewed is what a record keeps of the review of its file. It holds no value of a row.
 type reviewed struct {
-	Notes   doubt.Notes `json:"notes,omitempty"`
-	Doubts  []string    `json:"doubts,omitempty"`  // those with which its rows were stored
-	Doubted int64       `json:"doubted,omitempty"` // when, in seconds since 1970
+	Notes   validate.Notes `json:"notes,omitempty"`
+	Doubts  []string       `json:"doubts,omitempty"`  // those with which its rows were stored
+	Doubted int64          `json:"doubted,omitempty"` // when, in seconds since 1970
 
-	Pending map[string]doubt.Pending `json:"pending,omitempty"` // what would end Doubts, by column
+	Pending map[string]validate.Pending `json:"pending,omitempty"` // what would end Doubts, by column
 }
 
 // shows reports whether the doubts are recent enough to be shown.
 func (r *reviewed) shows(now time.Time) bool { return now.Sub(time.Unix(r.Doubted, 0)) < doubtLife }
 
 // reviewFile returns the review for a file.
-func (s *Store) reviewFile() *doubt.Review {
+func (s *Store) reviewFile() *validate.Review {
 	sn := s.Snapshot()
 	defer sn.Close()
 	past, _ := sn.past()
-	review := &doubt.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil}
+	review := &validate.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil}
 	review.Newest, review.Daily = sn.newestTime()
 	return review
 }
 
 // past returns what the newest imports show of each column, and the number of rows that it read.
-func (sn *Snapshot) past() (all map[string]*doubt.Past, read int) {
-	schema, all := sn.Schema(), map[string]*doubt.Past{}
+func (sn *Snapshot) past() (all map[string]*validate.Past, read int) {
+	schema, all := sn.Schema(), map[string]*validate.Past{}
 	if schema == nil {
 		return all, 0
 	}
 	for k := range schema.Columns {
 		c := &schema.Columns[k]
-		all[c.Name] = &doubt.Past{}
+		all[c.Name] = &validate.Past{}
 		if schema.Grow && c.Kind == data.Numeric {
 			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
 		}
@@ -162,7 +162,7 @@ func (c *change) keepReview(r *record, src *Source) {
 	c.s.stream.outdate()
 	notes := maps.Clone(review.Notes)
 	if all := c.allImports(); r == nil && len(all) > 0 {
-		maps.DeleteFunc(notes, func(_ string, note doubt.Note) bool { return note.Absent })
+		maps.DeleteFunc(notes, func(_ string, note validate.Note) bool { return note.Absent })
 		r = c.ownImport(all[len(all)-1].ID)
 	}
 	if r == nil {
@@ -172,18 +172,18 @@ func (c *change) keepReview(r *record, src *Source) {
 	r.keepDoubts(src, c.s.now())
 }
 
-func merged(old, later doubt.Notes) doubt.Notes {
-	all := doubt.Notes{}
+func merged(old, later validate.Notes) validate.Notes {
+	all := validate.Notes{}
 	maps.Copy(all, old)
 	maps.Copy(all, later)
 	return all
 }
 
 // settle confirms the stored jumps that are like those which a review has confirmed.
-func (c *change) settle(review *doubt.Review) {
+func (c *change) settle(review *validate.Review) {
 	for _, r := range c.allImports() {
 		var left []string
-		notes := doubt.Notes{}
+		notes := validate.Notes{}
 		for _, text := range r.Doubts {
 			column, ok := review.Settles(text)
 			if !ok {
@@ -211,9 +211,9 @@ func (c *change) settle(review *doubt.Review) {
 func (r *reviewed) keepDoubts(src *Source, now time.Time) {
 	const most = 3 // a record is written again with each single row
 	var kept []string
-	pending := map[string]doubt.Pending{}
+	pending := map[string]validate.Pending{}
 	for _, d := range src.CSV.Review.Warned {
-		if d.Kind == doubt.Spelling || len(kept) == most { // those quote values
+		if d.Kind == validate.Spelling || len(kept) == most { // those quote values
 			continue
 		}
 		d.Cure = ""
@@ -267,7 +267,7 @@ func (s *Store) doubts() (all []string) {
 // memory only, and ends with any erasure.
 type stream struct {
 	mu      sync.Mutex
-	past    map[string]*doubt.Past
+	past    map[string]*validate.Past
 	recent  map[string][]float64 // replaced, never changed
 	imports int                  // number of them when past was read
 	left    int                  // rows until it is read again
@@ -275,7 +275,7 @@ type stream struct {
 }
 
 // reviewBatch returns the review for a batch.
-func (s *Store) reviewBatch() *doubt.Review {
+func (s *Store) reviewBatch() *validate.Review {
 	sn, m := s.Snapshot(), &s.stream
 	defer sn.Close()
 	m.mu.Lock()
@@ -289,7 +289,7 @@ func (s *Store) reviewBatch() *doubt.Review {
 		}
 		m.stop = sn.AfterErase(m.forget)
 	}
-	return &doubt.Review{Past: m.past, Recent: m.recent}
+	return &validate.Review{Past: m.past, Recent: m.recent}
 }
 
 // outdate makes the next batch read the past again.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 )
@@ -57,7 +57,7 @@ func (f *till) passes(file string, asIs bool) Imported {
 func (f *till) refuses(file, want string) {
 	f.t.Helper()
 	before := f.named("t").Revision()
-	if _, err := f.take(file, false); !errors.Is(err, doubt.ErrDoubt) ||
+	if _, err := f.take(file, false); !errors.Is(err, validate.ErrDoubt) ||
 		!strings.Contains(err.Error(), want) || f.named("t").Revision() != before {
 		f.t.Fatalf("%v, want %q and no change", err, want)
 	}

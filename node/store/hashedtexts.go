@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"

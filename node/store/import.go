@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/importlog"
 	"choir.example/internal/errkind"
-	"choir.example/internal/format"
-	"choir.example/internal/importlog"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 )

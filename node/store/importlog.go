@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 )
 
 // importLogName is the value with the table's importlog.Record. It is small enough for the

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	"choir.example/model/data"
 )
 

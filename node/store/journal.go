@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"choir.example/internal/errkind"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"

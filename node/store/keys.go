@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/errkind"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"

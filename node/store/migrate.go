@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 
 	"go.etcd.io/bbolt"

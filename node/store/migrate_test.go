@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"

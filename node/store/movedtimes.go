@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/doubt"
-	"choir.example/internal/format"
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
 
@@ -85,13 +85,13 @@ func (m *movedTimes) see(n int, before, after data.Row) {
 
 // doubtKey returns a doubt if the file gives other times to most rows that it replaces. A file that
 // leaves more rows as they are has a sound key, and only corrects some. Its line is that of news.
-func (u *upsert) doubtKey() []doubt.Doubt {
+func (u *upsert) doubtKey() []validate.Doubt {
 	m := &u.moved
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
 		return nil
 	}
 	if m.swapped == m.rows {
-		return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
+		return []validate.Doubt{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
 			What: fmt.Sprintf("the file swaps day and month in %s", format.Count(m.rows, "stored row")),
 			Cure: "say with --dates how it is written"}}
 	}
@@ -99,7 +99,7 @@ func (u *upsert) doubtKey() []doubt.Doubt {
 	if m.rows == 1 {
 		have = "has"
 	}
-	return []doubt.Doubt{{Kind: doubt.Keys, Level: doubt.Likely, Column: m.column, Line: m.first + 1,
+	return []validate.Doubt{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
 		What: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key (%s) may "+
 			"be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have, key),
 		Cure: "if its times or the stored ones are local times that name no zone, say which with " +

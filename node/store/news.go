@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/sorter"
 )
@@ -14,7 +14,7 @@ import (
 type news []newsColumn
 
 type newsColumn struct {
-	doubt.News
+	validate.News
 	name  string
 	at    int  // its place in a row
 	pixel bool // of an image
@@ -42,7 +42,7 @@ func (all news) replace(n int, before, after data.Row) {
 }
 
 // judge returns the doubts about the news. As in a whole file, pixels count only if most are odd.
-func (all news) judge(review *doubt.Review, asIs bool) (found []doubt.Doubt) {
+func (all news) judge(review *validate.Review, asIs bool) (found []validate.Doubt) {
 	judgePixels := len(review.Held) > 0 || all.mostPixelsAreOdd(review.Past)
 	for i := range all {
 		if all[i].pixel && !judgePixels {
@@ -55,8 +55,8 @@ func (all news) judge(review *doubt.Review, asIs bool) (found []doubt.Doubt) {
 	return found
 }
 
-func (all news) mostPixelsAreOdd(past map[string]*doubt.Past) bool {
-	trial, pixels, odd := doubt.Review{Past: past}, 0, 0
+func (all news) mostPixelsAreOdd(past map[string]*validate.Past) bool {
+	trial, pixels, odd := validate.Review{Past: past}, 0, 0
 	for i := range all {
 		if all[i].pixel {
 			pixels++
@@ -77,7 +77,7 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 	if review == nil {
 		return nil
 	}
-	var all []doubt.Doubt
+	var all []validate.Doubt
 	if u := f.keyed; u != nil {
 		all = u.doubtKey()
 		if !u.mostlyNew() {
@@ -93,7 +93,7 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 			all[i].Part, all[i].Line = (*place)(d.Line)
 		}
 	}
-	own := doubt.Review{Strict: review.Strict}
+	own := validate.Review{Strict: review.Strict}
 	warnings, err := own.Decide(f.src.Name, all, asIs)
 	review.Warned = append(review.Warned, own.Warned...)
 	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
@@ -101,7 +101,7 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 }
 
 // findLines turns the numbers of rows in doubts about news into lines of the file.
-func (u *upsert) findLines(all []doubt.Doubt) error {
+func (u *upsert) findLines(all []validate.Doubt) error {
 	if len(all) == 0 {
 		return nil
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/overlap"

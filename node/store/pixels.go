@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
+	"choir.example/internal/encoding/canon"
 )
 
 // formPixels stands for all columns of an image at once. Their number follows, and then the pixels

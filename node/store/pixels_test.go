@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )

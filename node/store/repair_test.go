@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"

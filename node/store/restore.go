@@ -11,7 +11,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )

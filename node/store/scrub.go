@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 
 	"go.etcd.io/bbolt"
 )

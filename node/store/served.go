@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 )
 

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/model/data"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/errkind"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )

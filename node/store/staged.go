@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"

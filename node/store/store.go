@@ -18,7 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/encoding/canon"
 	"choir.example/model/data"
 )
 

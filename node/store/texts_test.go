@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/textvalue"
-	"choir.example/internal/vectorcache"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectorcache"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 

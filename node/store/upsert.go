@@ -9,9 +9,9 @@ import (
 	"sort"
 	"strings"
 
-	"choir.example/internal/doubt"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
@@ -38,8 +38,8 @@ type upsert struct {
 	index     *keyIndex // nil before match
 	absences  absences
 	moved     movedTimes
-	news      news          // nil for a batch
-	review    *doubt.Review // of the arriving rows; may be nil
+	news      news             // nil for a batch
+	review    *validate.Review // of the arriving rows; may be nil
 
 	corrections corrections // zero before match
 
@@ -163,8 +163,8 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 
 // repeatCure says what to do about keys that repeat. A further column would hide rounded ones.
 func (u *upsert) repeatCure() string {
-	for _, d := range cmp.Or(u.review, &doubt.Review{}).Warned {
-		if d.Kind == doubt.Rounded && slices.Contains(u.index.Columns, d.Column) {
+	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
+		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
 			return fmt.Sprintf("column %s: %s; %s", d.Column, d.What, d.Cure)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // value is some bytes that the store keeps under a name, beside its rows. A change writes values

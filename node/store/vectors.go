@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/textvalue"
-	"choir.example/internal/vectorcache"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectorcache"
 )
 
 // A text's vector reveals the text, so cached vectors lie in the store, and go with their rows.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/placeholder"
+	"choir.example/internal/data/placeholder"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )

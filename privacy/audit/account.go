@@ -4,7 +4,7 @@ import (
 	"sort"
 	"time"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/dp"
 )
 

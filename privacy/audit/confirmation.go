@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 )
 

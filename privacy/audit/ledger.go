@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/dp"
 )

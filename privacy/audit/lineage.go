@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/dp"
 )
 

@@ -13,7 +13,7 @@ package audit
 import (
 	"fmt"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // Record is one leaf of the log.

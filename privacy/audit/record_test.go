@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // dig returns a digest that repeats one byte.

@@ -3,7 +3,7 @@ package audit
 import (
 	"fmt"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // Domains of signatures over the encodings in this package.

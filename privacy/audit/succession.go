@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/dp"
 	"choir.example/privacy/seal"
 )

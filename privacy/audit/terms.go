@@ -9,8 +9,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/dp"
 )
 

@@ -3,7 +3,7 @@ package audit
 import (
 	"bytes"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // visitor receives each field of a value in the order of its encoding. One description thus serves

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/seal"
 )
 

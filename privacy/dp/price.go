@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"sort"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 )
 
 const (

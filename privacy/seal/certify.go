@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // issuerExtension marks an issuing certificate, which may only certify nodes. It is critical, so

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // Credential is a certificate chain, leaf first and without the root, with its private key.

@@ -8,7 +8,7 @@ import (
 	"hash"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // ErrRecipient is returned if an envelope is not for the key that should open it, or was sealed to

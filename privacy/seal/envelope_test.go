@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/testutil/tier"
 
 	"filippo.io/age"

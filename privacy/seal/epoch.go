@@ -4,7 +4,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 
 	"filippo.io/age"
 )

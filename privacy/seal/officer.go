@@ -6,7 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // An officer's certificate is not enough: the federation must also know the officer's key, from its

@@ -8,7 +8,7 @@ import (
 	"hash"
 	"io"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 
 	"filippo.io/age"
 )

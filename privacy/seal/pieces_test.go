@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 func twoEpochKeys(t testing.TB) (ours, other *EpochKey) {

@@ -6,7 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 
 	"filippo.io/age"
 )

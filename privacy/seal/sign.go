@@ -3,7 +3,7 @@ package seal
 import (
 	"crypto/ed25519"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // signed returns the signed message: the domain with its length, followed by msg. Messages of

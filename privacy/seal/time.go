@@ -3,7 +3,7 @@ package seal
 import (
 	"crypto/ed25519"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 const domainTime = "choir/time/v1"

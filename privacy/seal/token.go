@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/errkind"
 )
 

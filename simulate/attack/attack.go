@@ -22,8 +22,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 )
 
 // Attack is what all liars of a fleet do together. It keeps nothing from round to round.

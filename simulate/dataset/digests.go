@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
 	"choir.example/model/data"
 )
 
@@ -27,13 +27,13 @@ func (e entry) publishedDigests(s DataSettings) (map[string]string, error) {
 		}
 		paths = append(paths, filepath.Join(s.Path, name))
 	}
-	if e.files == nil && s.Schema == "" && inputs.IsFile(s.Path) {
+	if e.files == nil && s.Schema == "" && filedigest.IsFile(s.Path) {
 		paths = []string{s.Path}
 	}
 	if paths == nil {
 		return nil, nil
 	}
-	digest, err := inputs.Digest(func(w io.Writer) error {
+	digest, err := filedigest.Digest(func(w io.Writer) error {
 		for _, path := range paths {
 			n, err := copyUnzipped(w, path)
 			if err != nil {
@@ -43,7 +43,7 @@ func (e entry) publishedDigests(s DataSettings) (map[string]string, error) {
 		}
 		return nil
 	})
-	return map[string]string{inputs.Data: digest}, err
+	return map[string]string{filedigest.Data: digest}, err
 }
 
 // copyUnzipped copies a file, and decompresses gzip.
@@ -76,13 +76,13 @@ func fileDigests(s DataSettings, schema *data.Schema) map[string]string {
 			c.Encoder, c.Digest, c.Dim = "", "", 0
 		}
 	}
-	digests[inputs.Schema] = inputs.Bytes(plain.Encode())
+	digests[filedigest.Schema] = filedigest.Bytes(plain.Encode())
 	if encoders != "" {
-		digests[inputs.Encoder] = inputs.Bytes([]byte(encoders))
+		digests[filedigest.Encoder] = filedigest.Bytes([]byte(encoders))
 	}
-	for key, path := range map[string]string{inputs.Data: s.Path, inputs.Test: s.Test} {
-		if inputs.IsFile(path) && schema.ImageInput() == "" {
-			digests[key], _ = inputs.File(path) // reading the rows reports the error
+	for key, path := range map[string]string{filedigest.Data: s.Path, filedigest.Test: s.Test} {
+		if filedigest.IsFile(path) && schema.ImageInput() == "" {
+			digests[key], _ = filedigest.File(path) // reading the rows reports the error
 		}
 	}
 	return digests
@@ -95,13 +95,13 @@ func (r *rowsWithOwners) addRowDigests(digests map[string]string) {
 		if rows == nil || digests[key] != "" {
 			return
 		}
-		digests[key], _ = inputs.Digest(func(w io.Writer) error { // numbers always encode
+		digests[key], _ = filedigest.Digest(func(w io.Writer) error { // numbers always encode
 			for _, row := range rows {
 				_ = binary.Write(w, binary.LittleEndian, []float64(row))
 			}
 			return binary.Write(w, binary.LittleEndian, owners)
 		})
 	}
-	add(inputs.Data, r.all, r.owners[:split])
-	add(inputs.Test, r.test, r.owners[split:])
+	add(filedigest.Data, r.all, r.owners[:split])
+	add(filedigest.Test, r.test, r.owners[split:])
 }

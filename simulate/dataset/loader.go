@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/data"
 )
 

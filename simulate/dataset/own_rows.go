@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/data"
 )
 

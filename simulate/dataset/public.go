@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 )

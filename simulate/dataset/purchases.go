@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/data"
 )
 

@@ -6,8 +6,8 @@ import (
 	"runtime"
 	"slices"
 
-	"choir.example/internal/baseline"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"

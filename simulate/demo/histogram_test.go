@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

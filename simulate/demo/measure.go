@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

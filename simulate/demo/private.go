@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/meanratio"
 	"choir.example/simulate/federation"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
-	"choir.example/internal/plot"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/plot"
 )
 
 //go:embed report.html

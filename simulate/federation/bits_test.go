@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/intcodec/entropy"
+	"choir.example/internal/encoding/entropy"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/node"

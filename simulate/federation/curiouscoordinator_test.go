@@ -10,9 +10,9 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -152,7 +152,7 @@ func (c *curious) ledgers() map[string]*ledger {
 }
 
 // open calls found with each sum that an attempt's messages give.
-func (c *curious) open(h *heard, round encoding.Round, found func([]string, figures)) {
+func (c *curious) open(h *heard, round updatecodec.Round, found func([]string, figures)) {
 	var sharers []secagg.Set
 	for _, shares := range h.shares {
 		sharers = append(sharers, shares.Senders())
@@ -189,7 +189,7 @@ func (c *curious) open(h *heard, round encoding.Round, found func([]string, figu
 }
 
 // figuresOf returns what a sum says about rows. Gradients are left out.
-func figuresOf(round encoding.Round, sum *fedavg.Sum) figures {
+func figuresOf(round updatecodec.Round, sum *fedavg.Sum) figures {
 	all := figures{}
 	if round.Shape.Review != nil {
 		all["review"] = sum.Scalars[:3*review.Bands] // the rows by age, which repeat

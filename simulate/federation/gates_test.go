@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"

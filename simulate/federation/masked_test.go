@@ -13,8 +13,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/present/jobwatch"
 	"choir.example/internal/rpc"
+	"choir.example/internal/rpc/jobwatch"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"

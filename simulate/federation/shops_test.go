@@ -11,7 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	wait "choir.example/internal/pause"
+	wait "choir.example/internal/platform/pause"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
 	"choir.example/model/data"

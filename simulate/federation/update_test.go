@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 )
 
 // Column gives each node the examples of one value of a column, such as a region, a user or a

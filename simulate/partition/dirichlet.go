@@ -5,7 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Dirichlet deals the examples of each label in shares drawn from Dir(Alpha) (Hsu et al. 2019; in

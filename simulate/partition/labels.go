@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Labels gives every node examples of exactly Each labels (Li et al. 2022, §4.1, #C = k). Node i

@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Noise deals examples as IID does, but node i of n, counted from 1, sees them with Gaussian noise

@@ -16,7 +16,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Examples is what a partition knows of the examples.

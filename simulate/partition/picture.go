@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/plot"
+	"choir.example/internal/present/plot"
 )
 
 // Picture shows which node has which examples. Its JSON form is part of results.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // QuantityDirichlet deals random examples in amounts drawn from Dir(Alpha) (Li et al. 2022, §4.3, q

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 )
 
 // Settings name a partition and its parameters, as experiment files write them. The zero value of a

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Shards sorts the examples by label, cuts them into shards of equal size, and gives Each random

@@ -3,7 +3,7 @@ package recount
 import (
 	"sync"
 
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -40,7 +40,7 @@ func (k *Collector) Update(spec *choirv1.JobSpec) {
 
 // Holding keeps the plain payload of an update that a node is about to mask.
 func (k *Collector) Holding(job string, round uint64, number uint32, payload []byte) {
-	h, _, _ := encoding.ReadHeader(payload) // after an error Recount misses the update
+	h, _, _ := updatecodec.ReadHeader(payload) // after an error Recount misses the update
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	a := attempt{job, round, number}

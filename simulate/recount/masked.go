@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -53,7 +53,7 @@ func (k *Collector) maskedSum(a attempt, r *round, held []Held) (*fedavg.Sum, in
 // survivors, in the same encoding without masks. leftOut is the number of receipts in other groups.
 // ahead has updates that stand for the announcements of some other members; it may be nil.
 func (k *Collector) unmasked(
-	a attempt, r *groups, held []Held, ahead map[string]*encoding.Held,
+	a attempt, r *groups, held []Held, ahead map[string]*updatecodec.Held,
 ) (_ *fedavg.Sum, leftOut int, _ error) {
 	if err := r.check(); err != nil {
 		return nil, 0, err
@@ -76,7 +76,7 @@ func (k *Collector) unmasked(
 			return nil, 0, fmt.Errorf("group %d confirmed the survivors %b, receipts are held by %b",
 				number, confirmed, survivors)
 		}
-		var summed []*encoding.Held
+		var summed []*updatecodec.Held
 		var weights []uint64
 		for _, name := range members[g] {
 			weights = append(weights, updates[name].Weight())
@@ -106,11 +106,11 @@ func (k *Collector) unmasked(
 
 // addSets adds to a group's sum the evaluations of its whole sets.
 func (r *groups) addSets(
-	round encoding.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
-	updates map[string]*encoding.Held,
+	round updatecodec.Round, sum *fedavg.Sum, group int, survivors secagg.Set, members []string,
+	updates map[string]*updatecodec.Held,
 ) error {
 	for _, set := range r.fixed.Sets[group] {
-		var whole []*encoding.Held
+		var whole []*updatecodec.Held
 		for i := range (secagg.Set(set) & survivors).All() {
 			if u := updates[members[i]]; u.Validates() {
 				whole = append(whole, u)
@@ -145,8 +145,8 @@ func (r *groups) check() error {
 
 // updates returns the encoding of a round, and what its groups' members held.
 func (k *Collector) updates(
-	a attempt, r *groups, members []string, ahead map[string]*encoding.Held,
-) (round encoding.Round, updates map[string]*encoding.Held, err error) {
+	a attempt, r *groups, members []string, ahead map[string]*updatecodec.Held,
+) (round updatecodec.Round, updates map[string]*updatecodec.Held, err error) {
 	if len(k.jobs[a.job]) <= r.updated {
 		return round, nil, errors.New(
 			"it is masked, so only a Collector that knows the job and its updates can recount it")
@@ -160,7 +160,7 @@ func (k *Collector) updates(
 	round = job.Round(choirv1.RoundKind(r.opened.RoundKind), a.round, len(r.opened.Candidates))
 	round.Apart = r.fixed.InSets && !r.fixed.Whole
 	seed, heaviest := seeds.Derive("choir/round/v1", spec.Seed, a.job, a.round), uint64(1)
-	updates = map[string]*encoding.Held{}
+	updates = map[string]*updatecodec.Held{}
 	for _, name := range members {
 		if updates[name] = ahead[name]; updates[name] != nil {
 			heaviest = max(heaviest, updates[name].Weight())
@@ -204,7 +204,7 @@ func reviewing(job jobspec.Job, r *audit.RoundOpened, payloads map[string][]byte
 
 // evaluates reports whether a group sends evaluations: enough of any threshold of its sharers must
 // have validation rows.
-func (r *groups) evaluates(group int, members []string, updates map[string]*encoding.Held) bool {
+func (r *groups) evaluates(group int, members []string, updates map[string]*updatecodec.Held) bool {
 	terms := r.fixed.Groups[group]
 	sure := int64(terms.Threshold)
 	for i, name := range members {

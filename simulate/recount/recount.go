@@ -17,7 +17,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -194,7 +194,7 @@ func distinct(held []Held) []Held {
 // confirms.
 func (k *Collector) sum(a attempt, r *round, held []Held) (_ *fedavg.Sum, leftOut int, err error) {
 	for _, h := range held {
-		p, _, err := encoding.ReadHeader(h.Payload)
+		p, _, err := updatecodec.ReadHeader(h.Payload)
 		if err != nil {
 			return nil, 0, err
 		}

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/format"
-	"choir.example/internal/plot"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
+	"choir.example/internal/present/format"
 )
 
 // input is what a run read under a key of its experiment.
@@ -30,7 +30,7 @@ func inputNames(runs []Run) map[input]string {
 	byKey := map[string][]input{}
 	for i := range runs {
 		digests := runs[i].Result.Inputs
-		for key, path := range inputs.Paths(&runs[i].Experiment, digests) {
+		for key, path := range filedigest.Paths(&runs[i].Experiment, digests) {
 			in := input{key, digests[key], path}
 			if _, seen := names[in]; !seen {
 				names[in], byKey[key] = "", append(byKey[key], in)
@@ -98,11 +98,11 @@ func (r *Report) warnOfInputs() {
 	var versions []string
 	for _, s := range r.Setups {
 		for _, run := range s.Runs {
-			if run.Result.Inputs == nil && len(inputs.Paths(&run.Experiment, nil)) > 0 {
+			if run.Result.Inputs == nil && len(filedigest.Paths(&run.Experiment, nil)) > 0 {
 				unverified++
 			}
 			lacksSource = lacksSource || run.Result.Inputs != nil &&
-				inputs.LacksSource(run.Experiment.Trainer.Command, run.Result.Inputs)
+				filedigest.LacksSource(run.Experiment.Trainer.Command, run.Result.Inputs)
 			versions = append(versions, cmp.Or(run.Result.Version, "not recorded"))
 		}
 		if dirs := trainerDirs(s.Runs); len(dirs) > 1 {
@@ -118,7 +118,7 @@ func (r *Report) warnOfInputs() {
 				"and changes to them go unnoticed", format.Count(unverified, "run")))
 	}
 	if lacksSource {
-		r.doubts = append(r.doubts, inputs.NoSourceWarning)
+		r.doubts = append(r.doubts, filedigest.NoSourceWarning)
 	}
 	slices.Sort(versions)
 	if versions = slices.Compact(versions); len(versions) > 1 {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
 	"choir.example/simulate"
 )
 
@@ -23,7 +23,7 @@ func addOwnParts(own simulate.Own, values map[string]string) {
 		}
 		text := describe(reflect.ValueOf(&part).Elem(), map[reference]bool{})
 		if len(text) > longestPart {
-			text = fmt.Sprintf("%T@%.8s", part, inputs.Bytes([]byte(text)))
+			text = fmt.Sprintf("%T@%.8s", part, filedigest.Bytes([]byte(text)))
 		}
 		values[key] = text
 	}

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/format"
-	"choir.example/internal/plot"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/plot"
 )
 
 //go:embed page.html

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
 	"choir.example/simulate"
 )
 
@@ -22,7 +22,7 @@ type Published struct {
 // free has the keys that may differ from a built-in experiment without making its published numbers
 // irrelevant.
 var free = []string{"rounds", "evaluation.every", "evaluation.average", "evaluation.rounds_to",
-	"target.accuracy", "fidelity", inputs.Data}
+	"target.accuracy", "fidelity", filedigest.Data}
 
 // Expected returns the published numbers for the setup. There are some if it is a built-in
 // experiment, unchanged in everything that the numbers depend on.
@@ -38,7 +38,7 @@ func (s *Setup) Expected() []simulate.Expected {
 	if data.Path != "" {
 		b.Data = b.Data.At(data.Path)
 	}
-	values := flat(&b.Experiment, nil, inputs.Unnamed)
+	values := flat(&b.Experiment, nil, filedigest.Unnamed)
 	for _, key := range varyingKeys([]*Setup{{values: values}, s}) {
 		if !slices.Contains(free, key) {
 			return nil

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/inputs"
+	"choir.example/internal/data/filedigest"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )
@@ -115,7 +115,7 @@ func (s *Setup) Name() string { return s.Runs[0].Experiment.Name }
 func flat(
 	x *simulate.Experiment, digests map[string]string, name func(key, path string) string,
 ) map[string]string {
-	values, err := inputs.Settings(x, digests, name)
+	values, err := filedigest.Settings(x, digests, name)
 	if err != nil {
 		panic(err) // numbers and texts always encode
 	}

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/inputs"
-	"choir.example/internal/plot"
+	"choir.example/internal/data/filedigest"
+	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 )
@@ -383,7 +383,7 @@ func TestLabelsOfStrategies(t *testing.T) {
 			x := simulate.Experiment{Name: "x"}
 			x.Strategy = s
 			r.Setups = append(r.Setups, &Setup{Runs: []Run{{Experiment: x}},
-				values: flat(&x, nil, inputs.Unnamed)})
+				values: flat(&x, nil, filedigest.Unnamed)})
 		}
 		r.name()
 		if got := r.Setups[0].Label + ", " + r.Setups[1].Label; got != want {

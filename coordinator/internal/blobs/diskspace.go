@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 )
 
 // diskSpace remembers whether the disk accepted the last blob.

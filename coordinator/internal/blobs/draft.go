@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/privacy/seal"
 )
 

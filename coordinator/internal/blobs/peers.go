@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"

@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"

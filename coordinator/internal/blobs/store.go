@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

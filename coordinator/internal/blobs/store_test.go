@@ -21,7 +21,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/tasks"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 

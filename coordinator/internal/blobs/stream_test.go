@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/testutil/tier"
 	choirv1 "choir.example/proto/choir/v1"
 )

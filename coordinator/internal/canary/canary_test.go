@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/metrics/latency"
+	"choir.example/internal/telemetry/latency"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

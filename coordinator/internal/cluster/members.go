@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/pause"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/platform/pause"
 
 	"github.com/hashicorp/memberlist"
 )

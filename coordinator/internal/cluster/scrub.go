@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"

@@ -19,7 +19,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -67,7 +67,7 @@ type Round struct {
 	State *state.State // has the keys of the nodes
 	Job   string
 	Round *state.Round
-	Adder encoding.Adder // checks the payload's shape
+	Adder updatecodec.Adder // checks the payload's shape
 }
 
 // Open deletes what an earlier process left in the spool.
@@ -106,7 +106,7 @@ func (in *Intake) Receive(
 
 // envelopeLimit returns the largest envelope that a round accepts: its largest payload, with room
 // for signatures and age's framing.
-func (in *Intake) envelopeLimit(adder encoding.Adder) int64 {
+func (in *Intake) envelopeLimit(adder updatecodec.Adder) int64 {
 	n := adder.Limit() + 4<<10
 	return min(n+n/256, in.cfg.MaxBytes)
 }

@@ -20,7 +20,7 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -53,7 +53,7 @@ func withIntake(t *testing.T, test func(*testing.T, *testIntake)) {
 		in.round = Round{
 			State: &state.State{Cluster: "test", Nodes: map[string]state.Node{}}, Job: "job",
 			Round: &state.Round{Number: 2, Attempt: 1, Plan: state.Digest{1}, Model: state.Digest{2}},
-			Adder: encoding.Plain(fedavg.Shape{Vectors: []int{3}, WeightCap: 10}),
+			Adder: updatecodec.Plain(fedavg.Shape{Vectors: []int{3}, WeightCap: 10}),
 		}
 		for _, node := range []string{"a", "b"} {
 			public, key, err := ed25519.GenerateKey(rand.Reader)

@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync"
 
-	"choir.example/internal/quality"
+	"choir.example/internal/eval/livequality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -18,22 +18,22 @@ type Assessments struct {
 
 type assessed struct {
 	inputs uint64 // their hash
-	quality.Assessment
+	livequality.Assessment
 }
 
 // NewAssessments returns an empty cache.
 func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed()} }
 
-// of is quality.Assess. Callers share the result, and must not change it.
+// of is livequality.Assess. Callers share the result, and must not change it.
 func (c *Assessments) of(
-	model string, metric *choirv1.Figure, promised bool, today uint32, nodes []quality.Series,
-) quality.Assessment {
+	model string, metric *choirv1.Figure, promised bool, today uint32, nodes []livequality.Series,
+) livequality.Assessment {
 	var h maphash.Hash
 	h.SetSeed(c.seed)
 	maphash.WriteComparable(&h, [...]any{metric.Key, metric.Millionths, promised, today})
 	for _, n := range nodes {
 		var figures struct {
-			days, rows, weights, values [quality.MostFigures]uint32
+			days, rows, weights, values [livequality.MostFigures]uint32
 		}
 		copy(figures.days[:], n.Told.Days)
 		copy(figures.rows[:], n.Told.Rows)
@@ -48,7 +48,7 @@ func (c *Assessments) of(
 	if last, ok := last.(assessed); ok && last.inputs == h.Sum64() {
 		return last.Assessment
 	}
-	found := quality.Assess(metric, promised, today, nodes)
+	found := livequality.Assess(metric, promised, today, nodes)
 	c.byModel.Store(model, assessed{h.Sum64(), found})
 	return found
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/format"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -45,7 +45,7 @@ func (a *assessor) checkColumns() {
 			}
 		}
 		for _, c := range n.Report.GetOddColumns() {
-			old := c.SinceDay > 0 && quality.DayOf(a.Now) > c.SinceDay+oddDays
+			old := c.SinceDay > 0 && livequality.DayOf(a.Now) > c.SinceDay+oddDays
 			if model, ok := watched[c.Job]; ok && !old {
 				note(n, c.Column, model, c.Job, c.How)
 			}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/format"
-	"choir.example/internal/job/review"
-	"choir.example/internal/present/fit"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/present/schemafit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -104,15 +104,15 @@ func uncovered(r *review.Review) string {
 	for _, n := range r.Rows {
 		rows += n
 	}
-	var columns []fit.Column
+	var columns []schemafit.Column
 	for _, c := range r.Columns {
 		if c.LeftOutRows+c.LeftOutValues >= max(leastUncovered, rows/uncoveredOneIn) {
-			columns = append(columns, fit.Column{Name: c.Name, Rows: c.LeftOutRows,
+			columns = append(columns, schemafit.Column{Name: c.Name, Rows: c.LeftOutRows,
 				Values: c.LeftOutValues})
 			leftOut = max(leftOut, c.LeftOutRows)
 		}
 	}
-	return fit.LeftOut(leftOut, columns)
+	return schemafit.LeftOut(leftOut, columns)
 }
 
 func (a *assessor) because(j *state.Job) string {

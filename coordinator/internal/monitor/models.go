@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
-	"choir.example/internal/quality"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -21,9 +21,9 @@ type modelView struct {
 	*choirv1.ModelOverview
 	release state.Release // version 0 if there is none
 	job     *state.Job    // that makes its next release, or else made the last; may be nil
-	series  []quality.Series
+	series  []livequality.Series
 	untold  tally // nodes that should have it and tell no figures, by reason
-	falls   []quality.Fall
+	falls   []livequality.Fall
 }
 
 // isUnmeasured reports whether the live figures are all of earlier releases.
@@ -123,7 +123,7 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 	told := n.Condition.GetModels()
 	for _, m := range told {
 		if v := views[m.Model]; v != nil && len(m.Days) > 0 {
-			v.series = append(v.series, quality.Series{Node: n.Name, Told: m})
+			v.series = append(v.series, livequality.Series{Node: n.Name, Told: m})
 			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
 				v.LiveRelease = max(v.LiveRelease, m.Release)
 			}
@@ -147,8 +147,8 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 		case at >= 0 && slices.ContainsFunc(told[at].Days, a.isRecent):
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
 			v.untold["it holds a protected release"]++
-		case at < 0 && len(told) == quality.MostModels:
-			v.untold[fmt.Sprintf("it tells of %d models at most", quality.MostModels)]++
+		case at < 0 && len(told) == livequality.MostModels:
+			v.untold[fmt.Sprintf("it tells of %d models at most", livequality.MostModels)]++
 		default:
 			v.untold[tooFewOutcomes]++
 		}
@@ -158,8 +158,8 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 // isRecent reports whether what a node saw on a day still stands for it. A day after tomorrow comes
 // from a clock that is ahead, and would never grow old.
 func (a *assessor) isRecent(day uint32) bool {
-	today := quality.DayOf(a.Now)
-	return day <= today+1 && day+quality.RecentDays > today
+	today := livequality.DayOf(a.Now)
+	return day <= today+1 && day+livequality.RecentDays > today
 }
 
 // measure adds the live quality to a view. It changes nothing else.
@@ -179,7 +179,7 @@ func (a *assessor) measure(v *modelView) {
 	if promise.GetKey() == metric.Key {
 		metric = promise
 	}
-	found := a.Assessments.of(v.Model, metric, metric == promise, quality.DayOf(a.Now), v.series)
+	found := a.Assessments.of(v.Model, metric, metric == promise, livequality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
 	v.Curve, v.falls, v.Blind = found.Curve, found.Falls, v.untold.String()
 	if v.Live == nil && v.Blind == "" {
@@ -207,7 +207,7 @@ func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.Rele
 	return points
 }
 
-func (a *assessor) addFall(v *modelView, fall quality.Fall) {
+func (a *assessor) addFall(v *modelView, fall livequality.Fall) {
 	c := &choirv1.Concern{Kind: overview.Quality, Critical: fall.Fleet, Model: v.Model,
 		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, fall.Text)}
 	if !fall.Fleet {

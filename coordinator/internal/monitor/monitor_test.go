@@ -11,10 +11,10 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
-	"choir.example/internal/quality"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -88,7 +88,7 @@ func (w *world) release(job string, ago time.Duration) *state.Release {
 func (w *world) enrol(name string) {
 	m := &choirv1.ModelCondition{Model: "buy", Metric: "auc"}
 	for i := range uint32(20) {
-		quality.AddFigure(m, quality.DayOf(w.Now)-20+i, quality.NewScore("auc", .8, 500, 100))
+		livequality.AddFigure(m, livequality.DayOf(w.Now)-20+i, livequality.NewScore("auc", .8, 500, 100))
 	}
 	w.Nodes = append(w.Nodes, Node{NodeStatus: &choirv1.NodeStatus{Name: name, Present: true,
 		LastContactMs: w.ago(0), CertificateExpiresMs: w.ago(-4 * day),
@@ -114,7 +114,7 @@ func fall(nodes ...Node) {
 func (w *world) drift(n Node, column string, ago time.Duration) {
 	m := n.Condition.Models[0]
 	m.Drifted = append(m.Drifted, &choirv1.DriftedColumn{Column: column, How: "higher",
-		Day: quality.DayOf(w.Now.Add(-ago))})
+		Day: livequality.DayOf(w.Now.Add(-ago))})
 }
 
 // block lets n0 refuse new releases of the given ages.
@@ -246,7 +246,7 @@ func TestOrdinaryLifeRaisesNoConcern(t *testing.T) {
 		"an old drift":        func(w *world) { w.drift(w.Nodes[0], "price", 10*day) },
 		"a shop that does differ": func(w *world) {
 			w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "price",
-				SinceDay: quality.DayOf(w.Now) - 31}}
+				SinceDay: livequality.DayOf(w.Now) - 31}}
 		},
 		"a clock was ahead": func(w *world) { w.drift(w.Nodes[0], "price", -400*day) },
 		"a mended import":   func(w *world) { w.Nodes[0].Condition.Tables[0].RefusedMs = w.ago(day) },

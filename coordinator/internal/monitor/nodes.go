@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/format"
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
-	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -126,7 +126,7 @@ func (a *assessor) checkImports(n Node, found troubles) {
 				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
 				cure: "mend the export and run choir data import on the node again; it says what is " +
 					"wrong, and when --as-is takes the file"})
-		case quality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
+		case livequality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
 			found.note(n, trouble{kind: overview.Import,
 				text: "imports into " + t.Table + " have stopped",
 				cure: "check the export, and the timer that runs choir data import on the node"})
@@ -139,7 +139,7 @@ func (a *assessor) checkImports(n Node, found troubles) {
 func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 	repeated := t.Refusal == string(importlog.ImportedBefore) &&
 		t.RefusedMs-t.ImportedMs < (day/2).Milliseconds()
-	old := t.ArrivedMs > t.RefusedMs && a.since(t.RefusedMs) > quality.RecentDays*day
+	old := t.ArrivedMs > t.RefusedMs && a.since(t.RefusedMs) > livequality.RecentDays*day
 	return t.StillRefused && !repeated && !old
 }
 

@@ -6,8 +6,8 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
-	"choir.example/internal/format"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/model/task"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/protocol"
-	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
@@ -52,7 +52,7 @@ func cleaned(encoded []byte) Condition {
 }
 
 func encodeClean(told *choirv1.Condition) []byte {
-	encoded, _ := proto.Marshal(quality.Clean(told)) // its texts are valid UTF-8
+	encoded, _ := proto.Marshal(livequality.Clean(told)) // its texts are valid UTF-8
 	return encoded
 }
 

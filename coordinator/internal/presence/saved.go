@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/disk"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/sealedfile"
 	choirv1 "choir.example/proto/choir/v1"
 )

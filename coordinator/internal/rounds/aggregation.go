@@ -9,8 +9,8 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -145,11 +145,11 @@ func (rs *Rounds) merge(
 			return err
 		}
 	}
-	sum, err := rs.addBatches(ctx, s, r, encoding.Plain(shape), r.Batches, own, each)
+	sum, err := rs.addBatches(ctx, s, r, updatecodec.Plain(shape), r.Batches, own, each)
 	if err != nil {
 		return nil, &abandonError{err.Error()}
 	}
-	all.sum = encoding.PlainSum(sum)
+	all.sum = updatecodec.PlainSum(sum)
 	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
 }
@@ -157,10 +157,10 @@ func (rs *Rounds) merge(
 // adder returns what checks and adds the updates of a round that takes them.
 func (rs *Rounds) adder(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
-) (encoding.Adder, error) {
+) (updatecodec.Adder, error) {
 	if r.Masks != nil {
 		return rs.setupOf(s, j.Name, r).masked(ctx, r)
 	}
 	shape, err := rs.Shape(j, r)
-	return encoding.Plain(shape), err
+	return updatecodec.Plain(shape), err
 }

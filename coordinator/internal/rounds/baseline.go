@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )

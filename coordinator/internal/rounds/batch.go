@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"choir.example/coordinator/internal/intake"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/seal"
 )
 
@@ -34,7 +34,7 @@ type batchBody struct {
 // newBatchBody returns the smaller form that the epoch recipients of all voters can open.
 // sumSize is the size of the sum's encoding. each says that the algorithm needs each update.
 func newBatchBody(
-	updates []*intake.Update, sum encoding.Sum, sumSize int64, each bool, recipients []string,
+	updates []*intake.Update, sum updatecodec.Sum, sumSize int64, each bool, recipients []string,
 ) batchBody {
 	switch size, open := envelopesSize(updates, recipients); {
 	case open && (each || size <= sumSize):

@@ -7,8 +7,8 @@ import (
 	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/seal"
 )
 
@@ -19,8 +19,8 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum := encoding.Plain(fedavg.Shape{Vectors: []int{1000}}).NewSum()
-	_, size := encoding.Digest(sum)
+	sum := updatecodec.Plain(fedavg.Shape{Vectors: []int{1000}}).NewSum()
+	_, size := updatecodec.Digest(sum)
 	withOpenRound(t, func(t *testing.T, l *testLeader, r *state.Round) {
 		payload := l.payload(r, "a", l.update(r, 1, 1000))
 		stream, h := l.seal(r, "a", payload)
@@ -53,7 +53,7 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 				if c.each {
 					want = append([]byte{1}, append(varint(int64(len(payload))), payload...)...)
 				} else {
-					want = encoding.PlainSum(sum).Encode()
+					want = updatecodec.PlainSum(sum).Encode()
 				}
 			}
 			if form != uint64(c.form) || !bytes.Equal(got, want) || r.Close() != nil {

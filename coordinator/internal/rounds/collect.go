@@ -10,7 +10,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 
 	"golang.org/x/sync/errgroup"
@@ -22,7 +22,7 @@ import (
 type Collector struct {
 	rounds *Rounds
 	key    attempt.ID
-	adder  encoding.Adder
+	adder  updatecodec.Adder
 	each   bool          // batches keep each update, not their sum
 	queue  intake.Slots  // for verified updates; more wait in the spool
 	busy   chan struct{} // is full while it holds a sum
@@ -37,7 +37,7 @@ type Collector struct {
 }
 
 // Collector returns this coordinator's collector for an attempt. It starts one if there is none.
-func (rs *Rounds) Collector(key attempt.ID, adder encoding.Adder, each bool) *Collector {
+func (rs *Rounds) Collector(key attempt.ID, adder updatecodec.Adder, each bool) *Collector {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if k, ok := rs.collectors[key]; ok {

@@ -12,7 +12,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -76,7 +76,7 @@ func (k *Collector) underWay() bool {
 func (k *Collector) stale() error { return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale) }
 
 // addUp adds the updates of a batch to a sum, one after the other.
-func (k *Collector) addUp(ctx context.Context, sum encoding.Sum, batch []*intake.Update) error {
+func (k *Collector) addUp(ctx context.Context, sum updatecodec.Sum, batch []*intake.Update) error {
 	for _, u := range batch {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -104,9 +104,9 @@ func (k *Collector) equivocation(u *intake.Update) {
 // propose proposes one batch until its outcome is known. It returns the batch's blob and the digest
 // of its sum.
 func (k *Collector) propose(
-	ctx context.Context, batch []*intake.Update, sum encoding.Sum,
+	ctx context.Context, batch []*intake.Update, sum updatecodec.Sum,
 ) (id, digest state.Digest, err error) {
-	digest, size := encoding.Digest(sum)
+	digest, size := updatecodec.Digest(sum)
 	s := k.rounds.Replica.State()
 	r := k.key.In(s)
 	if r == nil || r.Over() {

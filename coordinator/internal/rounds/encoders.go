@@ -11,12 +11,12 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
-	"choir.example/internal/encoder"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/data/textvalue"
 	"choir.example/internal/errkind"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/textencoder"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -61,7 +61,7 @@ func (rs *Rounds) CheckEncoders(ctx context.Context, spec *choirv1.JobSpec) erro
 // HoldEncoder verifies an encoder that some coordinator has, brings it to a majority, and returns
 // the length of its vectors.
 func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, err error) {
-	err = rs.withEncoder(ctx, id, func(e *encoder.Encoder) error {
+	err = rs.withEncoder(ctx, id, func(e *textencoder.Encoder) error {
 		dim = e.Width()
 		return nil
 	})
@@ -73,7 +73,7 @@ func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, er
 
 // withEncoder reads an encoder into memory for one call of use.
 func (rs *Rounds) withEncoder(
-	ctx context.Context, id state.Digest, use func(*encoder.Encoder) error,
+	ctx context.Context, id state.Digest, use func(*textencoder.Encoder) error,
 ) error {
 	size := 0
 	defer func() { memory.Release(size) }()
@@ -82,7 +82,7 @@ func (rs *Rounds) withEncoder(
 		return err
 	}
 	size = len(file)
-	e, err := encoder.Open(file)
+	e, err := textencoder.Open(file)
 	if err != nil {
 		return errkind.Of(err, ErrEncoder)
 	}
@@ -175,7 +175,7 @@ func (rs *Rounds) putColumn(
 			lacking = append(lacking, i)
 		}
 	}
-	err := rs.encode(ctx, e, lacking, func(with *encoder.Encoder, i int) {
+	err := rs.encode(ctx, e, lacking, func(with *textencoder.Encoder, i int) {
 		known.byRow[i], _ = with.Round(textvalue.TextOf(rows[i][from:to]))
 	})
 	for i, vector := range known.byRow {
@@ -188,13 +188,13 @@ func (rs *Rounds) putColumn(
 
 // encode calls one for some rows, on half of the processors.
 func (rs *Rounds) encode(
-	ctx context.Context, e jobspec.Encoder, rows []int, one func(with *encoder.Encoder, row int),
+	ctx context.Context, e jobspec.Encoder, rows []int, one func(with *textencoder.Encoder, row int),
 ) error {
 	if len(rows) == 0 {
 		return nil
 	}
 	rs.Config.Log.Info("encoding public texts", "encoder", e.Name, "texts", len(rows))
-	err := rs.withEncoder(ctx, e.Blob, func(with *encoder.Encoder) error {
+	err := rs.withEncoder(ctx, e.Blob, func(with *textencoder.Encoder) error {
 		var group errgroup.Group
 		group.SetLimit(max(runtime.GOMAXPROCS(0)/2, 1))
 		for i := 0; i < len(rows) && ctx.Err() == nil; i++ {

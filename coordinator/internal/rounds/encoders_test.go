@@ -11,12 +11,12 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/encoder/encodertest"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

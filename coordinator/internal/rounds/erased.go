@@ -3,7 +3,7 @@ package rounds
 import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
 )
 

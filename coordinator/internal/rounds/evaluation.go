@@ -9,14 +9,14 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval/gate"
+	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/meanratio"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/trainermetrics"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -36,9 +36,9 @@ func published(sum *fedavg.Sum, i int, least int64) *choirv1.EvaluationSum {
 }
 
 // publishedMetrics returns the means of the trainers' own metrics, each under the same condition.
-func publishedMetrics(sums []reported.Metric, least int64) (means []*choirv1.Figure) {
+func publishedMetrics(sums []trainermetrics.Metric, least int64) (means []*choirv1.Figure) {
 	for _, m := range sums {
-		if m.Nodes >= least && len(means) < reported.MostInUpdate {
+		if m.Nodes >= least && len(means) < trainermetrics.MostInUpdate {
 			means = append(means, &choirv1.Figure{Key: m.Name, Millionths: m.Millionths()})
 		}
 	}
@@ -80,7 +80,7 @@ func (rs *Rounds) evaluatePublic(
 		if err != nil {
 			return &abandonError{err.Error()}
 		}
-		v.Evaluation = evaluationSum(0, encoding.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
+		v.Evaluation = evaluationSum(0, updatecodec.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
 		if i%n == 0 {
 			full = heard
 		} else if i < distances.Candidates() {

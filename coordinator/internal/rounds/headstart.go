@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/intake"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 )
 
@@ -15,7 +15,7 @@ import (
 
 // headStart is the sum of the first updates of the next batch. Its collector is busy meanwhile.
 type headStart struct {
-	sum   encoding.Sum
+	sum   updatecodec.Sum
 	added []*intake.Update
 	stuck bool // an update could not be added; commit finds that again, and reports it
 }
@@ -29,7 +29,7 @@ func (k *Collector) addAhead(ctx context.Context, h *headStart) bool {
 		next = append(next, k.pending[i])
 	}
 	k.mu.Unlock()
-	if next == nil || h.stuck || !encoding.IsPlain(k.adder) {
+	if next == nil || h.stuck || !updatecodec.IsPlain(k.adder) {
 		return false
 	}
 	if h.sum == nil {

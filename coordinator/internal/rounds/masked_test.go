@@ -9,8 +9,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -20,13 +20,13 @@ import (
 type member struct {
 	name     string
 	node     *secagg.Node
-	held     *encoding.Held
+	held     *updatecodec.Held
 	prepared *secagg.Prepared
 	message  []byte // for the present step
 }
 
 // maskedRound submits a masked job, and returns its open attempt and the cohort's members.
-func (l *testLeader) maskedRound(nodes string) (*state.Round, encoding.Round, []*member) {
+func (l *testLeader) maskedRound(nodes string) (*state.Round, updatecodec.Round, []*member) {
 	spec := l.trainingJob(1, fedavg.Settings{Privacy: fedavg.Privacy{Updates: fedavg.UpdatesMasked}})
 	spec.MinimumCohort = 3
 	l.arrive(nodes)
@@ -42,7 +42,7 @@ func (l *testLeader) maskedRound(nodes string) (*state.Round, encoding.Round, []
 		l.must(err)
 		m.node, err = secagg.NewNode(secagg.Config{Key: l.nodes[name], Weight: m.held.Weight(),
 			Work: jobspec.WorkDigest(TaskOf(l.Replica.State(), l.job(), r)),
-			Job:  encoding.Terms(p.Masks())}, rand.Reader)
+			Job:  updatecodec.Terms(p.Masks())}, rand.Reader)
 		l.must(err)
 		m.message = m.node.Keys()
 		members = append(members, m)
@@ -127,7 +127,7 @@ func TestMaskedRoundSurvivesLeadersAndADropout(t *testing.T) {
 				l.prepareNext(r, step, members)
 			}
 		}
-		var held []*encoding.Held
+		var held []*updatecodec.Held
 		for _, m := range members {
 			held = append(held, m.held)
 		}

@@ -12,8 +12,8 @@ import (
 	"choir.example/coordinator/internal/intake"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/seal"
 )
 
@@ -21,9 +21,9 @@ import (
 // It reads the batches that own lacks from their blobs, in pieces, and checks them against the log.
 // If each is not nil, it gets every payload, and a batch that holds only a sum is refused.
 func (rs *Rounds) addBatches(
-	ctx context.Context, s *state.State, r *state.Round, adder encoding.Adder, batches []state.Batch,
+	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder, batches []state.Batch,
 	own map[state.Digest]PartialSum, each func(payload []byte) error,
-) (encoding.Sum, error) {
+) (updatecodec.Sum, error) {
 	m := &merging{rounds: rs, state: s, round: r, adder: adder, each: each}
 	var stored []state.Batch
 	for _, b := range batches {
@@ -61,10 +61,10 @@ type merging struct {
 	rounds *Rounds
 	state  *state.State
 	round  *state.Round
-	adder  encoding.Adder
+	adder  updatecodec.Adder
 	each   func(payload []byte) error // may be nil
-	sum    encoding.Sum
-	apart  encoding.Sum // for one batch at a time; nil until it is needed
+	sum    updatecodec.Sum
+	apart  updatecodec.Sum // for one batch at a time; nil until it is needed
 }
 
 var errOtherSum = errors.New("it does not hold the sum that was committed")
@@ -180,7 +180,7 @@ func (m *merging) addUpdates(r *canon.Reader, b state.Batch, next updateReader) 
 		return cmp.Or(err, errOtherSum)
 	}
 	if into.Count() == int64(len(b.Nodes)) {
-		if digest, _ := encoding.Digest(into); digest != b.Sum {
+		if digest, _ := updatecodec.Digest(into); digest != b.Sum {
 			return errOtherSum
 		}
 	}
@@ -191,7 +191,7 @@ func (m *merging) addUpdates(r *canon.Reader, b state.Batch, next updateReader) 
 }
 
 // sumFor returns the sum to which the updates of a batch are added.
-func (m *merging) sumFor() encoding.Sum {
+func (m *merging) sumFor() updatecodec.Sum {
 	switch {
 	case m.sum.Count() == 0 || m.rounds.PartialSums.fit(m.adder) == 1:
 		return m.sum
@@ -204,7 +204,7 @@ func (m *merging) sumFor() encoding.Sum {
 }
 
 // adding returns a reader that adds payloads to a sum, and hands them to m.each.
-func (m *merging) adding(sum encoding.Sum) intake.PayloadReader {
+func (m *merging) adding(sum updatecodec.Sum) intake.PayloadReader {
 	if m.each == nil {
 		return sum.AddFrom
 	}

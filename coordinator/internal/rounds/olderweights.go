@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/blob"
-	"choir.example/internal/pause"
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/privacy/audit"

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 )
 
 // PartialSums holds the sums of the batches that this coordinator committed, so that a leader need
@@ -27,7 +27,7 @@ type attemptPartials struct {
 
 // PartialSum is the sum of one batch and the digest under which it was proposed.
 type PartialSum struct {
-	Sum    encoding.Sum
+	Sum    updatecodec.Sum
 	Digest state.Digest
 	bytes  int // of memory
 }
@@ -41,7 +41,7 @@ var spare state.Digest
 const partialBytes = 64 << 20
 
 // fit returns how many sums of a round may be in memory at once.
-func (p *PartialSums) fit(adder encoding.Adder) int {
+func (p *PartialSums) fit(adder updatecodec.Adder) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return max(1, p.limit/max(1, adder.SumBytes()))
@@ -66,7 +66,7 @@ func (p *PartialSums) Add(key attempt.ID, batch state.Digest, one PartialSum) {
 
 // empty returns an empty sum for the next batch. If there is no room for one more, it gives up a
 // sum that it keeps, whose batch is then read back.
-func (p *PartialSums) empty(key attempt.ID, adder encoding.Adder) encoding.Sum {
+func (p *PartialSums) empty(key attempt.ID, adder updatecodec.Adder) updatecodec.Sum {
 	if sum := p.evict(key, adder.SumBytes()); sum != nil {
 		sum.Clear()
 		return sum
@@ -74,7 +74,7 @@ func (p *PartialSums) empty(key attempt.ID, adder encoding.Adder) encoding.Sum {
 	return adder.NewSum()
 }
 
-func (p *PartialSums) evict(key attempt.ID, bytes int) encoding.Sum {
+func (p *PartialSums) evict(key attempt.ID, bytes int) updatecodec.Sum {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known := p.byJob[key.Job]

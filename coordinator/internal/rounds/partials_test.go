@@ -6,7 +6,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -17,7 +17,7 @@ func TestPartialsAreBounded(t *testing.T) {
 	p := PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes}
 	first, second := attempt.Of(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 1}),
 		attempt.Of(&choirv1.RoundKey{Job: "a", Round: 1, Attempt: 2})
-	adder := encoding.Plain(fedavg.Shape{Vectors: []int{half}})
+	adder := updatecodec.Plain(fedavg.Shape{Vectors: []int{half}})
 	sum := adder.NewSum()
 	for i := range byte(3) {
 		p.Add(first, state.Digest{i}, PartialSum{Sum: sum, bytes: 8 * half})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

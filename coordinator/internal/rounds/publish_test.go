@@ -7,7 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"

@@ -13,8 +13,8 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/format"
 	"choir.example/internal/job/query"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -114,7 +114,7 @@ func (rs *Rounds) close(
 		cmd.StrategyState = m.strategy[:]
 	}
 	for i := range sum.Evaluations {
-		sum.Evaluations[i] = encoding.EvaluationIn(rs.Replica.State().Speaks(),
+		sum.Evaluations[i] = updatecodec.EvaluationIn(rs.Replica.State().Speaks(),
 			task.ByKind(task.LabelKind(spec.Schema)), sum.Evaluations[i])
 		e := published(sum, i, least)
 		if rs.Replica.State().Speaks() >= protocol.V3 {

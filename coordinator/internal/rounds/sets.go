@@ -6,7 +6,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -61,7 +61,7 @@ func barredNext(s *state.State, j *state.Job) map[string]bool {
 // arrange forms the groups and sets of the round, or of the next one, which is of the same kind.
 func (m masked) arrange(work [32]byte, nodes []*secagg.Announcement) (k fixedKeys) {
 	s := m.Replica.State()
-	j, terms, own := s.Jobs[m.job], encoding.Terms(m.declared.Masks), m.found.Masks
+	j, terms, own := s.Jobs[m.job], updatecodec.Terms(m.declared.Masks), m.found.Masks
 	if own.Grouping == 0 {
 		k.roster, k.leftOut = secagg.Arrange(m.job, work, terms, nodes, m.fixed())
 		return k
@@ -119,9 +119,9 @@ func setWithin(r *state.Round, node string) uint64 {
 }
 
 // noteSets remembers the sets whose evaluations are in a group's sum. The caller holds mu.
-func (u *unmasking) noteSets(group int, sum *fedavg.Sum, whole []encoding.SetSum) {
+func (u *unmasking) noteSets(group int, sum *fedavg.Sum, whole []updatecodec.SetSum) {
 	if own := u.round.Masks; own.Whole {
-		whole = []encoding.SetSum{{Members: secagg.Set(own.Groups[group].Survivors), Sum: sum}}
+		whole = []updatecodec.SetSum{{Members: secagg.Set(own.Groups[group].Survivors), Sum: sum}}
 	}
 	for _, set := range whole {
 		if len(set.Evaluations) > 0 && set.Evaluations[0].Examples > 0 {

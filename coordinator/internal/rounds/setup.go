@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/canon"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/secagg"
 )
 
@@ -26,7 +26,7 @@ type setup struct {
 
 	keys, ahead           lazy[fixedKeys]
 	shares, confirmations lazy[[]secagg.Messages]
-	adder                 lazy[*encoding.Masked]
+	adder                 lazy[*updatecodec.Masked]
 }
 
 // fixedKeys is the blob of FixGroups.
@@ -63,10 +63,10 @@ func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *setup {
 }
 
 // encodingOf returns how the round's updates are encoded.
-func (u *setup) encodingOf(r *state.Round) (encoding.Round, error) {
+func (u *setup) encodingOf(r *state.Round) (updatecodec.Round, error) {
 	p, err := u.rounds.ParsedJob(u.job)
 	if err != nil {
-		return encoding.Round{}, err
+		return updatecodec.Round{}, err
 	}
 	e := p.in(r).Round(r.Kind, r.Number, len(r.Candidates))
 	e.Apart = r.Masks.Apart()
@@ -184,8 +184,8 @@ func (u *setup) messages(
 }
 
 // masked returns what checks and adds the sharers' updates.
-func (u *setup) masked(ctx context.Context, r *state.Round) (*encoding.Masked, error) {
-	return u.adder.get(ctx, func() (*encoding.Masked, error) {
+func (u *setup) masked(ctx context.Context, r *state.Round) (*updatecodec.Masked, error) {
+	return u.adder.get(ctx, func() (*updatecodec.Masked, error) {
 		k, err := u.fixedKeys(ctx, r)
 		if err != nil {
 			return nil, err

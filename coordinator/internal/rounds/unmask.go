@@ -13,7 +13,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -208,7 +208,7 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 // sum has those of the group's whole sets, which are returned too.
 func (u *unmasking) open(
 	ctx context.Context, group int, answers secagg.Messages,
-) (*fedavg.Sum, []encoding.SetSum, []secagg.Fault, error) {
+) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {
 	adder, err := u.setup.masked(ctx, u.round)
 	if err != nil {
 		return nil, nil, nil, err
@@ -237,7 +237,7 @@ func (u *unmasking) open(
 		return total, nil, faults, err
 	}
 	sets := adder.Evaluations(ctx, group, sum)
-	encoding.ReplaceEvaluations(total, sets)
+	updatecodec.ReplaceEvaluations(total, sets)
 	g := &u.round.Masks.Groups[group]
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/capability"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/job/review"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

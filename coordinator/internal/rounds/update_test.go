@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )

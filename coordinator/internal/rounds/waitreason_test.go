@@ -6,7 +6,7 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -5,7 +5,7 @@ package head
 import (
 	"math"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // Header has the fields of fedavg.Header, so each converts to the other.

@@ -8,9 +8,9 @@ package footprint
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 )
 
 // sizes are the bytes of one copy, at four bytes a value.

@@ -3,7 +3,7 @@ package jobspec
 import (
 	"crypto/sha256"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

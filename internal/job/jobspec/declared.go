@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
-	"choir.example/internal/setting"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

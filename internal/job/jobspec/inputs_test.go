@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -36,7 +36,7 @@ func TestHistogramsAreSmallOnTheWire(t *testing.T) {
 		for range 5000 {
 			rows = append(rows, data.Row{draw(), 0})
 		}
-		e := encoding.Of(j.ShapeOf(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, 0))
+		e := updatecodec.Of(j.ShapeOf(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, 0))
 		b, err := e.Encode(fedavg.Header{},
 			&fedavg.Update{Scalars: data.Collect(j.Schema, rows), Weight: int64(len(rows))})
 		if err != nil || len(b) > most {

@@ -5,15 +5,15 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/eval/gate"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/query"
-	"choir.example/internal/job/review"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -194,11 +194,11 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 }
 
 // Round is ShapeOf with all that masks need to know beside it.
-func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) encoding.Round {
-	r := encoding.Round{Masks: j.Masks(), Outputs: j.Network.Outputs()}
+func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) updatecodec.Round {
+	r := updatecodec.Round{Masks: j.Masks(), Outputs: j.Network.Outputs()}
 	switch kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		r = encoding.Training(j.Algorithm, number)
+		r = updatecodec.Training(j.Algorithm, number)
 		r.Steps = j.steps
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS: // other inputs only add counts
 		if standard, err := j.Schema.WithInputs(data.InputsStandard); err == nil {

@@ -14,12 +14,12 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/family"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/eval/stopping"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

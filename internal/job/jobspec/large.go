@@ -1,7 +1,7 @@
 package jobspec
 
 import (
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"

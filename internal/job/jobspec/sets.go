@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 )
 
 // Sets are the fixed sets of a masked job, for drawing its cohorts.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
 	"choir.example/model"
 	"choir.example/model/compress"
 	"choir.example/model/data"

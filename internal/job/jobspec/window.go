@@ -3,9 +3,9 @@ package jobspec
 import (
 	"time"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/mechanism"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -3,8 +3,8 @@ package jobspec
 import (
 	"crypto/sha256"
 
-	"choir.example/internal/canon"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/encoding/canon"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"

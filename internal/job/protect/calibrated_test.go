@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

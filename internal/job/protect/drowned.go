@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/format"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/format"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"

@@ -16,8 +16,8 @@ import (
 	"sort"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/dp"
 )
 

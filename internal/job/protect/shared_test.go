@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/privacy/dp"
 )

@@ -3,7 +3,7 @@ package protect
 import (
 	"fmt"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 )
 
 // TotalsDelta returns the delta at which to state totals, given that of a cap.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/dp"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
@@ -52,7 +52,7 @@ func answer(q *Question, schema, table *data.Schema, nodes ...[]data.Row) *Answe
 	sum := fedavg.NewSum(p.Shape())
 	for _, rows := range nodes {
 		u := &fedavg.Update{Scalars: vector(p, table, rows), Weight: Weight}
-		payload := must(encoding.Of(p.Shape()).Encode(fedavg.Header{}, u))
+		payload := must(updatecodec.Of(p.Shape()).Encode(fedavg.Header{}, u))
 		must(0, sum.Add(&must(p.Shape().Decode(payload)).Update))
 	}
 	return p.Answer(sum.Scalars)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 )
 

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/intcodec/entropy"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/encoding/raw"
 )
 
 const (

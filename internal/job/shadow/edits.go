@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 
 	"choir.example/fedavg"
-	"choir.example/internal/family"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/job/family"
 )
 
 // versionEdits is the first byte of a difference that is a list of edits.

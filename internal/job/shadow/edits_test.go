@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 )
 
 // Tensors grow, shrink and change in a few places, and the header changes its length with them.

@@ -5,8 +5,8 @@ import (
 	"math"
 	"sort"
 
-	"choir.example/internal/intcodec/entropy"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model"
 )
 

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/intcodec/entropy"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/entropy"
+	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 )

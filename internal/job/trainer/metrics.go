@@ -6,16 +6,16 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/trainermetrics"
 )
 
 // metricsOf returns the metrics of a reply, if the session reports any.
-func (s *Session) metricsOf(r *reply, prefix string, examples int) []reported.Metric {
+func (s *Session) metricsOf(r *reply, prefix string, examples int) []trainermetrics.Metric {
 	numbers, _ := r.Metrics.(map[string]any)
 	if !s.Reports {
 		return nil
 	}
-	list, dropped := reported.Of(numbers, prefix, examples)
+	list, dropped := trainermetrics.Of(numbers, prefix, examples)
 	for _, m := range list {
 		s.program.taken.add(m.Name)
 	}
@@ -35,7 +35,7 @@ func (p *Program) Dropped() string {
 		return ""
 	}
 	return fmt.Sprintf("the trainer's metrics %s were dropped; want at most %d numbers below 1e12, "+
-		"named by 1 to 40 letters, digits, spaces and _./@:+-", names, reported.MostInReply)
+		"named by 1 to 40 letters, digits, spaces and _./@:+-", names, trainermetrics.MostInReply)
 }
 
 // names is a bounded set. It is safe for concurrent use.
@@ -50,7 +50,7 @@ func (n *names) add(name string) {
 	defer n.mu.Unlock()
 	switch i, found := slices.BinarySearch(n.sorted, name); {
 	case found:
-	case len(n.sorted) == reported.MostInUpdate:
+	case len(n.sorted) == trainermetrics.MostInUpdate:
 		n.more = true
 	default:
 		n.sorted = slices.Insert(n.sorted, i, name)

@@ -27,8 +27,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/metrics/reported"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/trainermetrics"
 )
 
 // Config says where a trainer is. It has a command or a socket.
@@ -83,7 +83,7 @@ type Program struct {
 	// An experiment sets these before the first request: its nodes in order, and a function that gets
 	// the metrics of each training.
 	Nodes   []string
-	Trained func(Who, []reported.Metric)
+	Trained func(Who, []trainermetrics.Metric)
 	// If set, a training that leaves personal tensors or other state fails with this error.
 	RefuseState error
 

@@ -12,10 +12,10 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/family"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/raw"
 	"choir.example/model"
 )
 
@@ -26,9 +26,9 @@ type Session struct {
 	Source   model.Source // in place of X and Y; may be nil
 	Personal []byte       // the node's personal tensors, which Train replaces; nil before the first
 
-	Settings json.RawMessage   // the job's own; may be nil
-	Reports  bool              // whether the trainer's own metrics are wanted
-	Trained  []reported.Metric // those of the last Train
+	Settings json.RawMessage         // the job's own; may be nil
+	Reports  bool                    // whether the trainer's own metrics are wanted
+	Trained  []trainermetrics.Metric // those of the last Train
 
 	program *Program
 	who     Who
@@ -229,7 +229,7 @@ func (s *Session) Train(
 		if err := s.checkUntied(before); err != nil {
 			return err
 		}
-		s.Personal, s.Trained = r.body, s.metricsOf(r, reported.Training, examples)
+		s.Personal, s.Trained = r.body, s.metricsOf(r, trainermetrics.Training, examples)
 		if s.program.Trained != nil {
 			s.program.Trained(s.who, s.Trained)
 		}

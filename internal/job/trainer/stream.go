@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"net"
 
-	"choir.example/internal/family"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 )
 

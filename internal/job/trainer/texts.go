@@ -3,7 +3,7 @@ package trainer
 import (
 	"errors"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 )
 

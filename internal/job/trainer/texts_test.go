@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/textvalue"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
-	"choir.example/internal/textvalue"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/compress"

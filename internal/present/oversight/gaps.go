@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
 

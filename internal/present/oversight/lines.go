@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/privacy/audit"
 )
 
@@ -229,7 +229,7 @@ func (t *Terms) trainer() string {
 			"single node reports"
 	}
 	return fmt.Sprintf("%s; may send up to %d metrics of its own choice with each update", text,
-		reported.MostInUpdate)
+		trainermetrics.MostInUpdate)
 }
 
 func (t *Terms) end() string {

@@ -11,7 +11,7 @@ package oversight
 import (
 	"math"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -3,7 +3,7 @@ package rollout
 import (
 	"fmt"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 )
 
 // Basis says what a release's figures were measured on: so many rows of so many nodes, which may

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	choirv1 "choir.example/proto/choir/v1"
 )

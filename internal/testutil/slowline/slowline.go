@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
 	"google.golang.org/grpc/test/bufconn"
 )

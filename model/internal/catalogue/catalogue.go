@@ -9,8 +9,8 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/config/nearest"
 	"choir.example/internal/protocol"
-	"choir.example/internal/setting/nearest"
 	"choir.example/model/internal/nn"
 )
 

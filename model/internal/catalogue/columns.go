@@ -1,7 +1,7 @@
 package catalogue
 
 import (
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/data"
 )
 

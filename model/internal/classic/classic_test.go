@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/families"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/forest"

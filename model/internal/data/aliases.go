@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // WithoutGrowth returns the schema without Grow and aliases, which concern only tables and their

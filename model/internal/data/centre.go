@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 )
 
 // An encoder's vectors share a large part, which says nothing about the label and yet uses up the

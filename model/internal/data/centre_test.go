@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 )
 
 // rowsWithVectors returns a row for each unit vector; nil stands for a missing text.

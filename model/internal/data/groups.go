@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 )
 
 // Groups returns the rows' groups for each column with few distinct values, by column name. A group

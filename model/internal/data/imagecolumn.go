@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 )
 
 // A column of kind Image holds all pixels of an image, as imagefile.Pack writes them. So code that

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"unicode/utf8"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 )
 
 // A text column with Keep or an Encoder holds the text itself, as package textvalue lays it out.

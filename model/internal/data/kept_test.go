@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 )
 
 var (

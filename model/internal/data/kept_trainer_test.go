@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 )
 
 func TestHashesAreLeftOutOfATrainersTexts(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // WithGaps returns statistics of raw inputs whose model has its own values for gaps, by the name of

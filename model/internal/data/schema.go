@@ -20,10 +20,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/textvalue"
 	"choir.example/internal/errkind"
-	"choir.example/internal/imagefile"
-	"choir.example/internal/setting"
-	"choir.example/internal/textvalue"
 )
 
 // MaxFeatures is the largest length of a feature vector that is no image. It keeps a schema from an

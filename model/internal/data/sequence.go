@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // A sequence holds the ids of earlier events, the newest last, with 0 in front if there are fewer

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range

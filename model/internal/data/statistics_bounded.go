@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/codec"
 )
 

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // The statistics of a view have more sums behind the standard ones: the count of each class of a

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 )
 
 // Terms converts rows from one schema to another. It matches columns, categories and listed ids by

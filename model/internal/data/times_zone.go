@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/timezone"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/timezone"
 )
 
 // Zones say where a time is. Both are valid zones, or empty.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/textvalue"
 )
 
 // A job chooses how columns become a model's inputs. Nodes store their schema without that choice,

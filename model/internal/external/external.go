@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/safetensors"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )

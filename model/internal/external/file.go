@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/safetensors"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 )
 
 // The file of an external model has the trainer's own names and shapes. The parameters come first,

@@ -3,7 +3,7 @@ package external
 import (
 	"slices"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 )
 
 // ties has all names of each tensor that has several, such as an embedding that is also the head.

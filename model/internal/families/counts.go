@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"

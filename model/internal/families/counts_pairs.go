@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"math"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"

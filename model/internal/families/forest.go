@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"

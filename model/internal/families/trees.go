@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"

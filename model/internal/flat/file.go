@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/kernel"
 )
 

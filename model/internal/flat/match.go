@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 )
 
 // Match returns the tensors under the network's names. If the file has other names, shapes decide,

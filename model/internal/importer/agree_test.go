@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/internal/nn"

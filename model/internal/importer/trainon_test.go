@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/kernel"

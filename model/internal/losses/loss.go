@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
 )
 
 // Loss is what training minimises: the mean over the examples, and over the positions of a

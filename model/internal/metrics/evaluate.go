@@ -10,7 +10,7 @@ import (
 	"math/big"
 	"slices"
 
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/trainermetrics"
 )
 
 // Bins is the number of bins of a score histogram.
@@ -37,7 +37,7 @@ type Evaluation struct {
 	// sum.
 	Sums []int64
 	// metrics that a trainer reports under names of its own; or nil
-	Reported []reported.Metric
+	Reported []trainermetrics.Metric
 }
 
 // Bin is the bin of a logit in a score histogram. There are Bins equal bins for z/(1+|z|), which
@@ -111,7 +111,7 @@ func (e *Evaluation) Add(o Evaluation) {
 	e.Positives = added(e.Positives, o.Positives)
 	e.Negatives = added(e.Negatives, o.Negatives)
 	e.Sums = added(e.Sums, o.Sums)
-	e.Reported = reported.Fold(e.Reported, o.Reported, 1)
+	e.Reported = trainermetrics.Fold(e.Reported, o.Reported, 1)
 }
 
 // added adds counts to a sum that may still be nil. It may change the sum.

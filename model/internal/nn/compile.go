@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/flat"
 )
 

@@ -1,7 +1,7 @@
 package nn
 
 import (
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )

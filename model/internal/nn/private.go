@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/kernel"
 )
 

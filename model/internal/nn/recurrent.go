@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/kernel"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Schedule says how the learning rate changes during training. The zero value keeps it constant.

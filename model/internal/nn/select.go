@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )

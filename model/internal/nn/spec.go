@@ -14,8 +14,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
 	"choir.example/model/internal/losses"
 )
 

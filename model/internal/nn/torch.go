@@ -3,8 +3,8 @@ package nn
 import (
 	"fmt"
 
-	"choir.example/internal/raw"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/onnx"
 )

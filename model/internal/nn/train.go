@@ -10,9 +10,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/family"
-	"choir.example/internal/raw"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 )

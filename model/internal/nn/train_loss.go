@@ -3,7 +3,7 @@ package nn
 import (
 	"fmt"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/flat"
 )
 

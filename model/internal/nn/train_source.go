@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model/internal/losses"
 )
 

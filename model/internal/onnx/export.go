@@ -3,7 +3,7 @@ package onnx
 import (
 	"slices"
 
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model/internal/data"
 )
 

@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model/kernel"
 )
 

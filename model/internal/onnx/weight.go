@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"slices"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 	"choir.example/model/internal/flat"
 )
 

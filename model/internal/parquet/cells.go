@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/raw/float16"
+	"choir.example/internal/encoding/float16"
 	"choir.example/model/internal/grid"
 
 	"github.com/parquet-go/parquet-go/deprecated"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/internal/grid"
 
 	"github.com/parquet-go/parquet-go/deprecated"

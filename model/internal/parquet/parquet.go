@@ -14,7 +14,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/internal/grid"
 
 	"github.com/klauspost/compress/zstd"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/internal/grid"
 )
 

@@ -1,6 +1,6 @@
 package trees
 
-import "choir.example/internal/family"
+import "choir.example/internal/job/family"
 
 // Bounds returns the range of each sum in the vector of up to so many rows.
 func (e *Ensemble) Bounds(rows int64) []family.Span {

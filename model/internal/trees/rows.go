@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
 )
 
 // Rows are examples that are ready for steps. They remember their outputs, so a step evaluates only

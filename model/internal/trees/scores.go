@@ -3,8 +3,8 @@ package trees
 import (
 	"hash/maphash"
 
-	"choir.example/internal/family"
-	"choir.example/internal/raw"
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/job/family"
 )
 
 // Scores takes steps on examples that are read anew for each step. It remembers their outputs chunk

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/shadow"
 	"choir.example/internal/testutil/tier"

@@ -2,7 +2,7 @@ package budget
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/node/internal/policy"
 	"choir.example/privacy/dp"
 )

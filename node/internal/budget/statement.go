@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 )

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/node/inference"
 	"choir.example/node/store"
 )

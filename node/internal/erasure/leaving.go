@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"choir.example/internal/mend"
-	"choir.example/internal/pause"
 	"choir.example/internal/platform/lockdir"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/platform/shred"
 	"choir.example/privacy/seal"
 )

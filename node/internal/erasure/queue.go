@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/config/setting"
 	"choir.example/internal/mend"
 	"choir.example/internal/rpc/ownerid"
-	"choir.example/internal/setting"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
-	"choir.example/internal/job/review"
 	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"

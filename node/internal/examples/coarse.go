@@ -3,7 +3,7 @@ package examples
 import (
 	"slices"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/node/store"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/model/data"
-	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/store"
 )
 
@@ -15,7 +15,7 @@ import (
 // for concurrent use, with one Round at a time.
 type Pool struct {
 	// Backlog encodes the texts that readers find without vectors. It may be nil.
-	Backlog *backlog.Worker
+	Backlog *embedding.Worker
 
 	budget Budget
 

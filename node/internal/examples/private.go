@@ -2,7 +2,7 @@ package examples
 
 import (
 	"choir.example/fedavg"
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/protect"
 	"choir.example/model/data"
 )

@@ -11,8 +11,8 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/review"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/eval/review"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

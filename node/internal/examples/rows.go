@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )

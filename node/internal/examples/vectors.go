@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/textvalue"
-	"choir.example/internal/vectorcache"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectorcache"
 	"choir.example/model/data"
-	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/store"
 )
 
@@ -67,9 +67,9 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	if s.watched != nil {
 		ctx = s.watched()
 	}
-	_, _ = backlog.Want(ctx, s.table, s.schema) // without it they are only not saved
+	_, _ = embedding.Want(ctx, s.table, s.schema) // without it they are only not saved
 	block, err := s.pool.Backlog.Encode(ctx, s.snapshot, s.block, &s.batch, e)
-	if errors.Is(err, backlog.ErrNotSaved) {
+	if errors.Is(err, embedding.ErrNotSaved) {
 		return block, nil
 	}
 	return block, err
@@ -78,7 +78,7 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 // IsFarBehind reports whether more than a small backlog of the table's texts lacks the vectors that
 // a schema needs.
 func (r *Reader) IsFarBehind(schema *data.Schema) bool {
-	return len(encodedIn(schema)) > 0 && backlog.Left(r.table, schema) > backlog.Small
+	return len(encodedIn(schema)) > 0 && embedding.Left(r.table, schema) > embedding.Small
 }
 
 // Owners counts the owners of the training rows that a round uses, up to most. A row without an

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/texttest"
 	"choir.example/node/store"
@@ -35,7 +35,7 @@ func BenchmarkManyTexts(b *testing.B) {
 	table, before := texttest.Table(b, tables), heap()
 	storetest.Import(b, table, store.Train, texttest.CSV(0, n))
 	pool := NewPool(Budget{Memory: 64 * mib, Named: true, Rows: UsualRows})
-	pool.Backlog = backlog.New(tables, e, slog.Default())
+	pool.Backlog = embedding.New(tables, e, slog.Default())
 	start := time.Now()
 	check(pool.Backlog.Finish(b.Context(), table, e.Schema, math.MaxInt64))
 	encoding := time.Since(start)

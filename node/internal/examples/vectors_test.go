@@ -8,7 +8,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/model/data"
-	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/texttest"
 	"choir.example/node/store"
@@ -35,7 +35,7 @@ func TestReadersGiveVectors(t *testing.T) {
 	want, _ := stats.Matrix(rows)
 
 	pool := NewPool(Budget{Memory: LeastMemory, Rows: UsualRows})
-	pool.Backlog = backlog.New(tables, e, slog.Default())
+	pool.Backlog = embedding.New(tables, e, slog.Default())
 	for _, room := range []int64{16 << 10, 16 * mib} {
 		r, err := pool.reader(table, e.Schema, room)
 		check(err)

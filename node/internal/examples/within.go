@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"

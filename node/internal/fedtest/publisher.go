@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/model"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/audit"

@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"

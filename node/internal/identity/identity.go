@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/mend"
 	"choir.example/privacy/seal"
 )

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/platform/shred"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
 	"choir.example/internal/sealedfile"

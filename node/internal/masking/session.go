@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"

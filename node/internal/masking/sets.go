@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/job/weight"
 )
 
@@ -12,7 +12,7 @@ import (
 // owner's bound. The node must decide before it masks: once its update is uploaded, the others can
 // unmask the sum without it.
 func (w *Work) share(j joined) (float64, error) {
-	sum := encoding.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
+	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
 	return sum.Share(), checkShare(sum, w.MaxShare)
 }
 
@@ -31,7 +31,7 @@ func checkShare(sum weight.Sum, bound float64) error {
 // sumInSet returns the sum of the node's set, which has all its members or does not open.
 func (w *Work) sumInSet(j joined) weight.Sum {
 	g := j.node.Group()
-	sum := encoding.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)
+	sum := updatecodec.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)
 	sum.Honest = j.set.Len() - 1 - max(w.Declared.Masks.Colluders, w.Owner.Colluders)
 	return sum
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/errkind"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/transport"

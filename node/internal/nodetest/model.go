@@ -3,7 +3,7 @@ package nodetest
 import (
 	"testing"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/canon/blob"
-	"choir.example/internal/pause"
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/mend"
 	"choir.example/internal/rpc"
 	"choir.example/node/store"

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/mend"
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/transport"
@@ -96,7 +96,7 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 	}
 	var h fedavg.Header
 	if err == nil {
-		h, _, err = encoding.ReadHeader(payload)
+		h, _, err = updatecodec.ReadHeader(payload)
 	}
 	if err == nil && h.Node == o.deps.ID.Name && spoolName(h) == name {
 		return &h, payload, nil

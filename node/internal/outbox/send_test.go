@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/transport"

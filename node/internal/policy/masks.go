@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model/data"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/refusal"

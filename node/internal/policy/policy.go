@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/job/mechanism"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -28,10 +28,10 @@ func (f *Follower) learnBases(ctx context.Context) (wait time.Duration) {
 			wait = min(wait, left)
 			continue
 		}
-		var b compare.Basis
+		var b acceptance.Basis
 		err := f.Client.AskRelease(ctx, &choirv1.ReleaseRef{Model: used.Name, Version: version}, nil,
 			func(answer *choirv1.Release, _ string) (err error) {
-				b, err = compare.BasisOf(answer)
+				b, err = acceptance.BasisOf(answer)
 				return err
 			})
 		if err != nil {

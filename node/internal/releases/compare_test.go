@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/schedule"
@@ -63,13 +63,13 @@ func (s *shop) release(t *testing.T, n *testNode, m *model.Model, version uint64
 }
 
 // result is what the node has found out about its only model.
-func result(t *testing.T, n *testNode) compare.Result {
+func result(t *testing.T, n *testNode) acceptance.Result {
 	t.Helper()
 	all := n.Evaluator.Results()
 	if len(all) > 1 {
 		t.Fatalf("results for several models: %v", all)
 	}
-	return append(all, compare.Result{})[0]
+	return append(all, acceptance.Result{})[0]
 }
 
 func TestAWorseReleaseIsNotServed(t *testing.T) {

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
@@ -61,7 +61,7 @@ func (f *Follower) whyNotEncoders(m *model.Model) error {
 			"tables and listed models; make the table %s, or list %s under models", m.Schema.Name, m.Name),
 			"it fetches no encoder for a model that it does not list and has no table for")
 	}
-	f.Trainer.Encoders.Want(encoders.Offer(m.Name), encoders.Digests(m.Schema)...)
+	f.Trainer.Encoders.Want(encodercache.Offer(m.Name), encodercache.Digests(m.Schema)...)
 	return f.checkEncoders(m)
 }
 
@@ -75,8 +75,8 @@ func (f *Follower) hasUseFor(m *model.Model) bool {
 
 // checkEncoders says why the encoders of a release cannot run now.
 func (f *Follower) checkEncoders(m *model.Model) error {
-	for _, digest := range encoders.Digests(m.Schema) {
-		if err := f.Trainer.Encoders.Check(digest); errors.Is(err, encoders.ErrMissing) {
+	for _, digest := range encodercache.Digests(m.Schema) {
+		if err := f.Trainer.Encoders.Check(digest); errors.Is(err, encodercache.ErrMissing) {
 			return fmt.Errorf("%w%w", err,
 				&refusal.Error{Public: "it fetches the release's encoder", Preparing: true})
 		} else if err != nil {
@@ -97,7 +97,7 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		textvalue.PutText(row[from:to], "a self-test")
 	}
 	_, err := f.Trainer.Encoders.Put(m.Schema, []data.Row{row})
-	if err == nil || errors.Is(err, encoders.ErrMissing) { // then another try helps
+	if err == nil || errors.Is(err, encodercache.ErrMissing) { // then another try helps
 		return err
 	}
 	return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
@@ -108,15 +108,15 @@ func (f *Follower) testEncoders(m *model.Model) error {
 // protected rows choose between releases, it keeps both, so that neither its memory nor a later
 // download tells their choice.
 func (f *Follower) keepEncoders(m *model.Model, alone bool) {
-	k, digests := f.Trainer.Encoders, encoders.Digests(m.Schema)
+	k, digests := f.Trainer.Encoders, encodercache.Digests(m.Schema)
 	if k == nil {
 		return
 	}
 	if !alone {
-		digests = slices.Concat(digests, k.WantedBy(encoders.Release(m.Name)))
+		digests = slices.Concat(digests, k.WantedBy(encodercache.Release(m.Name)))
 	}
 	slices.Sort(digests)
-	k.Want(encoders.Release(m.Name), slices.Compact(digests)...)
+	k.Want(encodercache.Release(m.Name), slices.Compact(digests)...)
 }
 
 // loadEncoders prepares the encoders of a saved release. One that is missing or damaged comes
@@ -124,7 +124,7 @@ func (f *Follower) keepEncoders(m *model.Model, alone bool) {
 func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	f.keepEncoders(m, false)
 	err := f.checkEncoders(m)
-	if err == nil || errors.Is(err, encoders.ErrMissing) {
+	if err == nil || errors.Is(err, encodercache.ErrMissing) {
 		return nil
 	}
 	f.noteShortage(&audit.Released{Model: m.Name, Version: version}, "does not serve", err)
@@ -142,14 +142,14 @@ func (f *Follower) tidyEncoders() {
 		if !slices.ContainsFunc(all, func(o offer) bool {
 			return o.Model == name && (o.queued || isAwaiting(o.err) || !transport.IsFinal(o.err))
 		}) {
-			k.Want(encoders.Offer(name))
+			k.Want(encodercache.Offer(name))
 		}
 	}
 	for _, name := range k.Models() {
 		saved := fileSize(f.releasePath(name)) + fileSize(f.replacementPath(name)) +
 			fileSize(f.refusedPath(name))
 		if f.Server == nil || !f.serves(name) || saved == 0 && !f.isInUse(name) {
-			k.Want(encoders.Release(name))
+			k.Want(encodercache.Release(name))
 		}
 	}
 }

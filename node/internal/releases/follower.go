@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"choir.example/node/inference"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
-	"choir.example/node/internal/compare"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
@@ -40,7 +40,7 @@ type Deps struct {
 	Recalls   func() []*audit.Order // all that the node has verified
 	Cache     *blobs.Cache
 	Trainer   *training.Trainer // runs external models, and knows whether rows are protected
-	Evaluator *compare.Evaluator
+	Evaluator *acceptance.Evaluator
 	Rests     func() bool // reports whether the owner wants no work now
 	// reports whether metrics of a release may leave the node now
 	MayReport func(model string, version uint64) bool
@@ -198,7 +198,7 @@ func (f *Follower) Take(ctx context.Context, ref *choirv1.ReleaseRef) (settled b
 		return false // it stays queued
 	case errors.Is(err, errNoSchema):
 		f.Log.Info("release not served: "+errNoSchema.Text, "model", ref.Model)
-	case errors.Is(err, encoders.ErrMissing):
+	case errors.Is(err, encodercache.ErrMissing):
 		f.Log.Info("release waits for its encoder", "model", ref.Model, "version", ref.Version)
 	case err != nil:
 		f.Refusals.Inc()

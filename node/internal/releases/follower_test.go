@@ -10,8 +10,8 @@ import (
 
 	"choir.example/internal/testutil/testseed"
 	"choir.example/node/inference"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
-	"choir.example/node/internal/compare"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/identity"
@@ -55,7 +55,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 		Metrics: inference.NewMetrics(prometheus.NewRegistry())}))
 	trainer := &training.Trainer{Name: id.Name,
 		StrategyState: fedtest.Must(training.OpenStrategyState(filepath.Join(dir, "carry"), box))}
-	evaluator := &compare.Evaluator{TrainAlone: true, Server: server, Tables: n.tables, Log: log,
+	evaluator := &acceptance.Evaluator{TrainAlone: true, Server: server, Tables: n.tables, Log: log,
 		Examples: examples.NewPool(fedtest.Must(examples.NewBudget("", 0))), IsBusy: trainer.IsBusy}
 	evaluator.Open(dir, box)
 	n.Follower = New(Config{Dir: dir, Variant: "float32"}, Deps{Server: server, Client: c, Witness: w,

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
 	"choir.example/internal/present/rollout"
 	"choir.example/model"
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
@@ -39,7 +39,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	c, head := candidate{ReleaseRef: ref}, f.Witness.Request()
 	take := func(answer *choirv1.Release, address string) (err error) {
 		c.rollback = answer.From > 0 || again
-		if c.basis, err = compare.BasisOf(answer); err != nil {
+		if c.basis, err = acceptance.BasisOf(answer); err != nil {
 			f.complain(ref, "a coordinator names wrong rows for the release", "address", address,
 				"error", err)
 			return err
@@ -188,7 +188,7 @@ type candidate struct {
 	*choirv1.ReleaseRef
 	body     []byte
 	variant  string // empty if it is kept
-	basis    compare.Basis
+	basis    acceptance.Basis
 	rollback bool
 	kept     bool // it was refused before, and its file is at refusedPath
 }
@@ -238,7 +238,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	f.keepEncoders(m, false)
 	rows := f.Evaluator.RowsOf(m.Name)
 	worse := f.verify(m, c, s)
-	if worse != nil && !errors.Is(worse, compare.ErrWorse) {
+	if worse != nil && !errors.Is(worse, acceptance.ErrWorse) {
 		return worse
 	}
 	if worse == nil {

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/model"
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -23,7 +23,7 @@ import (
 // follows from that count. So if its rows are protected, the count must not tell which release they
 // made it keep: each model counts as the largest release that it may be serving.
 
-type size = compare.Size
+type size = acceptance.Size
 
 // sizeOf returns the memory of the model in a file. Loading holds the model beside its file, and
 // then beside one predictor at a time.

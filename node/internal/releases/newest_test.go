@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/schedule"
 	"choir.example/node/internal/storetest"
@@ -175,7 +175,7 @@ func TestARefusalNeedsEvidenceToEnd(t *testing.T) {
 func (n *testNode) firstComparison(t *testing.T, m *model.Model) error {
 	e := *n.Evaluator
 	e.Open(t.TempDir(), nil)
-	return e.CheckWorse(m, 3, compare.Basis{})
+	return e.CheckWorse(m, 3, acceptance.Basis{})
 }
 
 // A recurring job sends a like model each night.
@@ -228,8 +228,8 @@ func TestAPrivateReleaseIsJudgedOnRowsThatItDidNotRead(t *testing.T) {
 		n := s.start(false)
 		fedtest.Must(n.Store().Import(t.Context(), strings.NewReader(fedtest.Members(1000)),
 			store.Source{}))
-		private := compare.Basis{Private: true}
-		if n.Evaluator.CheckWorse(bad, 2, compare.Basis{}) == nil ||
+		private := acceptance.Basis{Private: true}
+		if n.Evaluator.CheckWorse(bad, 2, acceptance.Basis{}) == nil ||
 			n.Evaluator.CheckWorse(bad, 3, private) != nil {
 			t.Error("rows that were read judge a private release, or no plain one")
 		}
@@ -246,7 +246,7 @@ func TestAPrivateReleaseCompetesOnlyWithPrivateOnes(t *testing.T) {
 	good, bad := fedtest.GoodAndBadModel(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := newShop(t, 200, good).start(false)
-		private := compare.Basis{ReplacesPlain: true}
+		private := acceptance.Basis{ReplacesPlain: true}
 		if err := n.Evaluator.CheckWorse(bad, 2, private); err != nil {
 			t.Errorf("after a plain release: %v", err)
 		}

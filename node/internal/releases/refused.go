@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"choir.example/internal/canon/blob"
-	"choir.example/node/internal/compare"
+	"choir.example/internal/encoding/blob"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -24,14 +24,14 @@ func (f *Follower) refusedPath(model string) string { return f.releasePath(model
 
 // comparison is a try of a refused release.
 type comparison struct {
-	rows compare.Rows
+	rows acceptance.Rows
 	at   time.Time     // when it ended
 	rest time.Duration // before the next; tasks may wait for the memory of each
 }
 
 // isOutdated reports whether a comparison on some rows may end otherwise now. After a change, rows
 // also cease to count as they age.
-func (c comparison) isOutdated(rows compare.Rows, b compare.Basis) bool {
+func (c comparison) isOutdated(rows acceptance.Rows, b acceptance.Basis) bool {
 	age := time.Since(c.at)
 	return age >= c.rest && (rows != c.rows || b.FollowsChange() && age >= 24*time.Hour)
 }
@@ -63,13 +63,13 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 }
 
 // compareAgain is retry, with its record and its warning.
-func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows compare.Rows) {
+func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.Rows) {
 	start := time.Now()
 	err := f.retry(ctx, ref)
 	if err == nil || transport.IsFinal(err) && !isAwaiting(err) {
-		f.compared[ref.Model] = comparison{rows, time.Now(), compare.RestFactor * time.Since(start)}
+		f.compared[ref.Model] = comparison{rows, time.Now(), acceptance.RestFactor * time.Since(start)}
 	}
-	if err != nil && !errors.Is(err, compare.ErrWorse) && ctx.Err() == nil {
+	if err != nil && !errors.Is(err, acceptance.ErrWorse) && ctx.Err() == nil {
 		f.complain(ref, "a refused release was not compared again", "error", err)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/store"
@@ -57,13 +57,13 @@ func TestARestingNodeComparesNothingAgain(t *testing.T) {
 func TestALongComparisonIsFollowedByARest(t *testing.T) {
 	t.Parallel()
 	c := comparison{at: time.Now().Add(-2 * day), rest: 3 * day}
-	var changed compare.Basis
+	var changed acceptance.Basis
 	changed.Train.Newest = 1
-	if c.isOutdated(compare.Rows{}, changed) {
+	if c.isOutdated(acceptance.Rows{}, changed) {
 		t.Error("it does not rest")
 	}
 	c.rest = day
-	if !c.isOutdated(compare.Rows{}, changed) {
+	if !c.isOutdated(acceptance.Rows{}, changed) {
 		t.Error("it rests for ever")
 	}
 }
@@ -80,7 +80,7 @@ func TestAComparisonRecordsItsRest(t *testing.T) {
 		time.AfterFunc(time.Minute, fedtest.Must(n.pool().Claim(t.Context(), 48<<20, nil)))
 		n.compareAgain(t.Context(), fedtest.Ref("toy", 2), n.Evaluator.RowsOf("toy"))
 		c := n.compared["toy"]
-		if c.rest != compare.RestFactor*time.Minute || !c.at.Equal(time.Now()) {
+		if c.rest != acceptance.RestFactor*time.Minute || !c.at.Equal(time.Now()) {
 			t.Errorf("it rests for %v from %v", c.rest, c.at)
 		}
 	})

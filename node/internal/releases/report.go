@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/node/internal/compare"
+	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
 	"choir.example/node/store"
@@ -43,7 +43,7 @@ func (f *Follower) Unserved() (texts []string) {
 	all, _ := f.offers.list()
 	for _, one := range all {
 		if one.err != nil && !one.repeated && f.serves(one.Model) &&
-			!errors.Is(one.err, errTooLarge) && !errors.Is(one.err, compare.ErrWorse) {
+			!errors.Is(one.err, errTooLarge) && !errors.Is(one.err, acceptance.ErrWorse) {
 			texts = append(texts,
 				fmt.Sprintf("does not serve release %d of %s: %v", one.Version, one.Model, one.err))
 		}

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/mend"
 	"choir.example/model"
 	"choir.example/model/data"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 )
 
 // hours is the part of the day in which a node trains, from the first hour up to but excluding the

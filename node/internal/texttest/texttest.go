@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"choir.example/internal/encoder/encodertest"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"

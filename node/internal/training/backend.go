@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	outside "choir.example/internal/job/trainer"
-	"choir.example/internal/metrics/reported"
+	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -37,7 +37,7 @@ type runner interface {
 	evaluateOwn(ctx context.Context) (model.Evaluation, error)
 	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
 	// trained returns the runner's own metrics of that update.
-	trained() []reported.Metric
+	trained() []trainermetrics.Metric
 	close()
 }
 
@@ -71,9 +71,9 @@ func (byChoir) bound(ctx context.Context, _ *choirv1.Task) (context.Context, con
 	return ctx, func() {}
 }
 
-func (byChoir) stage() choirv1.Stage       { return choirv1.Stage_STAGE_COMPUTING }
-func (byChoir) trained() []reported.Metric { return nil }
-func (byChoir) close()                     {}
+func (byChoir) stage() choirv1.Stage             { return choirv1.Stage_STAGE_COMPUTING }
+func (byChoir) trained() []trainermetrics.Metric { return nil }
+func (byChoir) close()                           {}
 
 func (byChoir) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
 	return byChoir{m}, capability.Check(family.Part(m.Network.Family()),
@@ -139,7 +139,7 @@ func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model)
 	return byTrainer{w, session}, nil
 }
 
-func (r byTrainer) trained() []reported.Metric { return r.session.Trained }
+func (r byTrainer) trained() []trainermetrics.Metric { return r.session.Trained }
 
 func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
 

@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"testing"
 
-	"choir.example/node/internal/lowpriority"
+	"choir.example/internal/platform/lowpriority"
 )
 
 // niceness returns the niceness of the calling thread: 20 minus the result of getpriority.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/node/internal/fedtest"
 )
@@ -20,7 +20,7 @@ func TestBitsArePackedFromProtocol3On(t *testing.T) {
 		}))
 		task.Protocol = version
 		if err := w.Trainer.Work(t.Context(), NewTask(task),
-			func(u *fedavg.Update, e encoding.Encoding) (err error) {
+			func(u *fedavg.Update, e updatecodec.Encoding) (err error) {
 				payload, err = e.Encode(fedavg.Header{}, u)
 				return err
 			}); err != nil {

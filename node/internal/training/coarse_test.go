@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"

@@ -4,17 +4,17 @@ import (
 	"context"
 
 	"choir.example/model/data"
-	"choir.example/node/internal/columns"
+	"choir.example/node/internal/columncheck"
 )
 
 // countColumns returns the node's section about columns in a review.
 func (w *Trainer) countColumns(s *ParsedJob, stats *data.Statistics) ([]int64, error) {
-	counts, err := columns.CountLeftOut(w.rows.Snapshot(), s.Schema)
+	counts, err := columncheck.CountLeftOut(w.rows.Snapshot(), s.Schema)
 	if err != nil {
 		return nil, unreadable(err)
 	}
 	if stats != nil {
-		beyond := columns.NewBeyond(stats, counts)
+		beyond := columncheck.NewBeyond(stats, counts)
 		err = w.rows.Judged(func(rows []data.Row) error {
 			beyond.Add(rows)
 			return nil
@@ -27,7 +27,7 @@ func (w *Trainer) countColumns(s *ParsedJob, stats *data.Statistics) ([]int64, e
 // Nothing that a task does or tells depends on the outcome.
 func (w *Trainer) follow(ctx context.Context, s *ParsedJob, stats *data.Statistics) {
 	if w.Columns != nil && s.Schema != nil {
-		w.Columns.Follow(ctx, columns.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
+		w.Columns.Follow(ctx, columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
 			Masked: s.Masks().On, Private: s.spec.IsPrivate()}, stats)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/model/data"
-	"choir.example/node/internal/columns"
+	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -21,7 +21,7 @@ func TestRoundsLetANodeFindItsOddLabel(t *testing.T) {
 	dir := t.TempDir()
 	b := newTestTrainer(t, "harbour", 1, 0)
 	b.Tables = storetest.Tables(t, dir)
-	b.Columns = columns.Open(dir, fedtest.Box(t, dir), b.Tables, func() bool { return false },
+	b.Columns = columncheck.Open(dir, fedtest.Box(t, dir), b.Tables, func() bool { return false },
 		slog.New(slog.DiscardHandler))
 	storetest.Import(t, fedtest.Must(b.Tables.SetSchema("", schema)), store.Train,
 		"items,total\n"+strings.Repeat("1,800\n5,4000\n9,7200\n", 20))

@@ -3,7 +3,7 @@ package training
 import (
 	"context"
 
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"

@@ -8,8 +8,8 @@ import (
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/model/data"
-	"choir.example/node/internal/backlog"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/embedding"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
 )
 
@@ -19,13 +19,13 @@ func (w *Trainer) wantEncoders(job *Spec, schema *data.Schema) {
 	if w.Encoders == nil {
 		return
 	}
-	digests := encoders.Digests(schema)
-	w.Encoders.Want(encoders.Job(job.Name), digests...)
+	digests := encodercache.Digests(schema)
+	w.Encoders.Want(encodercache.Job(job.Name), digests...)
 	if len(digests) == 0 {
 		return
 	}
-	if table, err := w.table(schema); err == nil && !backlog.IsWanted(table, schema) {
-		_, _ = backlog.Want(context.Background(), table, schema) // a later task tells what is wrong
+	if table, err := w.table(schema); err == nil && !embedding.IsWanted(table, schema) {
+		_, _ = embedding.Want(context.Background(), table, schema) // a later task tells what is wrong
 	}
 }
 
@@ -35,8 +35,8 @@ func (w *Trainer) checkEncoders(job *Spec) error {
 	if w.Encoders == nil {
 		return nil
 	}
-	for _, digest := range w.Encoders.WantedBy(encoders.Job(job.Name)) {
-		if err := w.Encoders.Check(digest); errors.Is(err, encoders.ErrMissing) {
+	for _, digest := range w.Encoders.WantedBy(encodercache.Job(job.Name)) {
+		if err := w.Encoders.Check(digest); errors.Is(err, encodercache.ErrMissing) {
 			done, total := w.Encoders.Progress(digest)
 			text := "the node fetches the job's encoder, and takes part afterwards"
 			if total > 0 {

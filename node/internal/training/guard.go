@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/refusal"

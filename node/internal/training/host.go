@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"choir.example/fedavg"
-	"choir.example/node/internal/lowpriority"
+	"choir.example/internal/platform/lowpriority"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

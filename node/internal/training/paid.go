@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/job/mechanism"
 	"choir.example/node/internal/budget"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/budget"

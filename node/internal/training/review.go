@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -73,7 +73,7 @@ func (w *Trainer) review(
 	if err != nil {
 		return e, err
 	}
-	e = encoding.EvaluationIn(t.Protocol, s.Task, e)
+	e = updatecodec.EvaluationIn(t.Protocol, s.Task, e)
 	r.own.Ages = append(r.own.Ages, ages)
 	if len(r.own.Ages) < len(t.Reviewed) || !t.AgainstServed {
 		r.judged = append(r.judged, kept)

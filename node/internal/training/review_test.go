@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"

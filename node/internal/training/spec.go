@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	choirv1 "choir.example/proto/choir/v1"
 )

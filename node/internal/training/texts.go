@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/protocol"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
-	"choir.example/node/internal/backlog"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
@@ -32,7 +32,7 @@ func (w *Trainer) encodeTexts(
 	}
 	// Only noised statistics read vectors.
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS && !s.spec.IsPrivate() {
-		_, _ = backlog.Want(ctx, table, s.Schema) // the next task tells what is wrong
+		_, _ = embedding.Want(ctx, table, s.Schema) // the next task tells what is wrong
 		return nil
 	}
 	patience, hidden := mostPatience, w.hidesBacklog(s.spec)
@@ -42,9 +42,9 @@ func (w *Trainer) encodeTexts(
 		patience = min(patience, left/2)
 	}
 	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, patience); {
-	case errors.Is(err, backlog.ErrLong):
-		return stillEncoding(s.spec, backlog.Left(table, s.Schema))
-	case errors.Is(err, backlog.ErrNotSaved) && hidden: // its readers encode what they need
+	case errors.Is(err, embedding.ErrLong):
+		return stillEncoding(s.spec, embedding.Left(table, s.Schema))
+	case errors.Is(err, embedding.ErrNotSaved) && hidden: // its readers encode what they need
 		return nil
 	default:
 		return err
@@ -70,7 +70,7 @@ func (w *Trainer) checkBacklog(job *Spec, schema *data.Schema) error {
 	if err != nil {
 		return err
 	}
-	if left := backlog.Left(table, schema); left > backlog.Small && backlog.IsWanted(table, schema) {
+	if left := embedding.Left(table, schema); left > embedding.Small && embedding.IsWanted(table, schema) {
 		return stillEncoding(job, left)
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
-	"choir.example/node/internal/backlog"
 	"choir.example/node/internal/budget"
+	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/refusal"
@@ -29,7 +29,7 @@ func newTextTrainer(
 	b, dir := newTestTrainer(t, "node-01", 0, 0), t.TempDir()
 	b.store = fedtest.Must(b.Tables.SetSchema("", own))
 	b.Ledger = fedtest.Must(budget.OpenLedger(dir, fedtest.Box(t, dir)))
-	b.Examples.Backlog = backlog.New(b.Tables, e, slog.Default())
+	b.Examples.Backlog = embedding.New(b.Tables, e, slog.Default())
 	storetest.Import(t, b.store, store.Train, csv)
 	m := texttest.Model(t, e.Schema)
 	return b, b.task(func(t *choirv1.Task) {
@@ -47,7 +47,7 @@ func wantPublic(t *testing.T, err error, public string) {
 // A text takes 30 ms, and a round 20 s.
 func TestABacklogIsEncodedOrTold(t *testing.T) {
 	tier.Long.Require(t)
-	const large = backlog.Small + 400
+	const large = embedding.Small + 400
 	for name, c := range map[string]struct {
 		rows             int
 		hidden, declines bool
@@ -63,7 +63,7 @@ func TestABacklogIsEncodedOrTold(t *testing.T) {
 				b, task := newTextTrainer(t, e, e.Schema, texttest.CSV(0, c.rows))
 				task.RemainingMs, e.Each = 20_000, func() { time.Sleep(30 * time.Millisecond) }
 				needs := fedtest.Must(b.NeedsOf(NewTask(task)))
-				fedtest.Must(backlog.Want(t.Context(), b.store, e.Schema))
+				fedtest.Must(embedding.Want(t.Context(), b.store, e.Schema))
 				if c.hidden {
 					afterPrivateJob(b.Trainer)
 				}

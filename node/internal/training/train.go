@@ -9,9 +9,9 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/review"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/model"
@@ -130,7 +130,7 @@ func (w *Trainer) ask(
 	if t.Protocol < protocol.V2 {
 		e.Sums = nil // an older coordinator cannot read them
 	}
-	return encoding.EvaluationIn(t.Protocol, measured, e), cmp.Or(err, p.Err())
+	return updatecodec.EvaluationIn(t.Protocol, measured, e), cmp.Or(err, p.Err())
 }
 
 // globalModel fetches the model to train. In protocol V1 a model of several classes has its

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/model/codec"
 	"choir.example/model/data"
@@ -85,7 +85,7 @@ func (b *testTrainer) task(change func(*choirv1.Task)) *choirv1.Task {
 func (b *testTrainer) work(
 	ctx context.Context, t *choirv1.Task,
 ) (copied *fedavg.Update, err error) {
-	err = b.Trainer.Work(ctx, NewTask(t), func(u *fedavg.Update, e encoding.Encoding) error {
+	err = b.Trainer.Work(ctx, NewTask(t), func(u *fedavg.Update, e updatecodec.Encoding) error {
 		copied = u.Clone()
 		_, err := e.Encode(fedavg.Header{}, u)
 		return err

@@ -2,7 +2,7 @@
 // evaluations.
 //
 //	t := training.NewTask(task)
-//	err := trainer.Work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) error { … })
+//	err := trainer.Work(ctx, t, func(u *fedavg.Update, e updatecodec.Encoding) error { … })
 //
 // A job's guard decides what may leave the rows: plain numbers, or noised ones that the ledger has
 // paid for. Its backend runs the model: choir's own code, or the owner's trainer program. The
@@ -21,14 +21,14 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/job/review"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/budget"
-	"choir.example/node/internal/columns"
-	"choir.example/node/internal/encoders"
+	"choir.example/node/internal/columncheck"
+	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/policy"
@@ -52,10 +52,10 @@ type Trainer struct {
 	Ledger        *budget.Ledger
 	StrategyState *StrategyState
 	Programs      Programs
-	Columns       *columns.Watch    // may be nil
-	Encoders      *encoders.Keeper  // may be nil
-	Records       *masking.Records  // may be nil
-	Sessions      *masking.Sessions // their held updates take memory; may be nil
+	Columns       *columncheck.Watch   // may be nil
+	Encoders      *encodercache.Keeper // may be nil
+	Records       *masking.Records     // may be nil
+	Sessions      *masking.Sessions    // their held updates take memory; may be nil
 
 	// Fetch returns a blob that a task of a job names.
 	Fetch func(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error)
@@ -119,7 +119,7 @@ func (w *Trainer) parseJob(job *Spec) (*ParsedJob, error) {
 // Work computes the update for a task and calls use with it and the round's encoding. The update is
 // valid until use returns.
 func (w *Trainer) Work(
-	ctx context.Context, t Task, use func(*fedavg.Update, encoding.Encoding) error,
+	ctx context.Context, t Task, use func(*fedavg.Update, updatecodec.Encoding) error,
 ) error {
 	s, err := w.Check(t)
 	if err != nil {
@@ -153,7 +153,7 @@ func (w *Trainer) Work(
 		return err
 	}
 	shape := s.In(t.Task).ShapeOf(t.Kind, t.Key.GetRound(), len(t.Candidates))
-	if err := use(u, encoding.Of(shape).In(t.Protocol)); err != nil {
+	if err := use(u, updatecodec.Of(shape).In(t.Protocol)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", t.Key.GetRound(), t.Job.Name, err)
 	}
 	if w.Host == nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && !s.Masks().On {

@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/job/weight"
 	"choir.example/model/data"
 	"choir.example/node/internal/masking"
@@ -17,8 +17,8 @@ import (
 // Weigh gives a masked update the node's public weight, while Work's use runs. That is one coarse
 // number for rounds of all kinds. A private job's weight stays: it is a noised count.
 func (w *Trainer) Weigh(
-	t Task, s *ParsedJob, round encoding.Round, u *fedavg.Update,
-) (encoding.Round, error) {
+	t Task, s *ParsedJob, round updatecodec.Round, u *fedavg.Update,
+) (updatecodec.Round, error) {
 	if t.Spec.IsPrivate() {
 		return round, nil
 	}

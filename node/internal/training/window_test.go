@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/masking"
@@ -105,9 +105,9 @@ func testMaskedWeight(t *testing.T) {
 		parsed := NewTask(underMasks(task))
 		s, err := b.Check(parsed)
 		if err == nil {
-			err = b.Work(t.Context(), parsed, func(u *fedavg.Update, _ encoding.Encoding) error {
+			err = b.Work(t.Context(), parsed, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 				rows = u.Weight
-				_, err := b.Weigh(parsed, s, encoding.Round{Shape: fedavg.Shape{WeightCap: 1000}}, u)
+				_, err := b.Weigh(parsed, s, updatecodec.Round{Shape: fedavg.Shape{WeightCap: 1000}}, u)
 				public = u.Weight
 				return err
 			})

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
 	"choir.example/node/internal/identity"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"math"
 	"time"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/partial"
 	choirv1 "choir.example/proto/choir/v1"

@@ -3,7 +3,7 @@ package transport
 import (
 	"testing"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/node/internal/fedtest"
 	choirv1 "choir.example/proto/choir/v1"
 )

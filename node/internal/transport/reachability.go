@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/canon/seeds"
-	"choir.example/internal/pause"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
 )
 

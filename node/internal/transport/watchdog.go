@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/refusal"
@@ -70,10 +70,10 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	if work.Grouping, err = w.Sessions.Grouping(ctx, t.Task); err != nil {
 		return err
 	}
-	if err := secagg.SelfTest(encoding.Cipher(s.Masks())); err != nil {
+	if err := secagg.SelfTest(updatecodec.Cipher(s.Masks())); err != nil {
 		return &masking.Refusal{Err: err}
 	}
-	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ encoding.Encoding) error {
+	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
 			w.Trainer.Records.Measured(t.Job.Name, t.Model) {
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
@@ -115,7 +115,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 }
 
 // forSets prepares an update of a job that sums its figures over fixed sets.
-func (w *Worker) forSets(t training.Task, u *fedavg.Update, r *encoding.Round, work *masking.Work) {
+func (w *Worker) forSets(t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work) {
 	r.Apart = !t.Spec.Declared.WholeGroups(t.Kind, t.Key.Round)
 	if len(u.Evaluations) > 0 {
 		work.Validates = u.Evaluations[0].Examples > 0

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"choir.example/fedavg"
-	"choir.example/internal/job/encoding"
+	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/refusal"
@@ -159,7 +159,7 @@ func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) 
 	if err := w.beforeWork(ctx, t); err != nil {
 		return nil, err
 	}
-	err = w.Trainer.Work(ctx, t, func(u *fedavg.Update, e encoding.Encoding) (err error) {
+	err = w.Trainer.Work(ctx, t, func(u *fedavg.Update, e updatecodec.Encoding) (err error) {
 		payload, err = e.Encode(h, u)
 		return err
 	})

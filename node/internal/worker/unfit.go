@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/node/internal/training"
 	choirv1 "choir.example/proto/choir/v1"
 

@@ -5633,7 +5633,7 @@ type EvaluationSum struct {
 	// It decides nothing.
 	MeanRatioPpm uint32 `protobuf:"varint,110,opt,name=mean_ratio_ppm,json=meanRatioPpm,proto3" json:"mean_ratio_ppm,omitempty"`
 	// of a variant, if the job has gate_answers: 1 less its agreement with float32, from 1 to 10^6;
-	// 0 if unknown. See internal/job/gate.
+	// 0 if unknown. See internal/eval/gate.
 	DistancePpm   uint32 `protobuf:"varint,140,opt,name=distance_ppm,json=distancePpm,proto3" json:"distance_ppm,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -17791,7 +17791,7 @@ type ModelCondition struct {
 	// outcomes, and no outcome is in two of them.
 	Days          []uint32         `protobuf:"varint,2,rep,packed,name=days,proto3" json:"days,omitempty"`       // when its last row arrived; each day at most once
 	Rows          []uint32         `protobuf:"varint,3,rep,packed,name=rows,proto3" json:"rows,omitempty"`       // rounded down to two digits
-	Weights       []uint32         `protobuf:"varint,4,rep,packed,name=weights,proto3" json:"weights,omitempty"` // see internal/quality; rounded likewise
+	Weights       []uint32         `protobuf:"varint,4,rep,packed,name=weights,proto3" json:"weights,omitempty"` // see internal/eval/livequality; rounded likewise
 	Values        []float32        `protobuf:"fixed32,5,rep,packed,name=values,proto3" json:"values,omitempty"`  // of the task's first metric, rounded
 	Metric        string           `protobuf:"bytes,6,opt,name=metric,proto3" json:"metric,omitempty"`           // its key, as in Figure
 	Drifted       []*DriftedColumn `protobuf:"bytes,7,rep,name=drifted,proto3" json:"drifted,omitempty"`         // at most 8

@@ -14,7 +14,7 @@ import (
 	"log"
 	"os"
 
-	"choir.example/internal/personal"
+	"choir.example/internal/predict/personal"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"

@@ -3,7 +3,7 @@ package auditreport
 import (
 	"fmt"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
 

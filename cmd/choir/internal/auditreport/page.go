@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/plot"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/plot"
 )
 
 //go:embed page.html

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"

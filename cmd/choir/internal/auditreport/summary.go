@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )

@@ -12,8 +12,8 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/seal"
 )
 

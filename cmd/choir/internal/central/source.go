@@ -12,7 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 	"choir.example/simulate/dataset"

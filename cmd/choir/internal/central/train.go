@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/baseline"
-	"choir.example/internal/canon/seeds"
+	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval/baseline"
 	"choir.example/model"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/baseline"
+	"choir.example/internal/eval/baseline"
 	"choir.example/model"
 	"choir.example/model/task"
 )

@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
 	"choir.example/privacy/seal"
 )
 

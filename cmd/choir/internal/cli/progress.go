@@ -8,7 +8,7 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 )
 
 // Meter shows the progress of a task that takes more than two seconds: with a bar on a terminal,

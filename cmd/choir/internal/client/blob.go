@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/canon/blob"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/quality"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -9,8 +9,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/internal/encoder/encodertest"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/encodertest"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/imagefile"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 	"choir.example/model/predict"
 )

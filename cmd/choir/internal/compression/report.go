@@ -7,7 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 )
 
 // report is what choir model compress shows. The first variant is the teacher.

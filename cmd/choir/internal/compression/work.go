@@ -10,10 +10,10 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/coordinator/state"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 )

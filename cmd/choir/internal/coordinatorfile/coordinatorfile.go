@@ -14,8 +14,8 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator"
-	"choir.example/internal/metrics/scrape"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/telemetry/scrape"
 )
 
 // File is a coordinator's configuration.

@@ -17,9 +17,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/platform/sockets"
 	"choir.example/internal/rpc/tunnel"
-	"choir.example/internal/setting"
 )
 
 // LogKeys are the configuration keys for the log, which goes to standard error.

@@ -12,7 +12,7 @@ import (
 	"runtime/debug"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/privacy/seal"
 )
 

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/textencoder/vectors"
 )
 
 // cache is a directory of converted files, named by their digests. Beside them, a note for each

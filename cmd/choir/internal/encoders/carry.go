@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/safetensors"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
 )

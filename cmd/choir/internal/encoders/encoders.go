@@ -14,8 +14,8 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textencoder"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 
@@ -27,7 +27,7 @@ type Files struct {
 
 // Add opens a converted file, and returns its digest and the length of its vectors.
 func (f *Files) Add(file []byte) (digest string, dim int, _ error) {
-	e, err := encoder.Open(file)
+	e, err := textencoder.Open(file)
 	if err != nil {
 		return "", 0, err
 	}

@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder/encodertest"
-	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

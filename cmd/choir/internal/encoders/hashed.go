@@ -4,8 +4,8 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

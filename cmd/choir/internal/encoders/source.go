@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder"
-	"choir.example/internal/encoder/hub"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/textencoder"
+	"choir.example/internal/textencoder/hub"
 )
 
 // Supported lists the models that are checked against sentence-transformers.
@@ -82,7 +82,7 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 		return nil, cli.WithHint(errors.New("there is no folder "+folder),
 			"name a folder of sentence-transformers, or a model such as "+Supported[0])
 	}
-	for _, warning := range encoder.Untested(os.DirFS(folder)) {
+	for _, warning := range textencoder.Untested(os.DirFS(folder)) {
 		fmt.Fprintf(t.Err, "warning: encoder %s: %s; vectors may differ from the original's\n",
 			s.name, warning)
 	}
@@ -96,7 +96,7 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 		}
 	}
 	stamp := stampOf(folder)
-	file, err := encoder.Convert(os.DirFS(folder), encoder.Int8)
+	file, err := textencoder.Convert(os.DirFS(folder), textencoder.Int8)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder/encodertest"
+	"choir.example/internal/textencoder/encodertest"
 )
 
 func TestUnknownKeysGetAWarningAlsoFromTheCache(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/setting"
-	"choir.example/internal/setting/nearest"
+	"choir.example/internal/config/nearest"
+	"choir.example/internal/config/setting"
 	"choir.example/simulate"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/simulate"
 )
 

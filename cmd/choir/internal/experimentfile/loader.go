@@ -8,8 +8,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/encoder/encodertest"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/textencoder/encodertest"
 	"choir.example/simulate"
 )
 

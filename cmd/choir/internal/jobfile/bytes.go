@@ -4,9 +4,9 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/format"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/traffic"
+	"choir.example/internal/present/format"
 	"choir.example/internal/protocol"
 )
 

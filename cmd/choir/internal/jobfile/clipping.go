@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/capability"
+	"choir.example/internal/job/capability"
 	"choir.example/internal/testutil/tier"
 )
 

@@ -13,8 +13,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job"
-	"choir.example/internal/setting"
 	"choir.example/simulate"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"

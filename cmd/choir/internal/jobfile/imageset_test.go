@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"

@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
+	"choir.example/internal/textencoder/vectors"
 )
 
 // NoiseNote says how many rows a private job needs. It begins with "warning:" if federations

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/internal/format"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/format"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )

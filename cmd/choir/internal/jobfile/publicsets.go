@@ -12,10 +12,10 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/errkind"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/setting"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

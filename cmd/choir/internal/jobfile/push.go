@@ -10,7 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/model"

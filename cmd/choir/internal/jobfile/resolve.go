@@ -11,10 +11,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/internal/setting"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

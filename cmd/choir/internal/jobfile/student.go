@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/capability"
-	"choir.example/internal/family"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	modelcompress "choir.example/model/compress"
 	"choir.example/model/data"

@@ -6,9 +6,9 @@ import (
 	"io"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/format"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/present/format"
 	"choir.example/internal/protocol"
 	choirv1 "choir.example/proto/choir/v1"
 )

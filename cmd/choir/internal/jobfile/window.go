@@ -2,9 +2,9 @@ package jobfile
 
 import (
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/setting"
 )
 
 // checkWindow refuses what the specification does not show: it has neither keys nor public rows.

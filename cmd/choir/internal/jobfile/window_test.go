@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/privacy/dp"
 )
 

@@ -17,8 +17,8 @@ import (
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/metrics/scrape"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/telemetry/scrape"
 	"choir.example/node"
 	"choir.example/node/store"
 )

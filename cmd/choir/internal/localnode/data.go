@@ -11,7 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
 

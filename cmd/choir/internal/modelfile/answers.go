@@ -11,7 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/cmd/choir/internal/original"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -16,7 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/boosterfile"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"

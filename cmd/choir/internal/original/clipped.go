@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
-	"choir.example/internal/predictor"
-	"choir.example/internal/scoring"
+	"choir.example/internal/predict/predictor"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/format"
 	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 )
 

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/encoders"
-	"choir.example/internal/canon/blob"
-	"choir.example/internal/pause"
+	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/meanratio"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )

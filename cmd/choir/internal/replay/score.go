@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/model/data"
 )
 

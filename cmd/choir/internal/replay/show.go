@@ -10,8 +10,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
-	"choir.example/internal/format"
-	"choir.example/internal/plot"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/plot"
 	"choir.example/model/data"
 )
 

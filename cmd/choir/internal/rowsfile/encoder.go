@@ -12,7 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 )
 

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 	"choir.example/model/data"
 )
 

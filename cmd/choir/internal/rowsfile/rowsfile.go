@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/doubt"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
 
@@ -71,8 +71,8 @@ var hints = []struct {
 	kind error
 	cure string
 }{
-	{doubt.ErrDoubt, "correct the file; if it is right as it is, say so with --as-is"},
-	{doubt.ErrTotals,
+	{validate.ErrDoubt, "correct the file; if it is right as it is, say so with --as-is"},
+	{validate.ErrTotals,
 		"--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is without --skip-bad"},
 	{data.ErrThousands,
 		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +

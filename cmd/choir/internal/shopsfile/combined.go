@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
-	"choir.example/internal/rowfilter"
+	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/present/format"
 )
 
 // A combined file has the rows of several shops, and a column that says whose each row is.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/imagefile"
+	"choir.example/internal/data/imagefile"
 )
 
 // The extensions of files that hold rows, and of those that do only if a folder has no others.

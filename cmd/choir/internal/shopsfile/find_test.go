@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 func TestShopsHaveValidNamesOfTheirOwn(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/rowfilter"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/rowfilter"
 	"choir.example/model/data"
 )
 

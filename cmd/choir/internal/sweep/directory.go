@@ -14,7 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
 	"choir.example/privacy/seal"

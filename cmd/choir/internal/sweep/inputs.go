@@ -16,9 +16,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/format"
-	"choir.example/internal/inputs"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/data/filedigest"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/format"
 	"choir.example/simulate"
 )
 
@@ -51,8 +51,8 @@ func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
 			continue
 		}
 		earlier := s.directory(c.dir).recordedInputs()
-		var changed *inputs.Changed
-		if earlier != nil && errors.As(inputs.Compare(&c.Experiment, earlier, c.inputs), &changed) {
+		var changed *filedigest.Changed
+		if earlier != nil && errors.As(filedigest.Compare(&c.Experiment, earlier, c.inputs), &changed) {
 			stale, changes = append(stale, c.dir), append(changes, changed.Inputs...)
 		}
 	}
@@ -121,16 +121,16 @@ func (d *directory) relocatedInputs(
 		}
 	}
 	digests := d.recordedInputs()
-	have, err1 := inputs.Settings(&earlier, digests, inputs.Unnamed)
-	want, err2 := inputs.Settings(withClipping(*x, mechanism.CalibratedClipping), digests,
-		inputs.Unnamed)
+	have, err1 := filedigest.Settings(&earlier, digests, filedigest.Unnamed)
+	want, err2 := filedigest.Settings(withClipping(*x, mechanism.CalibratedClipping), digests,
+		filedigest.Unnamed)
 	if err1 != nil || err2 != nil || !maps.Equal(have, want) {
 		return nil
 	}
 	return digests
 }
 
-// checkInputs returns an *inputs.Changed if a finished run read other inputs than there are now.
+// checkInputs returns an *filedigest.Changed if a finished run read other inputs than there are now.
 func (o *Run) checkInputs(done *simulate.Result) (err error) {
 	if done.Inputs == nil {
 		return nil
@@ -143,12 +143,12 @@ func (o *Run) checkInputs(done *simulate.Result) (err error) {
 			return err
 		}
 	}
-	return inputs.Compare(&o.Experiment, done.Inputs, now)
+	return filedigest.Compare(&o.Experiment, done.Inputs, now)
 }
 
 // explainChange adds a hint to the error for changed inputs.
 func (o *Run) explainChange(err error) error {
-	if !errors.As(err, new(*inputs.Changed)) {
+	if !errors.As(err, new(*filedigest.Changed)) {
 		return err
 	}
 	return cli.WithHint(err,
@@ -157,10 +157,10 @@ func (o *Run) explainChange(err error) error {
 
 // warnIfUnverified says so if a run reads files, and did not record all their digests.
 func (o *Run) warnIfUnverified(r *simulate.Result, talk io.Writer) {
-	if r.Inputs == nil && len(inputs.Paths(&o.Experiment, nil)) > 0 {
+	if r.Inputs == nil && len(filedigest.Paths(&o.Experiment, nil)) > 0 {
 		fmt.Fprintf(talk, "%s: the inputs are unverified: the run has no digests of its files, "+
 			"so changes to them go unnoticed\n", o.Experiment.Name)
-	} else if o.Dir != "" && inputs.LacksSource(o.Experiment.Trainer.Command, r.Inputs) {
-		fmt.Fprintf(talk, "%s: %s\n", o.Experiment.Name, inputs.NoSourceWarning)
+	} else if o.Dir != "" && filedigest.LacksSource(o.Experiment.Trainer.Command, r.Inputs) {
+		fmt.Fprintf(talk, "%s: %s\n", o.Experiment.Name, filedigest.NoSourceWarning)
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/mechanism"
-	"choir.example/internal/plot"
+	"choir.example/internal/job/mechanism"
+	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 	"choir.example/simulate/report"

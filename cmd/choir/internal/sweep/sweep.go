@@ -12,7 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/report"

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
+	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/importlog"
-	"choir.example/internal/rowfilter"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node"
 )

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"

@@ -9,7 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/importlog"
+	"choir.example/internal/data/importlog"
 	"choir.example/node"
 )
 

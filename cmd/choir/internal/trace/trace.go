@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/oversight"
 	"choir.example/privacy/audit"
 )

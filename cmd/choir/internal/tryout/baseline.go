@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/baseline"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/review"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

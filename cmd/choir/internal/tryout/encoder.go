@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/encoders"
-	"choir.example/internal/encoder/vectors"
 	"choir.example/internal/job"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 )
 

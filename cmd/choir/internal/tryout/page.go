@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/plot"
+	"choir.example/internal/present/plot"
 	"choir.example/simulate"
 )
 

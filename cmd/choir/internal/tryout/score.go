@@ -1,7 +1,7 @@
 package tryout
 
 import (
-	"choir.example/internal/family"
+	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"

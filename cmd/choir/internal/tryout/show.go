@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 )
 
 // Setting says in a sentence how the rows were used.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/personal"
+	"choir.example/internal/predict/personal"
 	"choir.example/model"
 	"choir.example/model/task"
 	"choir.example/simulate"

@@ -13,7 +13,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"

@@ -12,8 +12,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/pause"
 	"choir.example/internal/platform/lockdir"
+	"choir.example/internal/platform/pause"
 )
 
 // choir up holds two locks, which end with its process however that ends.

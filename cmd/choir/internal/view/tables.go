@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/node"
 	"choir.example/node/store"
 )

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"go.yaml.in/yaml/v4"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 
 	"go.yaml.in/yaml/v4"
 )

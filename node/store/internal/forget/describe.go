@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/imagefile"
-	"choir.example/internal/textvalue"
+	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 )
 

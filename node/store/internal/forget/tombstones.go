@@ -9,7 +9,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/internal/canon"
+	"choir.example/internal/encoding/canon"
 )
 
 // State says what a tombstone blocks.

@@ -3,7 +3,7 @@ package forget
 import (
 	"slices"
 
-	"choir.example/internal/placeholder"
+	"choir.example/internal/data/placeholder"
 	"choir.example/model/data"
 )
 

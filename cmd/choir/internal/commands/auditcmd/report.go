@@ -9,8 +9,8 @@ import (
 
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 )
 
 // reportCommand is `choir audit report`.

@@ -11,8 +11,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/internal/mechanism"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

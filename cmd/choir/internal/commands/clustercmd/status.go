@@ -11,7 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/internal/protocol"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"

@@ -14,8 +14,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/pause"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/seal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 )
 
 // dropCommand is `choir data drop`.

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/node"
 	"choir.example/node/store"
 )

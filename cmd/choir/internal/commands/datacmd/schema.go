@@ -12,8 +12,8 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/tableimport"
-	"choir.example/internal/format"
-	"choir.example/internal/timezone"
+	"choir.example/internal/data/timezone"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/simulate/demo"
 )
 

@@ -9,7 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/modelfile"
-	"choir.example/internal/present/jobwatch"
+	"choir.example/internal/rpc/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job"
-	"choir.example/internal/job/stopping"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

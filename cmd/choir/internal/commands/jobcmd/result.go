@@ -6,9 +6,9 @@ import (
 
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/job/gate"
-	"choir.example/internal/job/stopping"
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/gate"
+	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval/stopping"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/format"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/job/review"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

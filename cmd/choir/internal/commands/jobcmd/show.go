@@ -9,9 +9,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/quality"
-	"choir.example/internal/present/jobwatch"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/timing"
+	"choir.example/internal/rpc/jobwatch"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

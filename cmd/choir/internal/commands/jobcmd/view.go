@@ -7,9 +7,9 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/present/fit"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/present/schemafit"
 	"choir.example/internal/present/timing"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -47,8 +47,8 @@ type jobView struct {
 	Update *updateView `json:"update,omitempty"` // only if one is pending
 	Notes  []string    `json:"notes,omitempty"`  // how the training ended, and what to do about it
 
-	Run *runView `json:"run,omitempty"` // of a recurring job
-	Fit *fit.Job `json:"fit,omitempty"` // absent if all rows fit; the notes word it
+	Run *runView       `json:"run,omitempty"` // of a recurring job
+	Fit *schemafit.Job `json:"fit,omitempty"` // absent if all rows fit; the notes word it
 
 	TrainerFailures []trainerFailure `json:"trainer_failures,omitempty"` // only for operators
 
@@ -107,7 +107,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		v.LeftOut = append(v.LeftOut, leftOut{n.Node, n.Reason})
 	}
 	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
-	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), fit.Of(s.Review, s.OddNodes)
+	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), schemafit.Of(s.Review, s.OddNodes)
 	v.TrainerFailures = newTrainerFailures(s)
 	v.Usage, v.TotalUsage = timing.UsageOf(s.Usage), timing.UsageOf(s.TotalUsage)
 	v.Variants = view.Variants(s.Variants)

@@ -15,7 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/coordinator/state"
-	"choir.example/internal/present/jobwatch"
+	"choir.example/internal/rpc/jobwatch"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

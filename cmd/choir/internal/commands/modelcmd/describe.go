@@ -8,7 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 )
 

@@ -10,7 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/encoder/vectors"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/csource"
 )

@@ -6,7 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -18,7 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"

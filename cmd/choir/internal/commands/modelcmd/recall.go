@@ -11,7 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"

@@ -12,7 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator/state"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )

@@ -7,7 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/job/review"
+	"choir.example/internal/eval/review"
 	"choir.example/internal/present/rollout"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"

@@ -9,7 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/job/gate"
+	"choir.example/internal/eval/gate"
 	"choir.example/privacy/audit"
 )
 

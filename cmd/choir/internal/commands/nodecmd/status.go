@@ -13,10 +13,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
+	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/weight"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/present/format"
 	"choir.example/node"
 )
 

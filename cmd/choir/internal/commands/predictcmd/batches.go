@@ -12,18 +12,18 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/scored"
+	"choir.example/internal/data/written"
 	"choir.example/internal/format/plaintext"
-	"choir.example/internal/format/written"
-	"choir.example/internal/scoring"
+	"choir.example/internal/predict/scoring"
 	"choir.example/model/data"
 )
 
 // batch is some rows of a file, in their order.
 type batch struct {
 	layout written.Layout
-	rows   []scored.Row
+	rows   []predictionfile.Row
 	values []data.Row // of the rows without an error
 	cells  []string   // of all rows
 	bytes  int        // in those
@@ -141,7 +141,7 @@ func (b *batcher) Take(bad *data.BadRow) error {
 func (b *batcher) add(reason string) error {
 	n, from := &b.next, len(b.next.cells)
 	n.cells = append(n.cells, b.file.Cells...)
-	n.rows = append(n.rows, scored.Row{Cells: slices.Clip(n.cells[from:]), Error: reason})
+	n.rows = append(n.rows, predictionfile.Row{Cells: slices.Clip(n.cells[from:]), Error: reason})
 	for _, cell := range b.file.Cells {
 		n.bytes += cellBytes + len(cell)
 	}
@@ -155,7 +155,7 @@ func (b *batcher) add(reason string) error {
 func (b *batcher) send() error {
 	full := b.next
 	full.layout = b.file.Layout
-	b.next = batch{rows: make([]scored.Row, 0, len(full.rows)),
+	b.next = batch{rows: make([]predictionfile.Row, 0, len(full.rows)),
 		values: make([]data.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
 	if b.counts {
 		b.shown.Count(int64(b.rows), 0, "rows")

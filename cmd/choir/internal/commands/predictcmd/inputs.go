@@ -15,7 +15,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/model/data"
 )
 

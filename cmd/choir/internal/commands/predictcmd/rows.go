@@ -14,11 +14,11 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/scored"
-	"choir.example/internal/format"
-	"choir.example/internal/format/written"
-	"choir.example/internal/scoring"
+	"choir.example/internal/data/written"
+	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 
 	"golang.org/x/sync/errgroup"
@@ -225,7 +225,7 @@ type output struct {
 	asJSON bool
 	holds  bool // whether it waits with the first write
 
-	format    scored.Format
+	format    predictionfile.Format
 	last      batch           // without its rows
 	answers   scoring.Answers // of that batch
 	text      []byte          // not yet written
@@ -248,7 +248,7 @@ func (o *output) writeAll(ctx context.Context, batches <-chan batch) error {
 		}
 		if o.format == nil {
 			s := o.scorer.Schema
-			o.format = scored.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
+			o.format = predictionfile.New(b.layout, o.asJSON, s.LabelColumn().Categories, []string{s.Label})
 		}
 		o.text = o.format.Append(o.text, b.layout, b.rows, a.Outputs)
 		o.last, o.answers = batch{layout: b.layout}, a
@@ -285,9 +285,9 @@ func (o *output) abandon(err error) error {
 		return err
 	}
 	if !errors.Is(err, errWrite) {
-		last := scored.Row{Error: "choir predict failed here; do not use this file: " + err.Error()}
+		last := predictionfile.Row{Error: "choir predict failed here; do not use this file: " + err.Error()}
 		// the error at hand matters more than this one
-		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []scored.Row{last}, o.answers.Outputs))
+		_, _ = o.w.Write(o.format.Append(nil, o.last.layout, []predictionfile.Row{last}, o.answers.Outputs))
 	}
 	cure := fmt.Sprintf("do not use the output, which has %s; score the file again",
 		rowCount(o.written))

@@ -12,9 +12,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/pause"
-	"choir.example/internal/predictor"
-	"choir.example/internal/scoring"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/predict/predictor"
+	"choir.example/internal/predict/scoring"
 	"choir.example/model"
 	"choir.example/model/data"
 )

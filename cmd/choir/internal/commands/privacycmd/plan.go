@@ -15,9 +15,9 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/fedavg"
+	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/meanratio"
 	"choir.example/model"
 	"choir.example/simulate"
 )

@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/query"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 

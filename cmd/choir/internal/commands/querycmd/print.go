@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
 	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/query"
+	"choir.example/internal/present/format"
 	"choir.example/simulate/report"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
 )
 
 func TestAMeanFarFromTheLabelsIsWarnedOf(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/sweep"
-	"choir.example/internal/format"
-	"choir.example/internal/meanratio"
+	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/present/format"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )

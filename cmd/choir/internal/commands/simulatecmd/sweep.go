@@ -9,7 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/sweep"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )

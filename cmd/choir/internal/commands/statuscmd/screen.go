@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format"
+	"choir.example/internal/eval/livequality"
 	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/quality"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -107,5 +107,5 @@ func figure(f *choirv1.Figure) string {
 	if f == nil {
 		return ""
 	}
-	return f.Title + " " + quality.Format(float64(f.Millionths)/1e6)
+	return f.Title + " " + livequality.Format(float64(f.Millionths)/1e6)
 }

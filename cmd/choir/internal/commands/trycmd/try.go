@@ -17,7 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tryout"
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/internal/format"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
 

@@ -17,7 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"

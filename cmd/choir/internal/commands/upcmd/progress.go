@@ -14,7 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/internal/rowfilter"
+	"choir.example/internal/data/rowfilter"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )

@@ -12,7 +12,7 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mechanism"
+	"choir.example/internal/job/mechanism"
 	choirv1 "choir.example/proto/choir/v1"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
-	"choir.example/internal/pause"
+	"choir.example/internal/platform/pause"
 	"choir.example/privacy/seal"
 )
 

@@ -16,9 +16,9 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tableimport"
-	"choir.example/internal/encoder/vectors"
-	"choir.example/internal/format"
-	"choir.example/internal/rowfilter"
+	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/present/format"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/rowfilter"
+	"choir.example/internal/data/rowfilter"
 	"choir.example/model/data"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator"
-	"choir.example/internal/setting"
+	"choir.example/internal/config/setting"
 )
 
 // Command is `choir up`.

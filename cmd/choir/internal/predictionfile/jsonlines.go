@@ -1,0 +1,130 @@
+package predictionfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/written"
+	"choir.example/internal/format/jsontext"
+	"choir.example/model/task"
+)
+
+// jsonLines writes an object for each row.
+type jsonLines struct {
+	taken  names
+	header []string // a key for each of the file's columns
+	keys   []string // one for each output, and the last for errors
+}
+
+func (j *jsonLines) Append(
+	b []byte, layout written.Layout, rows []Row, outputs []task.Tensor,
+) []byte {
+	if j.keys == nil {
+		j.header = distinct(layout.Header)
+		j.keys = answerKeys(maps.Clone(j.taken), outputs)
+	}
+	answered := 0
+	for _, row := range rows {
+		keys := j.keys
+		b = append(b, '{')
+		if layout.JSON {
+			b, keys = j.appendObject(b, row, outputs)
+		} else {
+			for i, cell := range fitted(row, len(j.header), layout.Separator) {
+				b = append(jsontext.Append(appendKey(b, j.header[i]), cell), ',')
+			}
+		}
+		for i := range outputs {
+			b = appendKey(b, keys[i])
+			if row.Error == "" {
+				b = append(appendValues(b, &outputs[i], answered), ',')
+			} else {
+				b = append(b, "null,"...)
+			}
+		}
+		if row.Error == "" {
+			answered++
+		} else {
+			b = append(jsontext.Append(appendKey(b, keys[len(outputs)]), row.Error), ',')
+		}
+		b = append(b[:len(b)-1], '}', '\n')
+	}
+	return b
+}
+
+// distinct gives columns without a name, or with an earlier one's, their number.
+func distinct(header []string) (keys []string) {
+	for i, name := range header {
+		if name == "" || slices.Contains(keys, name) {
+			name = fmt.Sprintf("%s#%d", name, i+1)
+		}
+		keys = append(keys, name)
+	}
+	return keys
+}
+
+func answerKeys(taken names, outputs []task.Tensor) (keys []string) {
+	for _, o := range outputs {
+		keys = append(keys, taken.free(o.Name))
+	}
+	return append(keys, taken.free(errorName))
+}
+
+// appendObject appends the members of a row of JSON, and returns keys that none of them has. A line
+// that is no object becomes the text of the key "line".
+func (j *jsonLines) appendObject(b []byte, row Row, outputs []task.Tensor) ([]byte, []string) {
+	if len(row.Cells) == 0 {
+		return b, j.keys
+	}
+	text := strings.TrimSpace(strings.ToValidUTF8(row.Cells[0], "\ufffd"))
+	if row.Error != "" && (!strings.HasPrefix(text, "{") || !json.Valid([]byte(text))) {
+		return append(jsontext.Append(appendKey(b, "line"), text), ','), j.keys
+	}
+	if strings.ContainsAny(text, "\r\n") { // an element of an indented array
+		var line bytes.Buffer
+		_ = json.Compact(&line, []byte(text)) // it is valid
+		text = line.String()
+	}
+	if members := strings.TrimSpace(text[1 : len(text)-1]); members != "" {
+		b = append(append(b, members...), ',')
+	}
+	if !slices.ContainsFunc(j.keys, func(key string) bool { return strings.Contains(text, key) }) {
+		return b, j.keys
+	}
+	var own map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(text), &own) // it is an object
+	taken := maps.Clone(j.taken)
+	for key := range own {
+		taken.add(key)
+	}
+	return b, answerKeys(taken, outputs)
+}
+
+// appendValues appends an output's value for a row, or the list of them.
+func appendValues(b []byte, o *task.Tensor, row int) []byte {
+	if o.Width == 0 {
+		return appendValue(b, o, row)
+	}
+	b = append(b, '[')
+	for k := range o.Width {
+		b = append(appendValue(b, o, row*o.Width+k), ',')
+	}
+	return append(b[:len(b)-1], ']')
+}
+
+func appendValue(b []byte, o *task.Tensor, i int) []byte {
+	switch {
+	case len(o.Texts) > 0:
+		return jsontext.Append(b, o.Texts[i])
+	case len(o.Flags) > 0:
+		return strconv.AppendBool(b, o.Flags[i])
+	}
+	return appendNumber(b, o.Numbers[i])
+}
+
+func appendKey(b []byte, key string) []byte { return append(jsontext.Append(b, key), ':') }

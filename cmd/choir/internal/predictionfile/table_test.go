@@ -1,0 +1,45 @@
+package predictionfile
+
+import (
+	"testing"
+
+	"choir.example/internal/data/written"
+	"choir.example/model/task"
+)
+
+func TestFormulasAreNotNumbers(t *testing.T) {
+	for _, text := range []string{"=1", " =1", "+A1", "-2+3", "@x", "\tx", "\rx", "-", "-Inf",
+		"+49 170 12", "-1.2.3"} {
+		if !isFormula(text) {
+			t.Errorf("%q would be run", text)
+		}
+	}
+	for _, text := range []string{"", "a=b", "-3", "-3,5", "+.5", "-1.249,50 €", "-1e-5", "-5%"} {
+		if isFormula(text) {
+			t.Errorf("%q would become a text", text)
+		}
+	}
+}
+
+func TestCSVIsWrittenLikeTheFile(t *testing.T) {
+	window := []task.Tensor{{Name: "window", Width: 2, Numbers: []float64{-1.5, 2}}}
+	for _, c := range []struct {
+		layout  written.Layout
+		classes []string
+		want    string
+	}{
+		{written.Layout{Separator: ',', DecimalComma: true, Mark: true}, nil,
+			"\ufeffä,window_low,window_high,error\nö,\"-1,5\",2,\n"},
+		{written.Layout{Separator: ';', Declared: true, CRLF: true, Encoding: "windows-1252"}, nil,
+			"sep=;\r\n\xe4;window_low;window_high;error\r\n\xf6;-1.5;2;\r\n"},
+		{written.Layout{Separator: ';', Encoding: "windows-1252"}, []string{"女"},
+			"\ufeffä;window_low;window_high;error\nö;-1.5;2;\n"},
+	} {
+		c.layout.Header = []string{"ä"}
+		format := New(c.layout, false, c.classes, nil)
+		got := format.Append(nil, c.layout, []Row{{Cells: []string{"ö"}}}, window)
+		if string(got) != c.want {
+			t.Errorf("%+v: %q, want %q", c.layout, got, c.want)
+		}
+	}
+}

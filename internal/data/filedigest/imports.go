@@ -1,0 +1,68 @@
+package filedigest
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// importStatement captures the module after from, and the list after import.
+var importStatement = regexp.MustCompile(
+	`(?m)(?:^|[;:])[ \t]*(?:from[ \t]+(\S+)[ \t]+)?import[ \t]*(\([^)]*\)|[^\n;]+)`)
+
+// comment also matches a # in a string, where no import statement follows in ordinary code.
+var comment = regexp.MustCompile(`#.*`)
+
+// addImports adds the modules that a Python file below root imports.
+func (s *sources) addImports(root, path string) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	source := comment.ReplaceAllString(string(b), "")
+	source = strings.NewReplacer("\\\n", " ", "\\\r\n", " ").Replace(source)
+	for _, statement := range importStatement.FindAllStringSubmatch(source, -1) {
+		from := statement[1]
+		if rest := strings.TrimLeft(from, "."); rest != from { // each dot goes up one level
+			up := strings.Repeat("../", len(from)-len(rest))
+			folder, _ := filepath.Rel(root, filepath.Join(path, up)) // path is below root
+			from = strings.ReplaceAll(filepath.ToSlash(folder), "/", ".") + "." + rest
+		}
+		for item := range strings.SplitSeq(strings.Trim(statement[2], "()"), ",") {
+			words := strings.Fields(item) // NAME, or NAME as ALIAS
+			if len(words) == 0 {
+				continue
+			}
+			if err := s.addModule(from + "." + words[0]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// addModule adds a module with a dotted name, the packages above it, and all that they import.
+// It skips those that are below no root.
+func (s *sources) addModule(name string) error {
+	parts := strings.FieldsFunc(name, func(r rune) bool { return r == '.' })
+	for _, root := range s.roots {
+		for n := range parts {
+			key := modulePrefix + strings.Join(parts[:n+1], ".")
+			base := filepath.Join(root, filepath.Join(parts[:n+1]...))
+			for _, path := range []string{filepath.Join(base, "__init__.py"), base + ".py"} {
+				if !IsFile(path) {
+					continue
+				}
+				added, err := s.add(key, path)
+				if added {
+					err = s.addImports(root, path)
+				}
+				if err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package filedigest
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	shellComment = regexp.MustCompile(`(?m)(^|\s)#.*`)
+	// A variable or command before a slash, as in "$(dirname "$0")/train.py", is read as ".".
+	shellExpansion = regexp.MustCompile(`\$(\w+|\{[^}]*\}|\([^)]*\))`)
+	shellWord      = regexp.MustCompile(`(?:"[^"\n]*"|'[^'\n]*'|[^\s;&|<>()"'])+`)
+)
+
+func (s *sources) addShellFile(path string) error {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	return s.addShell(string(b), s.dir, filepath.Dir(realPath(path)))
+}
+
+// addShell adds the scripts and modules that shell code names, relative to any of the folders.
+func (s *sources) addShell(code string, folders ...string) error {
+	code = shellExpansion.ReplaceAllString(shellComment.ReplaceAllString(code, ""), ".")
+	previous := ""
+	for _, word := range shellWord.FindAllString(code, -1) {
+		word = strings.NewReplacer(`"`, "", "'", "").Replace(word)
+		if previous == "-m" {
+			s.modules = append(s.modules, word)
+		}
+		for _, folder := range folders {
+			s.addPythonPath(word, folder)
+			// The path may be the value of a flag or a variable.
+			if err := s.addScript(resolve(folder, word[strings.IndexByte(word, '=')+1:])); err != nil {
+				return err
+			}
+		}
+		if previous == "cd" {
+			for _, folder := range slices.Clone(folders) {
+				if next := resolve(folder, word); isFolder(next) && !slices.Contains(folders, next) {
+					folders = append(folders, next)
+					s.addRoot(next)
+				}
+			}
+		}
+		previous = word
+	}
+	return nil
+}
+
+// addScript adds a file that shell code names, if it is a script. Others may be the trainer's
+// output.
+func (s *sources) addScript(path string) error {
+	if !IsFile(path) {
+		return nil
+	}
+	name := filepath.Base(path)
+	switch filepath.Ext(name) {
+	case ".py":
+		s.noteScript(path)
+		_, err := s.add(modulePrefix+strings.TrimSuffix(name, ".py"), path)
+		return err
+	case ".sh":
+		if added, err := s.add(scriptPrefix+name, path); !added {
+			return err
+		}
+		return s.addShellFile(path)
+	}
+	return nil
+}
+
+func isFolder(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}

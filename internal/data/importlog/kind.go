@@ -1,0 +1,51 @@
+package importlog
+
+import (
+	"errors"
+
+	"choir.example/internal/data/validate"
+	"choir.example/model/data"
+)
+
+// Kind says in plain words why a file was refused.
+type Kind string
+
+// The kinds of refusals.
+const (
+	BadRows        Kind = "bad rows"
+	LooksWrong     Kind = "looks wrong"
+	OtherColumns   Kind = "other columns"
+	NoRows         Kind = "no rows"
+	ImportedBefore Kind = "imported before"
+	DiskFull       Kind = "disk full"
+	NotStored      Kind = "not stored"
+	Unreadable     Kind = "unreadable"
+)
+
+// IsKnown reports whether the kind is one of the list.
+func (k Kind) IsKnown() bool {
+	switch k {
+	case BadRows, LooksWrong, OtherColumns, NoRows, ImportedBefore, DiskFull, NotStored, Unreadable:
+		return true
+	}
+	return false
+}
+
+// Error lets errkind.Of give an error a kind.
+func (k Kind) Error() string { return string(k) }
+
+// KindOf returns the kind of an error that came from reading a file.
+func KindOf(err error) Kind {
+	var given Kind
+	switch {
+	case errors.As(err, &given):
+		return given
+	case errors.Is(err, validate.ErrDoubt), errors.Is(err, validate.ErrTotals):
+		return LooksWrong
+	case errors.Is(err, data.ErrMissingColumn), errors.Is(err, data.ErrUnknownColumn):
+		return OtherColumns
+	case errors.As(err, new(*data.BadRow)):
+		return BadRows
+	}
+	return Unreadable
+}

@@ -1,0 +1,221 @@
+package validate
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"choir.example/internal/testutil/tier"
+)
+
+// series is one column of a table that takes files of numbers.
+type series struct {
+	files [][]float64
+	notes []Note
+}
+
+func (s *series) judge(file []float64, asIs bool) (*Doubt, Note) {
+	past := &Past{}
+	for i := len(s.files) - 1; i >= max(0, len(s.files)-8); i-- {
+		past.Import(s.notes[i])
+		for _, x := range s.files[i] {
+			past.Number(x, 0)
+		}
+	}
+	var c Column
+	for i, x := range file {
+		c.Number(i+2, x)
+	}
+	r := Review{Past: map[string]*Past{"x": past}}
+	if all := r.Judge("x", &c, asIs); len(all) > 0 {
+		return &all[0], r.Notes["x"]
+	}
+	return nil, r.Notes["x"]
+}
+
+// take stores a file, whatever the doubt.
+func (s *series) take(file []float64, asIs bool) *Doubt {
+	d, note := s.judge(file, asIs)
+	s.files, s.notes = append(s.files, file), append(s.notes, note)
+	return d
+}
+
+func draw(n int, one func(i int) float64) (file []float64) {
+	for i := range n {
+		file = append(file, one(i))
+	}
+	return file
+}
+
+func euros(r *rand.Rand, n int, spread float64) []float64 {
+	return draw(n,
+		func(int) float64 { return math.Round(4000*math.Exp(spread*r.NormFloat64())) / 100 })
+}
+
+// times multiplies the numbers at some indexes.
+func times(file []float64, factor float64, at func(i int) bool) []float64 {
+	return draw(len(file), func(i int) float64 {
+		if at(i) {
+			return file[i] * factor
+		}
+		return file[i]
+	})
+}
+
+func everywhere(int) bool { return true }
+
+func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
+	tier.Long.Require(t)
+	r := rand.New(rand.NewPCG(1, 2))
+	sometimes := func(share, x float64) float64 { return x * float64(count(r.Float64() < share)) }
+	normal := func(spread float64) float64 { return math.Exp(spread * r.NormFloat64()) }
+	running, rain := 0.0, 0.0
+	warnings := 0
+	for name, value := range map[string]func(day, i int) float64{
+		"prices with seasons and sales": func(day, _ int) float64 {
+			return 30 * normal(.9) * (1 + float64(day)/365) * (1.5 + math.Sin(float64(day)/58)) /
+				float64(1+2*count(day%30 == 0))
+		},
+		"a long tail": func(int, int) float64 { return math.Floor(1 / math.Pow(r.Float64(), 1.2)) },
+		"a wide one":  func(int, int) float64 { return normal(2.5) },
+		"refunds":     func(int, int) float64 { return -sometimes(.01, 40*normal(1.3)) },
+		"1 for none, later 0": func(day, _ int) float64 {
+			return max(float64(count(day < 99)), sometimes(.05, float64(r.IntN(90000))))
+		},
+		"the customer of each line": func(_, i int) float64 {
+			if i%20 == 0 {
+				rain = math.Ceil(3000 * math.Pow(r.Float64(), 2))
+			}
+			return rain
+		},
+		"row numbers": func(_, i int) float64 { return float64(i + 1) },
+		"a counter":   func(int, int) float64 { running += 9.5 * normal(1); return running },
+		"the day":     func(day, _ int) float64 { return float64(day%31 + 1) },
+		"a costly product": func(day, _ int) float64 {
+			return max(9*normal(.5), sometimes(.1*float64(count(day > 99)), 1999))
+		},
+		"the day's rain": func(_, i int) float64 {
+			if i == 0 {
+				rain = sometimes(.5, math.Ceil(-50*math.Log(r.Float64()))/10)
+			}
+			return rain
+		},
+	} {
+		r = rand.New(rand.NewPCG(1, uint64(len(name))))
+		for _, most := range []float64{3, 100, 500} {
+			var s series
+			for day := range 200 {
+				n := int(math.Pow(most, .3+.7*r.Float64()))
+				d := s.take(draw(n, func(i int) float64 { return value(day, i) }), false)
+				if d != nil && d.Level > Possible {
+					t.Errorf("%s, day %d of %d rows: %s", name, day, n, d.What)
+				} else if d != nil {
+					t.Logf("%s, day %d of %d rows: %s", name, day, n, d.What)
+					warnings++
+				}
+			}
+		}
+	}
+	if warnings > 3 {
+		t.Errorf("%d warnings in all", warnings)
+	}
+}
+
+func TestFirstFilesAreNotDoubted(t *testing.T) {
+	r := rand.New(rand.NewPCG(3, 4))
+	for i := range 3000 {
+		file := euros(r, 10+r.IntN(1+i%300), .3+float64(i%7)/3)
+		if i%5 == 0 {
+			slices.Sort(file)
+		}
+		if d, _ := new(series).judge(file, false); d != nil && d.Level > Possible {
+			t.Errorf("file %d of %d rows: %s", i, len(file), d.What)
+		}
+	}
+}
+
+func TestJumpsAreNamed(t *testing.T) {
+	r := rand.New(rand.NewPCG(5, 6))
+	late := func(i int) bool { return i >= 150 }
+	third := func(i int) bool { return i%3 == 2 }
+	for _, c := range []struct {
+		past, rows     int
+		spread, factor float64
+		at             func(int) bool
+		want           string
+	}{
+		{500, 200, .8, 100, everywhere, "f:2: its numbers are about 100 times larger than in earlier"},
+		{500, 2000, 1.5, 100, everywhere, "f:2: its numbers are about 100 times larger"},
+		{20, 20, .8, 1000, everywhere, "f:2: its numbers are about 1000 times larger"},
+		{500, 4, .8, .01, everywhere, "f:2: its numbers are about 100 times smaller"},
+		{500, 200, .8, 100, late, "f:152: from this line on, its numbers are about 100 times larger"},
+		{500, 1000, .8, .01, late, "f:152: from this line on, its numbers are about 100 times smaller"},
+		{500, 60, .5, 100, third, "f:4: 20 of its numbers, the first on this line, are about 100"},
+		{0, 200, 1, 100, late, "f:152: from this line on, its numbers are about 100 times larger"},
+		{0, 90, .5, 100, third, "f:4: 30 of its numbers, the first on this line, are about 100"},
+	} {
+		var s series
+		s.take(euros(r, c.past, c.spread), false)
+		d, _ := s.judge(times(euros(r, c.rows, c.spread), c.factor, c.at), false)
+		if d == nil {
+			t.Errorf("no doubt, want %q", c.want)
+			continue
+		}
+		d.Column = ""
+		if d.Level != Likely || !strings.HasPrefix(d.In("f"), c.want) {
+			t.Errorf("level %d, %q; want %q", d.Level, d.In("f"), c.want)
+		}
+	}
+}
+
+func TestFewValuesJumpByTheirDigits(t *testing.T) {
+	var s series
+	s.take(draw(50, func(i int) float64 { return []float64{19, 7}[i%2] }), false)
+	for file, want := range map[[3]float64]string{
+		{.19, .07, .19}: "1", {.25, .25, .1}: "0", {19, 21, 7}: "none",
+	} {
+		got := "none"
+		if d, _ := s.judge(file[:], false); d != nil {
+			got = fmt.Sprint(d.Level)
+		}
+		if got != want {
+			t.Errorf("%v: level %s, want %s", file, got, want)
+		}
+	}
+}
+
+func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
+	r := rand.New(rand.NewPCG(7, 8))
+	var s series
+	for i, day := range []struct {
+		factor        float64
+		asIs, doubted bool
+	}{
+		{1, false, false}, {1, false, false},
+		{100, false, true}, {100, false, true}, // stored with a warning
+		{100, true, true}, {100, false, false},
+		{1, false, false}, // the confirmed file may have been an exception
+	} {
+		file := times(euros(r, 100, .7), day.factor, everywhere)
+		if d, _ := s.judge(file, false); (d != nil) != day.doubted {
+			t.Errorf("day %d: %v", i, d)
+		}
+		if day.factor > 1 || i < 2 {
+			s.take(file, day.asIs)
+		}
+	}
+	// an export that reaches back to before the change
+	both := times(euros(r, 200, .7), 100, func(i int) bool { return i > 99 })
+	if d, _ := s.judge(both, false); d != nil {
+		t.Error(d.What)
+	}
+	for range settling {
+		s.take(times(euros(r, 100, .7), 100, everywhere), false)
+	}
+	if d, _ := s.judge(euros(r, 100, .7), false); d == nil {
+		t.Error("the old scale still passes")
+	}
+}

@@ -1,0 +1,111 @@
+package validate
+
+import (
+	"math"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+func isDigit(b byte) bool { return '0' <= b && b <= '9' }
+
+func allDigits(text string) bool {
+	for i := range len(text) {
+		if !isDigit(text[i]) {
+			return false
+		}
+	}
+	return true
+}
+
+// number reads a cell whose column has no kind yet, fast and leniently: the value is only compared,
+// never stored. comma says that a lone comma or point is read as in 1.249,5. It also returns the
+// number of decimals.
+func number(text string, comma bool) (x float64, decimals int, ok bool) {
+	if text == "" {
+		return 0, 0, false
+	}
+	sign := 1.0
+	if !isDigit(text[0]) || !isDigit(text[len(text)-1]) {
+		if text, sign = bare(text); text == "" {
+			return 0, 0, false
+		}
+	}
+	var digits uint64
+	var mark byte // the last comma or point
+	marks, dropped, sure := 0, 0, false
+	for i := range len(text) {
+		switch b := text[i]; {
+		case isDigit(b) && digits < 1e18:
+			digits, decimals = 10*digits+uint64(b-'0'), decimals+1
+		case isDigit(b):
+			dropped++
+		case b == '.' || b == ',':
+			sure = marks > 0 && b != mark
+			mark, marks, decimals = b, marks+1, 0
+		case b != ' ' && b != '\'' && (b < utf8.RuneSelf || i+4 > len(text)):
+			return 0, 0, false
+		}
+	}
+	if marks > 1 && !sure && decimals != 3 { // a date
+		return 0, 0, false
+	}
+	if marks == 0 || !sure && decimals == 3 && (marks > 1 || comma != (mark == ',')) {
+		return sign * float64(digits) * math.Pow10(dropped), 0, true
+	}
+	return sign * float64(digits) / math.Pow10(decimals), decimals, true
+}
+
+// short reads the numbers that most cells hold, which have one reading: digits, perhaps with a
+// decimal sign that cannot separate thousands. The last bit may be off.
+func short(text string) (x float64, ok bool) {
+	n, digits := len(text), int64(0)
+	if n == 0 || n > keptDigits {
+		return 0, false
+	}
+	mark := n - 1
+	for i := range n {
+		if b := text[i] - '0'; b <= 9 {
+			digits = 10*digits + int64(b)
+		} else if mark < n-1 || i == n-1 || i == n-4 || text[i] != '.' && text[i] != ',' {
+			return 0, false
+		} else {
+			mark = i
+		}
+	}
+	return float64(digits) * tenths[(n-1-mark)&15], true
+}
+
+var tenths = [16]float64{1, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11,
+	1e-12, 1e-13, 1e-14, 1e-15}
+
+// bare returns an amount without blanks, sign and unit; empty if the text is no amount.
+func bare(text string) (digits string, sign float64) {
+	if len(text) > 40 {
+		return "", 0
+	}
+	from, to := 0, len(text)
+	for from < to && !isDigit(text[from]) {
+		from++
+	}
+	for from < to && !isDigit(text[to-1]) {
+		to--
+	}
+	if from == to {
+		return "", 0
+	}
+	if before := text[:from]; before == "." || before == "-." {
+		from--
+	}
+	sign = float64(signOf(-count(strings.ContainsAny(text[:from], "-("))))
+	for _, around := range []string{text[:from], text[to:]} {
+		unit := strings.Trim(around, " +-()")
+		code := len(unit) == 3 && strings.ToUpper(unit) == unit && strings.Contains(around, " ")
+		last, _ := utf8.DecodeLastRuneInString(unit)
+		if unit != "" && !code && !unicode.Is(unicode.Sc, last) &&
+			!strings.Contains(" % 元 円 원 kr zł Kč Rs Rs. ", " "+unit+" ") {
+			return "", 0
+		}
+	}
+	return text[from:to], sign
+}

@@ -1,0 +1,343 @@
+package validate
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode"
+
+	"choir.example/internal/errkind"
+)
+
+// Totals finds rows of totals among the rows of a table, as texts. A total is known by its sums, in
+// any language. Since small numbers add up by chance, it weighs the evidence, in decimal digits of
+// improbability: how many digits of how many rows agree, and what else sets the row apart.
+type Totals struct {
+	names   []string
+	comma   bool
+	columns []sums
+	rows    int // that are no totals, up to studied
+	seen    int // all rows
+	last    int // number of the last row; 0 if unknown
+	values  []float64
+
+	opening error     // if the first row is a total
+	first   []string  // the first row, if only the end of the file can tell
+	worded  bool      // whether an ordinary row had a word for a total
+	found   int       // totals
+	kept    []float64 // by column: the sum at the last total, for subtotals
+}
+
+// sums describe a column.
+type sums struct {
+	sum, size, largest float64 // size and largest are of absolute values
+	n                  int     // numbers but 0
+	filled, digits     int     // cells that are not empty; that begin with a digit
+	words              int     // cells that are no numbers
+}
+
+// The evidence that a total needs, and what its marks count.
+const (
+	needed      = 7
+	forWord     = 5 // such as Total, alone in its cell; in Colgate Total it counts like a gap
+	forGap      = 3 // a cell is empty or a word, where all other rows have a value or a number
+	forPosition = 1.5
+)
+
+// NewTotals starts a table. ahead are its first rows that are not blank, and whole says that they
+// are all. comma says that numbers have a decimal comma. With eager, a first row counts as a total
+// if it exceeds the sum of many rows; otherwise End has to confirm that.
+func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
+	fresh := func() *Totals {
+		return &Totals{names: names, comma: comma, columns: make([]sums, len(names)),
+			values: make([]float64, len(names)), kept: make([]float64, len(names))}
+	}
+	t, rest := fresh(), fresh()
+	if whole {
+		t.last = len(ahead)
+	}
+	if len(ahead) < 2 {
+		return t
+	}
+	rest.last = max(0, t.last-1)
+	for _, row := range ahead[1:] {
+		_ = rest.Row(row) // totals among them are not added
+	}
+	rest.read(ahead[0])
+	if whole {
+		if rest.rows > 1 || hasWord(ahead[0]) { // of two equal rows, the second is the total
+			t.opening = rest.judge(ahead[0], true, "below")
+		}
+	} else if k := rest.exceeded(); k >= 0 && (eager || hasWord(ahead[0]) || rest.gap(ahead[0])) {
+		t.opening = total(names[k], "exceeds the sum of the next rows")
+	} else if k >= 0 {
+		t.first = ahead[0]
+	}
+	return t
+}
+
+// Row takes the next row that is not blank. It returns an error if that is a total.
+func (t *Totals) Row(fields []string) error {
+	if t.seen++; t.seen == 1 && (t.opening != nil || t.first != nil) {
+		t.found += count(t.opening != nil)
+		return t.opening
+	}
+	if t.rows == studied && t.skim(fields) {
+		return nil
+	}
+	if edge := t.seen == t.last; t.read(fields) || edge {
+		if err := t.judge(fields, edge, "above"); err != nil {
+			for k := range t.columns {
+				t.kept[k] = t.columns[k].sum
+			}
+			t.found++
+			return err
+		}
+	}
+	t.add(fields)
+	return nil
+}
+
+// studied is the number of rows that show what the cells of each column are like.
+const studied = 1000
+
+// skim adds a later row, and reports whether it could: not if that may be a total. It is what a
+// large file costs, so it reads only the columns of numbers.
+func (t *Totals) skim(fields []string) bool {
+	if len(fields) < len(t.columns) || t.seen == t.last {
+		return false
+	}
+	for k := range t.columns {
+		c, text := &t.columns[k], fields[k]
+		t.values[k] = 0
+		if c.wordy() || text == "0" || text == "" {
+			continue
+		}
+		x, ok := short(text)
+		if !ok {
+			x, _, _ = number(text, t.comma)
+		}
+		if room := .5 + .001*math.Abs(x); x != 0 && (math.Abs(x-c.sum) <= room ||
+			t.found > 0 && math.Abs(x-c.sum+t.kept[k]) <= room) {
+			return false
+		}
+		t.values[k] = x
+	}
+	for k, x := range t.values {
+		if x != 0 {
+			t.columns[k].add(x)
+		}
+	}
+	return true
+}
+
+func (c *sums) wordy() bool { return c.words > 20 && c.n == 0 }
+
+func (c *sums) add(x float64) {
+	size := math.Abs(x)
+	c.sum, c.size, c.n = c.sum+x, c.size+size, c.n+1
+	if size > c.largest {
+		c.largest = size
+	}
+}
+
+// Found returns the number of totals so far; 0 if t is nil.
+func (t *Totals) Found() int {
+	if t == nil {
+		return 0
+	}
+	return t.found
+}
+
+// End returns an error if the first row has turned out to be the total of all others.
+func (t *Totals) End() error {
+	if t.first == nil {
+		return nil
+	}
+	first := t.first
+	t.first = nil
+	t.read(first)
+	return t.judge(first, true, "below")
+}
+
+// read sets values, and reports whether one is near its column's sum.
+func (t *Totals) read(fields []string) (near bool) {
+	for k := range t.columns {
+		c := &t.columns[k]
+		t.values[k] = math.NaN()
+		if k >= len(fields) || c.wordy() {
+			continue
+		}
+		if x, _, ok := number(fields[k], t.comma); ok {
+			room := .5 + .001*math.Abs(x)
+			t.values[k] = x
+			near = near || x != 0 && (math.Abs(x-c.sum) <= room || t.found > 0)
+		}
+	}
+	return near
+}
+
+func (t *Totals) add(fields []string) {
+	study := count(t.rows < studied)
+	t.rows += study
+	t.worded = t.worded || t.last > 0 && t.rows < 100 && hasWord(fields)
+	for k, text := range fields[:min(len(fields), len(t.columns))] {
+		if text == "" {
+			continue
+		}
+		c, x := &t.columns[k], t.values[k]
+		c.filled, c.digits = c.filled+study, c.digits+study*count(isDigit(text[0]))
+		if math.Abs(x) > 0 {
+			c.add(x)
+		} else if math.IsNaN(x) {
+			c.words++
+		}
+	}
+}
+
+// judge returns an error if the row that was read is a total. edge says that it is the first or the
+// last, and where the other rows stand.
+func (t *Totals) judge(fields []string, edge bool, where string) error {
+	best, evidence, others, large := -1, 0.0, 0.0, false
+	tried, agree := 0, 0 // columns
+	for k := range t.columns {
+		c, x := &t.columns[k], t.values[k]
+		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
+			continue
+		}
+		large = large || c.n >= variety && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
+		e := c.evidence(fields[k], t.comma, 0)
+		if t.found > 0 { // a subtotal
+			e = max(e, c.evidence(fields[k], t.comma, t.kept[k]))
+		}
+		tried, agree = tried+1, agree+count(e > 0)
+		others += min(e, evidence)
+		if e > evidence {
+			best, evidence = k, e
+		}
+	}
+	if best < 0 && !edge {
+		return nil
+	}
+	if share := float64(agree) / float64(tried); best >= 0 && share < .1 {
+		evidence, others = evidence+math.Log10(share), 0 // of many columns, some agree by chance
+	}
+	word, gap := !t.worded && hasWord(fields), t.gap(fields)
+	alone := word && hasWordAlone(fields)
+	evidence += others/2 + // columns such as quantity and amount agree together
+		forWord*float64(count(alone)) + forGap*float64(count(gap || word && !alone)) +
+		forPosition*float64(count(edge))
+	switch {
+	// one order of two pieces equals two orders of one, so few rows need a mark
+	case best >= 0 && evidence >= needed && (word || gap && (edge || t.rows > 1) || t.rows > variety):
+		return total(t.names[best], "is the sum of the rows "+where)
+	case edge && (word && large || alone && (gap || t.zeros())):
+		return ErrTotals
+	}
+	return nil
+}
+
+// evidence weighs that a cell is the column's sum since base. It is 0 if they differ.
+func (c *sums) evidence(text string, comma bool, base float64) float64 {
+	x, decimals, _ := number(text, comma)
+	sum, unit := c.sum-base, math.Pow10(-decimals)
+	room := unit / 2
+	if decimals > 0 { // the rows may show fewer digits than were added
+		room *= math.Sqrt(float64(c.n))
+	}
+	room = max(room, 1e-9*math.Abs(x))
+	if math.Abs(x-sum) > room*(1+1e-6) || math.Abs(x) >= 1e15 { // or an id
+		return 0
+	}
+	rows := max(1, math.Abs(sum)/c.size*float64(c.n)) // fewer if signs cancel out
+	digits := math.Log10(math.Abs(x) / (2 * room))
+	if c.n > 1 { // one large number explains its own digits, as when it occurs again
+		digits = min(digits, math.Log10((c.size-c.largest)/room))
+	}
+	for round := math.Abs(x); decimals == 0 && round >= 10 && math.Mod(round, 10) == 0; round /= 10 {
+		digits--
+	}
+	if c.size >= c.largest*float64(c.n)*(1-1e-9) { // all are equal, so only their number agrees
+		digits = min(digits, math.Log10(rows))
+	}
+	if base == 0 && c.n > 1 && math.Abs(x) <= c.largest {
+		rows = 1
+	}
+	return max(.5, digits+2*math.Log10(rows))
+}
+
+// exceeded returns a column in which the row that was read exceeds the sum of many others, or -1.
+func (t *Totals) exceeded() int {
+	for k, c := range t.columns {
+		if c.n >= 50 && math.Abs(t.values[k]) >= c.size {
+			return k
+		}
+	}
+	return -1
+}
+
+// gap reports whether a row lacks a value that all others have, or has a word among their numbers
+// or dates.
+func (t *Totals) gap(fields []string) bool {
+	for k, c := range t.columns {
+		text := ""
+		if k < len(fields) {
+			text = strings.TrimSpace(fields[k])
+		}
+		if t.rows > 0 && (text == "" && c.filled == t.rows && (c.words > 0 || t.rows > variety) ||
+			c.digits == t.rows && isWord(text)) {
+			return true
+		}
+	}
+	return false
+}
+
+// zeros reports whether the row that was read has no number but 0, unlike any others. Such are the
+// total of a day without rows, and one whose formulas were never calculated.
+func (t *Totals) zeros() bool {
+	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
+		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c sums) bool { return c.n > 0 }))
+}
+
+func total(column, what string) error {
+	return errkind.Of(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
+}
+
+// totalWords only add to the evidence of sums, where a file has few rows.
+var totalWords = strings.Fields(`total totals totale totales totaal totalt totaux totali subtotal
+	sum summe summa suma soma somme gesamt gesamtsumme gesamtergebnis insgesamt zwischensumme razem
+	celkem összesen yhteensä toplam jumlah tổng итого всего разом σύνολο 合计 总计 小计 合計
+	總計 総計 小計 합계 총계 รวม कुल المجموع الإجمالي`)
+
+// qualifiers may stand beside a word for a total, as in Grand Total.
+var qualifiers = strings.Fields("grand sub sous overall general général generale geral complessivo")
+
+// hasWord reports whether a cell is a word for a total, perhaps with one or two others.
+func hasWord(fields []string) bool {
+	return slices.ContainsFunc(fields, func(text string) bool { return totalPhrase(text) != nil })
+}
+
+// hasWordAlone reports whether a cell says total, and names nothing else.
+func hasWordAlone(fields []string) bool {
+	other := func(w string) bool { return !isTotalWord(w) && !slices.Contains(qualifiers, w) }
+	return slices.ContainsFunc(fields, func(text string) bool {
+		words := totalPhrase(text)
+		return words != nil && !slices.ContainsFunc(words, other)
+	})
+}
+
+// totalPhrase returns the words of a cell, if they are at most three and one is for a total.
+func totalPhrase(text string) []string {
+	if len(text) > 40 || len(text) < 3 || isDigit(text[0]) {
+		return nil
+	}
+	words := strings.FieldsFunc(strings.ToLower(text),
+		func(r rune) bool { return !unicode.In(r, unicode.L, unicode.M) })
+	if len(words) > 3 || !slices.ContainsFunc(words, isTotalWord) {
+		return nil
+	}
+	return words
+}
+
+func isTotalWord(word string) bool { return slices.Contains(totalWords, word) }

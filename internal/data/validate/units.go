@@ -1,0 +1,195 @@
+package validate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/errkind"
+)
+
+// CutUnit divides an amount into its number and its unit, which is empty if it has none.
+type CutUnit func(text string) (number, unit string)
+
+// units are the units in a column, with the first line of each.
+type units struct {
+	names    []string
+	lines    []int
+	fraction int  // first line with a number up to 1, but not 0, that has no unit
+	larger   bool // whether a larger number has none
+	marked   bool // whether the present number has a unit
+
+	// Without earlier imports the first unit counts. lead is the number of its values, less those in
+	// others, which were left out; other is the last of these.
+	lead  int
+	other string
+}
+
+const (
+	percent = "%"
+	// fraction stands in a Note for numbers up to 1 without a unit, where percentages were seen.
+	fraction  = "1"
+	mostUnits = 8
+)
+
+// Amount is that of the column of a name, for rows that can be left out. A value in another unit
+// than earlier imports, or else than the first value, is an error and is not noted.
+func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUnit) error {
+	u, n := &c.units, len(c.units.names)
+	c.Amount(line, text, cut)
+	if len(u.names) == n {
+		if u.marked {
+			u.lead++
+		}
+		return nil
+	}
+	known, others := u.names[:1], "earlier values"
+	past := r.Past[name]
+	remembers := past != nil && past.units != "" && past.units != fraction
+	if remembers {
+		known, others = past.unitsFor(u), "earlier imports"
+	}
+	if hasUnit(known, u.names[n]) {
+		u.lead++
+		return nil
+	}
+	if !remembers {
+		u.lead, u.other = u.lead-1, u.names[n]
+	}
+	d := otherUnit(u.names[n], others, known[0])
+	u.names, u.lines, u.marked = u.names[:n], u.lines[:n], false
+	return errkind.Of(fmt.Errorf("%s; %s", d.What, d.Cure), ErrDoubt)
+}
+
+// text takes an amount that does not both begin and end with a digit.
+func (u *units) text(line int, text string, cut CutUnit) {
+	text = strings.TrimSpace(text)
+	if u.marked = u.repeats(text); u.marked {
+		return
+	}
+	_, unit := cut(text)
+	u.marked = unit != ""
+	if u.marked && !slices.Contains(u.names, unit) && len(u.names) < mostUnits {
+		u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
+	}
+}
+
+// number takes the size of a number that is not 0.
+func (u *units) number(line int, x float64) {
+	switch {
+	case u.marked:
+	case x > 1:
+		u.larger = true
+	case u.fraction == 0:
+		u.fraction = line
+	}
+}
+
+// repeats is a fast test for an amount in the column's first unit.
+func (u *units) repeats(text string) bool {
+	if len(u.names) == 0 {
+		return false
+	}
+	rest, found := strings.CutPrefix(text, u.names[0])
+	if !found {
+		rest, found = strings.CutSuffix(text, u.names[0])
+	}
+	rest = strings.TrimSpace(rest)
+	return found && rest != "" && isDigit(rest[0]) && isDigit(rest[len(rest)-1])
+}
+
+// spellings lists ways to write one currency. ¥ is both the yen and the yuan.
+var spellings = [][]string{{"€", "EUR"}, {"$", "US$", "USD"}, {"£", "GBP"}, {"¥", "JPY", "円"},
+	{"¥", "CNY", "RMB", "元", "CN¥"}, {"₹", "INR", "Rs", "Rs."}, {"R$", "BRL"}, {"₩", "원"}}
+
+func sameUnit(a, b string) bool {
+	return a == b || slices.ContainsFunc(spellings,
+		func(all []string) bool { return slices.Contains(all, a) && slices.Contains(all, b) })
+}
+
+func hasUnit(all []string, name string) bool {
+	return slices.ContainsFunc(all, func(other string) bool { return sameUnit(name, other) })
+}
+
+// judge returns the doubt about the units, or nil. Units that the past has pass, also several: the
+// owner has confirmed them.
+func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
+	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
+	stored := known
+	one := stepOf(1)
+	small := past.since.n > 0 && past.since.top() <= one // all earlier numbers are up to about 1
+	switch {
+	case u.fraction > 0 && slices.Contains(names, percent),
+		u.fraction > 0 && !u.larger && slices.Contains(known, percent) &&
+			(past.since.n == 0 || past.since.all().median > one+drift):
+		at, _ := slices.BinarySearch(lines, u.fraction)
+		names, lines = slices.Insert(names, at, fraction), slices.Insert(lines, at, u.fraction)
+	case len(known) == 0 && small && slices.Contains(names, percent) && numbers.n > 0 &&
+		numbers.all().median > one+drift:
+		known = []string{fraction}
+	}
+	note.Units = strings.Join(remembered(stored, names), " ")
+	switch {
+	case len(known) == 1 && len(names) == 1 && !sameUnit(known[0], names[0]):
+		note.Former = known[0]
+	case len(names) == 0 && u.fraction == 0: // this file shows neither
+		note.Former = past.former
+	}
+	if u.lead < 0 { // the first value was the stray one
+		d := otherUnit(u.names[0], "many others", u.other)
+		d.Line = u.lines[0]
+		return d
+	}
+	others := "earlier imports"
+	if len(known) == 0 && len(names) > 0 {
+		known, others = names[:1], "earlier values"
+	}
+	for i, name := range names {
+		if !hasUnit(known, name) {
+			d := otherUnit(name, others, known[0])
+			d.Line = lines[i]
+			return d
+		}
+	}
+	return nil
+}
+
+// unitsFor returns the units that a file may have. A confirmed file may be an exception or the new
+// rule, so the next one may go back to the unit before it.
+func (p *Past) unitsFor(file *units) []string {
+	if len(file.names) > 0 && sameUnit(file.names[0], p.former) ||
+		len(file.names) == 0 && p.former == fraction && file.fraction > 0 && !file.larger {
+		return []string{p.former}
+	}
+	return strings.Fields(p.units)
+}
+
+// remembered returns the units that may follow a file. A single unit gives way to those of the
+// file. A confirmed mixture stays, since one day need not have all its units.
+func remembered(known, file []string) []string {
+	if len(known) <= 1 && len(file) > 0 {
+		return file
+	}
+	for _, name := range file {
+		if !hasUnit(known, name) {
+			known = append(known, name)
+		}
+	}
+	return known
+}
+
+func otherUnit(name, others, usual string) *Doubt {
+	d := &Doubt{Kind: Units, Level: Sure, Cure: "convert them to one unit",
+		What: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others, inUnit(usual))}
+	if name == fraction || usual == fraction {
+		d.Cure = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
+	}
+	return d
+}
+
+func inUnit(name string) string {
+	if name == fraction {
+		return "at most 1, without %"
+	}
+	return "in " + name
+}

@@ -1,0 +1,108 @@
+package livequality
+
+import (
+	"math"
+	"strings"
+	"time"
+	"unicode"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// The most that a condition lists.
+const (
+	MostTables  = 16
+	MostModels  = 16
+	MostFigures = 56 // of a model
+	MostDrifted = 8  // columns of a model
+)
+
+// DayOf returns the number of a time's day, from 1970 in UTC.
+func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)) }
+
+// Clean returns a copy of a node's condition that is bounded, consistent and safe to print.
+func Clean(c *choirv1.Condition) *choirv1.Condition {
+	out := &choirv1.Condition{Withheld: printable(c.GetWithheld()), DiskLow: c.GetDiskLow(),
+		RestsUntilMs: max(c.GetRestsUntilMs(), 0)}
+	if c == nil || out.Withheld != "" {
+		return out
+	}
+	out.DiskFreePercent = min(c.DiskFreePercent, 100)
+	for _, t := range first(c.Tables, MostTables) {
+		out.Tables = append(out.Tables, &choirv1.TableCondition{Table: printable(t.GetTable()),
+			ImportedMs: max(t.GetImportedMs(), 0), ArrivedMs: max(t.GetArrivedMs(), 0),
+			UsualGapHours: min(t.GetUsualGapHours(), 366*24), RefusedMs: max(t.GetRefusedMs(), 0),
+			Refusal: printable(t.GetRefusal()), StillRefused: t.GetStillRefused()})
+	}
+	seen := map[string]bool{}
+	for _, m := range first(c.Models, MostModels) {
+		if name := printable(m.GetModel()); !seen[name] {
+			seen[name], out.Models = true, append(out.Models, cleanModel(m))
+		}
+	}
+	return out
+}
+
+func cleanModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
+	out := &choirv1.ModelCondition{Model: printable(m.GetModel()), Metric: printable(m.GetMetric()),
+		Release: m.GetRelease()}
+	n := min(len(m.GetDays()), len(m.GetRows()), len(m.GetWeights()), len(m.GetValues()))
+	for i := max(n-MostFigures, 0); i < n; i++ {
+		value, kept := float64(m.Values[i]), len(out.Days)
+		if !(value >= 0) || math.IsInf(value, 0) || value > 1 && !isError(out.Metric) ||
+			m.Rows[i] < LeastRows || m.Weights[i] == 0 || m.Weights[i] > m.Rows[i] ||
+			kept > 0 && m.Days[i] <= out.Days[kept-1] {
+			continue
+		}
+		out.Days, out.Rows = append(out.Days, m.Days[i]), append(out.Rows, m.Rows[i])
+		out.Weights, out.Values = append(out.Weights, m.Weights[i]), append(out.Values, m.Values[i])
+	}
+	for _, d := range first(m.GetDrifted(), MostDrifted) {
+		out.Drifted = append(out.Drifted, &choirv1.DriftedColumn{Column: printable(d.GetColumn()),
+			Requests: d.GetRequests(), How: printable(d.GetHow()), Percent: min(d.GetPercent(), 100),
+			Day: d.GetDay()})
+	}
+	return out
+}
+
+func first[T any](all []T, n int) []T { return all[:min(len(all), n)] }
+
+func printable(text string) string {
+	const most = 128 // bytes
+	return strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, strings.ToValidUTF8(text[:min(len(text), most)], ""))
+}
+
+// IsOverdue reports whether a table that got rows regularly has stopped getting them. A weekend
+// without any is no reason. After 30 more days the table counts as one that is complete.
+func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
+	const weekend, slack = 72 * time.Hour, 12 * time.Hour
+	usual := time.Duration(t.GetUsualGapHours()) * time.Hour
+	last := time.UnixMilli(max(t.GetArrivedMs(), t.GetImportedMs()))
+	late := now.Sub(last) - max(usual, weekend) - slack
+	return usual > 0 && late > 0 && late < 30*24*time.Hour
+}
+
+// AddFigure adds a score to what a node tells of a model, rounded: counts down to two digits, an
+// error to three digits, and a share or an AUC to hundredths.
+func AddFigure(m *choirv1.ModelCondition, day uint32, s Score) {
+	value, step := *s.Value(m.Metric), .01
+	if isError(m.Metric) && value > 0 {
+		step = math.Pow(10, math.Floor(math.Log10(value))-2)
+	}
+	m.Days, m.Values = append(m.Days, day), append(m.Values, float32(math.Round(value/step)*step))
+	m.Rows = append(m.Rows, twoDigits(float64(s.Rows)))
+	m.Weights = append(m.Weights, twoDigits(s.Weight))
+}
+
+func twoDigits(x float64) uint32 {
+	n, unit := uint32(min(x, math.MaxInt32)), uint32(1)
+	for n/unit >= 100 {
+		unit *= 10
+	}
+	return n / unit * unit
+}

@@ -1,0 +1,70 @@
+// Package livequality says how a served model does on rows that came after it. Nodes sum up scores and
+// tell them rounded; coordinators assess the fleet's, and decide whether quality has fallen.
+//
+//	day := quality.ScoreOf(judge, &evaluation)
+//	month = month.Plus(day)
+//	auc, known := month.Value(judge.Figures()[0].Key)
+package livequality
+
+import (
+	"math"
+
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+// Score is a task's first metric on some rows. Unlike an evaluation it is small, and adds up over
+// releases with different statistics. The zero value has no rows.
+type Score struct {
+	Rows   int64   `json:"rows"`
+	Weight float64 `json:"weight"` // 0 if the rows do not tell
+	Sum    float64 `json:"sum"`    // of the weighted metric; for an RMSE, of its square
+}
+
+// ScoreOf returns the score of an evaluation. An AUC weighs by its pairs per row, as in the test of
+// van Elteren (1960), so that a day with few positives counts little.
+func ScoreOf(t task.Task, e *model.Evaluation) Score {
+	values := task.Values(t, e)
+	if values == nil || values[0] == task.Unknown {
+		return Score{Rows: e.Examples}
+	}
+	key, weight := t.Figures()[0].Key, float64(e.Examples)
+	if key == "auc" {
+		var positives float64
+		for _, n := range e.Positives {
+			positives += float64(n)
+		}
+		weight = positives * (weight - positives) / weight
+	}
+	return NewScore(key, float64(values[0])/1e6, e.Examples, weight)
+}
+
+// NewScore returns the score with a value of the metric that has a key.
+func NewScore(key string, value float64, rows int64, weight float64) Score {
+	if key == "rmse" {
+		value *= value
+	}
+	return Score{rows, weight, weight * value}
+}
+
+// Plus returns the score of the rows of both.
+func (s Score) Plus(o Score) Score {
+	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}
+}
+
+// LeastRows is the number of outcomes from which a figure is shown, or leaves its node.
+const LeastRows = 50
+
+// Tells reports whether the score has enough rows. An AUC needs about ten of the rarer label.
+func (s Score) Tells() bool { return s.Rows >= LeastRows && s.Weight >= 8 }
+
+// Value returns the metric, whose key the caller names; nil if the rows do not tell.
+func (s Score) Value(key string) *float64 {
+	switch {
+	case s.Weight <= 0:
+		return nil
+	case key == "rmse":
+		return new(math.Sqrt(s.Sum / s.Weight))
+	}
+	return new(s.Sum / s.Weight)
+}

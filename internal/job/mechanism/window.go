@@ -1,0 +1,38 @@
+package mechanism
+
+import (
+	"cmp"
+	"time"
+
+	"choir.example/internal/config/setting"
+)
+
+// A round of a job with a window reads only the rows whose keys first reached their node on the
+// round's UTC day, or on the days just before. Each row has one such day, so only the rounds whose
+// windows hold that day cost it anything (parallel composition).
+
+const (
+	// MostWindow is the longest window, in days.
+	MostWindow = 366
+	// MostCountNoise bounds Privacy.CountNoise.
+	MostCountNoise = 1e5
+
+	day = 24 * time.Hour
+)
+
+// Runs returns the most runs that can read one row, in a job that rests for every between two runs;
+// 0 means that it runs once. However long runs take, k of them span k-1 rests.
+func Runs(window int, every time.Duration) int {
+	if window <= 0 || every <= 0 {
+		return 1
+	}
+	return int((time.Duration(window)*day-1)/every) + 1
+}
+
+func checkWindow(p Privacy) error {
+	if p.Window == 0 && p.CountNoise == 0 {
+		return nil
+	}
+	return cmp.Or(setting.Within("window", float64(p.Window), 1, MostWindow),
+		setting.Within("privacy.count_noise", p.CountNoise, CountNoise, MostCountNoise))
+}

@@ -1,0 +1,163 @@
+package updatecodec
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/bits"
+	"slices"
+
+	"choir.example/fedavg"
+	"choir.example/privacy/secagg"
+)
+
+// frame is how the updates of one group become integers in rings, and how their total becomes a
+// sum. Who the sharers are never changes that sum.
+type frame struct {
+	round  Round
+	fields []field
+	layout secagg.Layout // a section for each field, just wide enough for all sharers
+}
+
+// chunk is how many numbers are converted at a time.
+const chunk = 4096
+
+func (r Round) frame(unit uint64, weights []uint64, evaluates bool) (*frame, error) {
+	if err := r.checkGroup(unit, weights); err != nil {
+		return nil, err
+	}
+	if r.members == nil {
+		r = r.Among(weights, len(weights))
+	}
+	f := &frame{r, r.fields(unit, evaluates), secagg.Layout{Cipher: Cipher(r.Masks)}}
+	for _, field := range f.fields {
+		least, most := field.total(weights)
+		s := secagg.Section{Length: field.length, Bits: max(bits.Len64(uint64(most)), 1)}
+		if least < 0 {
+			s.Bits, s.Signed = 1+bits.Len64(uint64(max(most, -least-1))), true
+		}
+		s.Modular = field.ring > 0
+		f.layout.Sections = append(f.layout.Sections, s)
+	}
+	return f, nil
+}
+
+// total returns the range of the sums over nodes with these weights.
+func (f *field) total(weights []uint64) (least, most int64) {
+	if f.ring > 0 {
+		return -1 << (f.ring - 1), 1<<(f.ring-1) - 1
+	}
+	for _, w := range weights {
+		low, high := f.bounds(w)
+		least, most = least+low, most+high
+	}
+	return least, most
+}
+
+func (f *field) check(offset int, numbers []int64, least, most int64) error {
+	for k, x := range numbers {
+		switch {
+		case x >= least && x <= most:
+		case f.ring > 0:
+			return secagg.ErrWrapped
+		default:
+			return fmt.Errorf("%s: number %d is outside [%d, %d]", f.name, offset+k, least, most)
+		}
+	}
+	return nil
+}
+
+// sum turns the total of the survivors' numbers into a sum. It refuses what no checked updates with
+// these announced weights add up to.
+func (f *frame) sum(weights []uint64, total secagg.Input) (*fedavg.Sum, error) {
+	r := f.round
+	s := fedavg.NewSum(r.Shape)
+	for _, w := range weights {
+		s.Count, s.Weight = s.Count+1, s.Weight+r.weight(w)
+	}
+	for i := range s.Evaluations {
+		e := &s.Evaluations[i]
+		bins, _ := r.measured()
+		e.Positives, e.Negatives = make([]int64, bins), make([]int64, bins)
+		e.Sums = make([]int64, r.furtherSums())
+	}
+	buffer := make([]int64, chunk)
+	for i, field := range f.fields {
+		least, most := field.total(weights)
+		for offset := 0; offset < field.length; offset += chunk {
+			numbers := buffer[:min(chunk, field.length-offset)]
+			clear(numbers)
+			if err := cmp.Or(total(i, offset, numbers),
+				field.check(offset, numbers, least, most)); err != nil {
+				return nil, err
+			}
+			field.write(s, offset, numbers)
+		}
+	}
+	if err := cmp.Or(f.checkEvaluations(s), f.checkClip(s), s.Check()); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// checkEvaluations drops lists of zeros, as fedavg.Sum does, and lets the task judge the rest.
+func (f *frame) checkEvaluations(s *fedavg.Sum) error {
+	zeros := func(v []int64) bool {
+		return !slices.ContainsFunc(v, func(n int64) bool { return n != 0 })
+	}
+	for i := range s.Evaluations {
+		e := &s.Evaluations[i]
+		if zeros(e.Positives) && zeros(e.Negatives) {
+			e.Positives, e.Negatives = nil, nil
+		}
+		if zeros(e.Sums) {
+			e.Sums = nil
+		}
+		if err := f.round.judge().Check(e, s.Evaluated[i]*fedavg.MaxExamples); err != nil {
+			return fmt.Errorf("evaluation %d: %w", i, err)
+		}
+	}
+	if review := f.round.Shape.Review; review != nil {
+		return review.Check(s.Scalars, s.Count)
+	}
+	return nil
+}
+
+// checkClip refuses a vector that is longer than clipped updates add up to. Each node's rounding
+// moves each coordinate by less than a step. Rotating back moves it by less than 1.
+func (f *frame) checkClip(s *fedavg.Sum) error {
+	clipSquared := f.round.Shape.ClipSquared
+	for i := 0; clipSquared > 0 && i < len(s.Vectors); i++ {
+		moved := float64(float64(s.Count) * f.fields[i].step)
+		if f.fields[i].ring > 0 {
+			moved++
+		}
+		clipped := float64(float64(s.Weight) * math.Sqrt(float64(clipSquared)))
+		rounded := float64(moved * math.Sqrt(float64(len(s.Vectors[i]))))
+		if norm(s.Vectors[i]) > (clipped+rounded)*(1+1e-6) {
+			return fmt.Errorf("vector %d: norm exceeds the clip norm", i)
+		}
+	}
+	return nil
+}
+
+// MaskedBytes returns the size of a masked update without its header, in a group whose nodes
+// announced these weights. It is 0 if they cannot have.
+func (r Round) MaskedBytes(unit uint64, evaluates bool, weights ...uint64) int64 {
+	f, err := r.frame(unit, weights, evaluates)
+	if err != nil {
+		return 0
+	}
+	return int64(f.layout.Size())
+}
+
+// TypicalBytes estimates the size of a masked update before there is one. It assumes 16 nodes with
+// 4,096 examples each, and a round that is rotated if it can be.
+func (r Round) TypicalBytes() int64 {
+	r.Steps = make([]int32, len(r.Shape.Vectors))
+	weight := uint64(min(4096, r.Shape.WeightCap))
+	if r.Tally != nil {
+		weight = 4096
+	}
+	return r.MaskedBytes(1<<bits.Len64(weight-1), true, slices.Repeat([]uint64{weight}, 16)...)
+}

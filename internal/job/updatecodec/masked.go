@@ -1,0 +1,216 @@
+package updatecodec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"choir.example/fedavg"
+	"choir.example/internal/encoding/canon"
+	"choir.example/privacy/secagg"
+)
+
+// Masked is the Adder of a masked round whose sharers are fixed. It also unmasks the groups' sums.
+type Masked struct {
+	round  Round
+	roster *secagg.Roster
+	groups []maskedGroup
+	limit  int64
+	// most bytes of a second input, and of the sums of a group's sets
+	setInput, setSums int64
+}
+
+// maskedGroup is zero for a group that has too few sharers.
+type maskedGroup struct {
+	sharers secagg.Set
+	view    *secagg.View
+	frame   *frame
+	sets    []maskedSet
+}
+
+// headBytes is room for a payload's header.
+const headBytes = 2 << 10
+
+// Masked returns the adder of the round. sharers has a set for each group of the roster.
+func (r Round) Masked(roster *secagg.Roster, sharers []secagg.Set) (*Masked, error) {
+	if len(sharers) != len(roster.Groups) {
+		return nil, fmt.Errorf("sharers of %d groups, want %d", len(sharers), len(roster.Groups))
+	}
+	m := &Masked{round: r, roster: roster, groups: make([]maskedGroup, len(sharers))}
+	for i, g := range roster.Groups {
+		if sharers[i].Len() < g.Threshold() {
+			continue
+		}
+		f, err := r.In(g).frame(g.Unit, g.Weights(sharers[i]), g.Evaluates(sharers[i]))
+		if err == nil {
+			m.groups[i].view, err = g.View(sharers[i], f.layout)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("group %d: %w", i+1, err)
+		}
+		m.groups[i].sharers, m.groups[i].frame = sharers[i], f
+		m.limit = max(m.limit, int64(f.layout.Size()))
+	}
+	return m, nil
+}
+
+// View returns what the sharers of a group agree on, or nil if they are too few.
+func (m *Masked) View(group int) *secagg.View { return m.groups[group].view }
+
+// Limit implements Adder.
+func (m *Masked) Limit() int64 { return headBytes + m.limit + m.setInput }
+
+// Group implements Adder.
+func (m *Masked) Group(node string) int {
+	if group, _, ok := m.roster.Find(node); ok {
+		return group
+	}
+	return -1
+}
+
+// Scan implements Adder. Masks hide the numbers, so only Unmask can judge those.
+func (m *Masked) Scan(r io.Reader, size int64) (*fedavg.Payload, error) {
+	return m.scan(r, size, nil)
+}
+
+// scan reads a payload, and adds its input to a sum unless that is nil.
+func (m *Masked) scan(from io.Reader, size int64, into *maskedSum) (*fedavg.Payload, error) {
+	r := canon.NewStream(from, size, headBytes)
+	p, err := readHead(r)
+	if err != nil {
+		return nil, err
+	}
+	group, member, ok := m.roster.Find(p.Node)
+	if !ok || m.View(group) == nil {
+		return p, fmt.Errorf("node %s is in no group that masks updates", p.Node)
+	}
+	if want := m.round.weight(m.roster.Groups[group].Members[member].Weight); p.Weight != want {
+		return p, fmt.Errorf("weight %d, but the node announced %d", p.Weight, want)
+	}
+	var sum *secagg.Sum
+	if into != nil {
+		sum = &into.sum
+	}
+	err = m.View(group).ScanInput(member, r, sum)
+	if err == nil && r.More() {
+		err = m.groups[group].scanSecond(member, r, into)
+	}
+	if err != nil {
+		return p, err
+	}
+	return p, r.Close()
+}
+
+// NewSum implements Adder. The sum belongs to the group of the first update in it.
+func (m *Masked) NewSum() Sum { return &maskedSum{of: m} }
+
+// SumBytes implements Adder.
+func (m *Masked) SumBytes() int { return int(m.limit + m.setSums) }
+
+// Unmask returns the sum of a group's survivors, which are the nodes in s. For shares, answers, the
+// faults and the errors see secagg.View.Unmask. A sum that no checked updates have is an ErrBadSum,
+// too.
+func (m *Masked) Unmask(
+	ctx context.Context, group int, s Sum, shares, answers secagg.Messages,
+) (*fedavg.Sum, []secagg.Fault, error) {
+	masked, ok := s.(*maskedSum)
+	if !ok || masked.Count() == 0 || masked.group != group || m.View(group) == nil {
+		return nil, nil, fmt.Errorf("unmask group %d: the sum is not of that group", group+1)
+	}
+	total, faults, err := m.View(group).Unmask(ctx, &masked.sum, shares, answers)
+	if err != nil {
+		return nil, faults, err
+	}
+	sum, err := m.groups[group].frame.sum(m.roster.Groups[group].Weights(masked.sum.Members()),
+		inputOf(total))
+	if err != nil {
+		return nil, faults, fmt.Errorf("%w: %w", secagg.ErrBadSum, err)
+	}
+	return sum, faults, nil
+}
+
+func inputOf(total *secagg.Total) secagg.Input {
+	return func(section, offset int, dst []int64) error {
+		total.Read(section, offset, dst)
+		return nil
+	}
+}
+
+// maskedSum is a sum of masked updates of one group.
+type maskedSum struct {
+	of    *Masked
+	group int // if the sum is not empty
+	sum   secagg.Sum
+	sets  []*secagg.Sum // of the second inputs, by set; see ofSet
+}
+
+func (s *maskedSum) AddFrom(r io.Reader, size int64) (*fedavg.Payload, error) {
+	p, err := s.of.scan(r, size, s) // it refuses another group's view
+	if err == nil {
+		s.group = s.of.Group(p.Node)
+	}
+	return p, err
+}
+
+func (s *maskedSum) Merge(o Sum) error {
+	other, ok := o.(*maskedSum)
+	if !ok {
+		return errMixed
+	}
+	err := s.sum.Add(&other.sum)
+	for i := 0; err == nil && i < len(other.sets); i++ {
+		err = s.ofSet(i).Add(other.sets[i])
+	}
+	if err == nil && other.Count() > 0 {
+		s.group = other.group
+	}
+	return err
+}
+
+func (s *maskedSum) MergeFrom(from io.Reader, size int64) error {
+	r := canon.NewStream(from, size, 0)
+	version, group := r.Uint(), r.Uint()
+	if r.Err() != nil || version != versionMasked || group >= uint64(len(s.of.groups)) ||
+		s.of.groups[group].view == nil {
+		return errors.New("decode sum: it is not the masked sum of a group of this round")
+	}
+	if err := s.of.groups[group].view.ScanSum(r, &s.sum); err != nil {
+		return fmt.Errorf("decode sum: %w", err)
+	}
+	s.group = int(group)
+	if err := s.mergeSets(r); err != nil {
+		return fmt.Errorf("decode sum: %w", err)
+	}
+	return r.Close()
+}
+
+func (s *maskedSum) WriteTo(w io.Writer) (int64, error) {
+	var head canon.Writer
+	head.Uint(versionMasked)
+	head.Uint(uint64(s.group))
+	n, err := w.Write(head.Buf)
+	if err != nil {
+		return int64(n), err
+	}
+	rest, err := s.sum.WriteTo(w)
+	if err != nil {
+		return int64(n) + rest, err
+	}
+	sets, err := s.writeSets(w)
+	return int64(n) + rest + sets, err
+}
+
+func (s *maskedSum) Clear() {
+	s.sum.Reset()
+	s.sets = nil
+}
+
+func (s *maskedSum) Count() int64 { return int64(s.sum.Members().Len()) }
+
+func (s *maskedSum) Weight() (sum int64) {
+	for member := range s.sum.Members().All() {
+		sum += s.of.round.weight(s.of.roster.Groups[s.group].Members[member].Weight)
+	}
+	return sum
+}

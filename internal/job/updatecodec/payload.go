@@ -1,0 +1,51 @@
+package updatecodec
+
+import (
+	"fmt"
+
+	"choir.example/fedavg"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/intcodec/head"
+)
+
+// versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.
+const versionMasked = 7
+
+// appendHead appends what a masked payload has before its input. docs/internals/wire.md has the
+// format.
+func appendHead(dst []byte, h fedavg.Header, weight int64) []byte {
+	w := canon.Writer{Buf: dst}
+	w.Uint(versionMasked)
+	head.Write(&w, head.Header(h), weight)
+	return w.Buf
+}
+
+// readHead reads what appendHead wrote.
+func readHead(r *canon.Reader) (*fedavg.Payload, error) {
+	p := &fedavg.Payload{}
+	if version := r.Uint(); version != versionMasked {
+		r.Fail("version %d is not that of a masked update", version)
+	}
+	h, weight := head.Read(r)
+	if r.Err() != nil {
+		return nil, fmt.Errorf("decode update: %w", r.Err())
+	}
+	p.Header, p.Weight = fedavg.Header(h), weight
+	return p, nil
+}
+
+// ReadHeader returns the header and the weight of any payload, without knowing its round.
+func ReadHeader(payload []byte) (h fedavg.Header, weight int64, err error) {
+	if len(payload) > 0 && payload[0] == versionMasked {
+		p, err := readHead(canon.NewReader(payload))
+		if err != nil {
+			return h, 0, err
+		}
+		return p.Header, p.Weight, nil
+	}
+	p, err := fedavg.DecodePayload(payload)
+	if err != nil {
+		return h, 0, err
+	}
+	return p.Header, p.Weight, nil
+}

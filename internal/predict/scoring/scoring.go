@@ -1,0 +1,164 @@
+// Package scoring answers the rows of a file in batches. The command reads the file into rows of
+// the release's schema. It answers them itself, or sends them to a node, which remembers none.
+package scoring
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"choir.example/internal/predict/predictor"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// Model says how to read a file for a release, and what the answers are.
+type Model struct {
+	Name    string        `json:"name"`
+	Version uint64        `json:"version"` // 0 for a model file
+	Variant string        `json:"variant"`
+	Schema  *data.Schema  `json:"schema"`  // see AsTable
+	Dialect *data.Dialect `json:"dialect"` // of the node's table; nil if there is none
+	Refuses bool          `json:"refuses"` // whether unknown values are errors
+	// identify the models that answer; Personal is empty if there is no personal model
+	Shared   string `json:"shared"`
+	Personal string `json:"personal"`
+}
+
+// Describe returns what a model knows of itself.
+func Describe(m *model.Model) Model {
+	return Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema,
+		Refuses: m.Unseen == model.UnseenRefuse}
+}
+
+// AsTable returns a release's schema that reads files as a table does: with its zone, its other
+// names of columns, and Grow if it takes all spellings of a category as one. It has none of the
+// table's values.
+func AsTable(release, table *data.Schema) *data.Schema {
+	s := *release.WithZone(table.Zone())
+	s.Grow, s.Columns, s.Ignore = FoldsAll(table), slices.Clone(s.Columns), nil
+	others := slices.Concat(release.Ignore, table.Ignore)
+	named := func(name string) int {
+		return slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Name == name })
+	}
+	var aliases []string
+	for _, c := range table.Columns {
+		k := named(c.Name)
+		if k < 0 {
+			others = append(append(others, c.Name), c.Aliases...)
+			continue
+		}
+		s.Columns[k].Aliases = slices.DeleteFunc(slices.Clone(c.Aliases),
+			func(alias string) bool { return named(alias) >= 0 })
+		aliases = append(aliases, c.Aliases...)
+	}
+	for _, name := range others {
+		if named(name) < 0 && !slices.Contains(aliases, name) && !slices.Contains(s.Ignore, name) {
+			s.Ignore = append(s.Ignore, name)
+		}
+	}
+	return &s
+}
+
+// FoldsAll reports whether a table takes all spellings of any category as one. That of a key must
+// stay as it was sent, and a release does not know which columns are keys.
+func FoldsAll(table *data.Schema) bool {
+	for i := 0; table.Grow && i < len(table.Columns); i++ {
+		if c := &table.Columns[i]; c.Key && c.Kind == data.Category {
+			return false
+		}
+	}
+	return table.Grow
+}
+
+// BatchRows is the largest number of rows in a batch. Rows and answers then have about 256 KiB.
+func BatchRows(s *data.Schema) int {
+	const values, mostRows, mostItems = 1 << 15, 2048, 100
+	answers := s.Classes()
+	if s.LabelColumn().Kind == data.ID {
+		answers = 2 * mostItems
+	}
+	return min(max(values/max(s.Values(), answers), 1), mostRows)
+}
+
+// Question is what is asked about each row of a file.
+type Question struct {
+	Model      string   `json:"model"` // Model.Shared or Model.Personal; no other may answer
+	Items      int      `json:"items"`
+	Reasons    bool     `json:"reasons"`
+	Exclude    []string `json:"exclude"`
+	Candidates []string `json:"candidates"`
+}
+
+// Answers are those for a batch.
+type Answers struct {
+	Outputs   []task.Tensor
+	Strangers int      // rows whose owner has no history
+	Cut       int      `json:",omitempty"` // texts of which the encoder read only the beginning
+	Notes     []string // about the question
+}
+
+// Scorer answers batches with one release.
+type Scorer struct {
+	Model   *model.Model
+	Release *predictor.Release
+	Adjust  func(rows []data.Row, outputs []float32) // the personal model; may be nil
+	Pause   func()                                   // is called between steps; may be nil
+}
+
+// StepRows is the number of rows that a model predicts at once.
+func StepRows(m *model.Model) int {
+	const values, mostRows = 1 << 18, 64 // more rows get no reasons
+	return min(max(values/max(m.Network.Inputs(), m.Network.Outputs()), 1), mostRows)
+}
+
+// Score answers rows. owned has the items of each row's owner, or is nil. Without rows, the outputs
+// still have their names and widths.
+func (s Scorer) Score(q Question, rows []data.Row, owned [][]int32) (a Answers, err error) {
+	step, width := StepRows(s.Model), s.Model.Network.Inputs()
+	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
+	one := predictor.Question{Items: q.Items, Reasons: q.Reasons,
+		Exclude: predictor.List(q.Exclude), Candidates: predictor.List(q.Candidates)}
+	for from := 0; from == 0 || from < len(rows); from += step {
+		if s.Pause != nil {
+			s.Pause()
+		}
+		part := rows[from:min(from+step, len(rows))]
+		one.Features = x[:len(part)*width]
+		s.Model.Statistics.RowFeatures(part, one.Features)
+		if owned != nil {
+			one.Owned = owned[from:][:len(part)]
+		}
+		if s.Adjust != nil {
+			one.Adjust = func(outputs []float32) { s.Adjust(part, outputs) }
+		}
+		var notes predictor.Warnings
+		outputs, err := s.Release.Answer(one, &notes, &logits)
+		if err != nil {
+			return a, err
+		}
+		a.Notes = notes.Lines()
+		if err := a.add(outputs); err != nil {
+			return a, fmt.Errorf("model %s: %w", s.Model.Name, err)
+		}
+	}
+	return a, nil
+}
+
+// add appends the outputs for further rows.
+func (a *Answers) add(outputs []task.Tensor) error {
+	for i, t := range outputs {
+		if slices.ContainsFunc(t.Numbers, func(x float64) bool { return math.IsNaN(x - x) }) {
+			return fmt.Errorf("output %s is not a number", t.Name)
+		}
+		if i == len(a.Outputs) {
+			a.Outputs = append(a.Outputs, t)
+			continue
+		}
+		all := &a.Outputs[i]
+		all.Numbers, all.Flags = append(all.Numbers, t.Numbers...), append(all.Flags, t.Flags...)
+		all.Texts = append(all.Texts, t.Texts...)
+	}
+	return nil
+}

@@ -1,0 +1,199 @@
+package textencoder
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+
+	"choir.example/internal/encoding/raw"
+	"choir.example/internal/encoding/safetensors"
+	"choir.example/model/kernel"
+)
+
+// Convert reads a folder of sentence-transformers, and returns choir's file of it. The same folder
+// gives the same bytes on every machine. An error names what the folder has that is not supported.
+func Convert(folder fs.FS, p Precision) ([]byte, error) {
+	d, err := describe(folder)
+	if err != nil {
+		return nil, err
+	}
+	tables, err := d.readTokeniser(folder)
+	if err != nil {
+		return nil, err
+	}
+	d.Version, d.Weights = d.minVersion(), p
+	if err := d.check(); err != nil {
+		return nil, err
+	}
+	w, err := convertWeights(folder, &d)
+	if err != nil {
+		return nil, err
+	}
+	w.put("tokens.pieces", "U8", tables.Pieces, len(tables.Pieces))
+	w.put("tokens.entries", "U8", tables.Entries, len(tables.Entries))
+	w.put("tokens.charsmap", "U8", tables.Charsmap, len(tables.Charsmap))
+	return w.file()
+}
+
+// writer turns the tensors of transformers' BertModel into those of a file. It keeps the first
+// error.
+type writer struct {
+	*description
+	from map[string]safetensors.Tensor
+	to   []safetensors.Tensor
+	err  error
+}
+
+func convertWeights(folder fs.FS, d *description) (*writer, error) {
+	body, err := readFile(folder, "model.safetensors", maxWeightBytes)
+	if err != nil {
+		return nil, err
+	}
+	f, err := safetensors.Read(body)
+	if err != nil {
+		return nil, fmt.Errorf("model.safetensors: %w", err)
+	}
+	w := &writer{description: d, from: safetensors.ByName(f.Tensors)}
+	w.embeddings()
+	for i := 0; i < d.Layers && w.err == nil; i++ {
+		name, from := fmt.Sprint(i, "."), fmt.Sprint("encoder.layer.", i, ".")
+		self := from + "attention.self."
+		w.dense(name+"attend", d.Dim, d.Dim, self+"query", self+"key", self+"value")
+		w.dense(name+"mix", d.Dim, d.Dim, from+"attention.output.dense")
+		w.norm(name+"mix.norm", from+"attention.output.LayerNorm")
+		w.dense(name+"up", d.Dim, d.Inner, from+"intermediate.dense")
+		w.dense(name+"down", d.Inner, d.Dim, from+"output.dense")
+		w.norm(name+"down.norm", from+"output.LayerNorm")
+	}
+	if w.err != nil {
+		return nil, fmt.Errorf("model.safetensors: %w", w.err)
+	}
+	return w, nil
+}
+
+// get returns the first rows of a tensor, whose further axes have that shape. It is nil after an
+// error.
+func (w *writer) get(name string, rows int, shape ...int) []float32 {
+	t, has := w.from[name]
+	if !has {
+		t = w.from["bert."+name]
+	}
+	widen := safetensors.Widens[t.DType]
+	if widen == nil || len(t.Shape) == 0 || t.Shape[0] < rows || !slices.Equal(t.Shape[1:], shape) {
+		w.err = cmp.Or(w.err, fmt.Errorf("tensor %s is %s %v, want floats of %v", name,
+			cmp.Or(t.DType, "missing"), t.Shape, append([]int{rows}, shape...)))
+	}
+	if w.err != nil {
+		return nil
+	}
+	values := widen(nil, t.Body[:len(t.Body)/t.Shape[0]*rows])
+	if top := float64(kernel.MaxAbs(values)); math.IsNaN(top) || math.IsInf(top, 0) {
+		w.err = fmt.Errorf("tensor %s has values that are not finite", name)
+	}
+	return values
+}
+
+func (w *writer) put(name, dtype string, body []byte, shape ...int) {
+	w.to = append(w.to, safetensors.Tensor{Name: name, DType: dtype, Shape: shape, Body: body})
+}
+
+func (w *writer) embeddings() {
+	const from = "embeddings."
+	words := w.get(from+"word_embeddings.weight", w.IDs, w.Dim)
+	positions := w.get(from+"position_embeddings.weight", w.Tokens, w.Dim)
+	segment := w.get(from+"token_type_embeddings.weight", 1, w.Dim)
+	if w.err != nil {
+		return
+	}
+	for row := range slices.Chunk(positions, w.Dim) {
+		kernel.Add(row, row, segment)
+	}
+	w.put("positions", "F32", raw.Bytes(positions), w.Tokens, w.Dim)
+	w.norm("norm", from+"LayerNorm")
+	if w.Weights == Float32 {
+		w.put("words.weight", "F32", raw.Bytes(words), w.IDs, w.Dim)
+		return
+	}
+	ints, scales := roundRows(words, w.Dim, kernel.QuantiseRow)
+	w.put("words.weight", "I8", raw.Bytes(ints), w.IDs, w.Dim)
+	w.put("words.scale", "F32", raw.Bytes(scales), w.IDs)
+}
+
+func (w *writer) norm(name, from string) {
+	for _, part := range []string{".weight", ".bias"} {
+		w.put(name+part, "F32", raw.Bytes(w.get(from+part, w.Dim)), w.Dim)
+	}
+}
+
+// dense writes one layer whose outputs are those of all these.
+func (w *writer) dense(name string, inputs, outputs int, from ...string) {
+	var weights, bias []float32
+	for _, one := range from {
+		weights = append(weights, w.get(one+".weight", outputs, inputs)...)
+		bias = append(bias, w.get(one+".bias", outputs)...)
+	}
+	if w.err != nil {
+		return
+	}
+	outputs = len(bias)
+	w.put(name+".bias", "F32", raw.Bytes(bias), outputs)
+	if w.Weights == Float32 {
+		turned := make([]float32, len(weights))
+		kernel.Transpose(matrix(turned, outputs), matrix(weights, inputs), outputs, inputs)
+		w.put(name+".weight", "F32", raw.Bytes(turned), inputs, outputs)
+		return
+	}
+	ints, scales := roundRows(weights, inputs, kernel.QuantiseNarrow)
+	packed := make([]float32, kernel.PackedInt8(outputs, inputs))
+	kernel.PackInt8(raw.Ints(packed), ints, outputs, inputs)
+	w.put(name+".panels", "I32", raw.Bytes(packed), len(packed))
+	w.put(name+".scale", "F32", raw.Bytes(scales), outputs)
+}
+
+// roundRows rounds each row of a matrix by its own scale.
+func roundRows(
+	values []float32, width int, round func([]int8, []float32) float32,
+) (ints []int8, scales []float32) {
+	ints = make([]int8, len(values))
+	for at := 0; at < len(values); at += width {
+		scales = append(scales, round(ints[at:at+width], values[at:at+width]))
+	}
+	return ints, scales
+}
+
+func (w *writer) file() ([]byte, error) {
+	text, err := json.Marshal(w.description)
+	if err != nil {
+		return nil, err
+	}
+	parts, err := alignedParts(string(text), w.to)
+	if err != nil {
+		return nil, err
+	}
+	file := bytes.Join(parts, nil)
+	if len(file) > MaxBytes {
+		return nil, fmt.Errorf("it takes %d MiB, want at most %d", len(file)>>20, MaxBytes>>20)
+	}
+	_, err = open(file)
+	return file, err
+}
+
+// alignedParts returns the parts of a file in which the rows of panels are cache lines: such
+// tensors come first, and spaces after the description lengthen the header.
+func alignedParts(description string, all []safetensors.Tensor) ([][]byte, error) {
+	const line = 64
+	safetensors.Align(all)
+	slices.SortStableFunc(all, func(a, b safetensors.Tensor) int {
+		return min(len(a.Body)%line, 1) - min(len(b.Body)%line, 1)
+	})
+	for ; ; description += "        " {
+		parts, err := safetensors.Parts(map[string]string{metadataKey: description}, all)
+		if err != nil || len(parts[0])%line == 0 {
+			return parts, err
+		}
+	}
+}

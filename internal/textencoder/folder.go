@@ -1,0 +1,229 @@
+package textencoder
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"choir.example/internal/textencoder/tokens"
+)
+
+// Limits of a published folder's files.
+const (
+	maxWeightBytes    = 1 << 30
+	maxTokenizerBytes = 32 << 20
+	maxConfigBytes    = 1 << 20
+)
+
+// Check returns the error that Convert would, as far as a folder's small files tell. So nobody
+// needs to fetch the weights of an encoder that is not supported.
+func Check(folder fs.FS) error {
+	d, err := describe(folder)
+	if err != nil {
+		return err
+	}
+	d.Version, d.Weights = 1, Int8
+	return d.check()
+}
+
+// CheckTokeniser returns the error that Convert would for a folder's tokeniser, and reads no
+// weights. It takes a second for a large vocabulary, so Check leaves it out.
+func CheckTokeniser(folder fs.FS) error {
+	d, err := describe(folder)
+	if err != nil {
+		return err
+	}
+	tables, err := d.readTokeniser(folder)
+	if err != nil {
+		return err
+	}
+	_, err = tokens.New(d.tokenising(), tables, d.IDs)
+	return err
+}
+
+// describe reads all of a folder but its weights and its tokeniser.
+func describe(folder fs.FS) (d description, err error) {
+	for _, read := range []func(fs.FS) error{d.readModel, d.readModules, d.readTransformer,
+		d.readPrompt} {
+		if err := read(folder); err != nil {
+			return d, err
+		}
+	}
+	return d, nil
+}
+
+// readTransformer reads how texts become tokens, apart from the tokeniser itself.
+func (d *description) readTransformer(folder fs.FS) error {
+	const name = "sentence_bert_config.json"
+	var c struct {
+		Length int    `json:"max_seq_length"`
+		Lower  bool   `json:"do_lower_case"`
+		Task   string `json:"transformer_task"`
+	}
+	var all map[string]any
+	t, err := readTokenizerConfig(folder)
+	if err := cmp.Or(err, optional(readJSON(folder, name, &c)),
+		optional(readJSON(folder, name, &all))); err != nil {
+		return err
+	}
+	if c.Task != "" && c.Task != "feature-extraction" {
+		return fmt.Errorf("its task is %.30q, want feature-extraction", c.Task)
+	}
+	for _, key := range []string{"processing_kwargs", "processor_kwargs", "tokenizer_args",
+		"config_kwargs", "config_args"} {
+		if arguments, _ := all[key].(map[string]any); len(arguments) > 0 {
+			return fmt.Errorf("%s has %s, which are not supported", name, key)
+		}
+	}
+	length := cmp.Or(c.Length, int(min(max(t.Length, -1), maxTokens)), maxTokens)
+	d.Tokens, d.Lower, d.Bert = min(d.Tokens, length, maxTokens), c.Lower, t.bert()
+	return nil
+}
+
+// readPrompt reads the prompt that sentence-transformers uses if its caller names none.
+func (d *description) readPrompt(folder fs.FS) error {
+	var c struct {
+		Prompts map[string]string
+		Default string `json:"default_prompt_name"`
+		Dim     int    `json:"truncate_dim"`
+	}
+	if err := optional(readJSON(folder, "config_sentence_transformers.json", &c)); err != nil {
+		return err
+	}
+	prompt, has := c.Prompts[c.Default]
+	switch {
+	case c.Default != "" && !has:
+		return fmt.Errorf("its default_prompt_name %.30q is not among its prompts", c.Default)
+	case c.Dim != 0 && c.Dim < d.Dim:
+		return fmt.Errorf("its truncate_dim is %d, want whole vectors", c.Dim)
+	}
+	d.Prompt = prompt
+	return nil
+}
+
+func (d *description) readModel(folder fs.FS) error {
+	var c struct {
+		Type       string  `json:"model_type"`
+		Activation string  `json:"hidden_act"`
+		Positions  string  `json:"position_embedding_type"`
+		Decoder    bool    `json:"is_decoder"`
+		IDs        int     `json:"vocab_size"`
+		Dim        int     `json:"hidden_size"`
+		Inner      int     `json:"intermediate_size"`
+		Heads      int     `json:"num_attention_heads"`
+		Layers     int     `json:"num_hidden_layers"`
+		Tokens     int     `json:"max_position_embeddings"`
+		Epsilon    float32 `json:"layer_norm_eps"`
+	}
+	switch err := readJSON(folder, "config.json", &c); {
+	case err != nil:
+		return err
+	case c.Decoder:
+		return errors.New("it is a decoder, want an encoder of the type bert")
+	case c.Type != "bert":
+		return fmt.Errorf("it is a model of the type %.30q, want an encoder of the type bert", c.Type)
+	case cmp.Or(c.Activation, "gelu") != "gelu":
+		return fmt.Errorf("its activation is %.30q, want gelu", c.Activation)
+	case cmp.Or(c.Positions, "absolute") != "absolute":
+		return fmt.Errorf("its positions are %.30q, want absolute ones", c.Positions)
+	}
+	d.IDs, d.Dim, d.Inner, d.Heads, d.Layers = c.IDs, c.Dim, c.Inner, c.Heads, c.Layers
+	d.Tokens, d.Epsilon = c.Tokens, cmp.Or(c.Epsilon, 1e-12)
+	return nil
+}
+
+// readModules reads the pooling. Normalize changes nothing, as models read only a vector's
+// direction.
+func (d *description) readModules(folder fs.FS) error {
+	var modules []struct{ Path, Type string }
+	if err := readJSON(folder, "modules.json", &modules); errors.Is(err, fs.ErrNotExist) {
+		return errors.New("it has no modules.json, so it is no model of sentence-transformers")
+	} else if err != nil {
+		return err
+	}
+	var kinds []string
+	for _, m := range modules {
+		if strings.HasPrefix(m.Type, "sentence_transformers.") { // others are the folder's own code
+			m.Type = m.Type[strings.LastIndex(m.Type, ".")+1:]
+		}
+		kinds = append(kinds, strings.Trim(strconv.Quote(m.Type), `"`)) // it may reach a terminal
+	}
+	usual := []string{"Transformer", "Pooling", "Normalize"}
+	if !slices.Equal(kinds, usual) && !slices.Equal(kinds, usual[:2]) || modules[0].Path != "" {
+		return fmt.Errorf("its modules are %.100s; want Transformer in the folder itself, Pooling, "+
+			"and perhaps Normalize", strings.Join(kinds, ", "))
+	}
+	if strings.ContainsFunc(modules[1].Path, unicode.IsControl) {
+		return fmt.Errorf("its pooling is in %.60q, want a plain name", modules[1].Path)
+	}
+	var pooling map[string]any
+	if err := readJSON(folder, path.Join(modules[1].Path, "config.json"), &pooling); err != nil {
+		return err
+	}
+	var modes []string
+	for key, on := range pooling {
+		if mode, has := strings.CutPrefix(key, "pooling_mode_"); has && on == true {
+			modes = append(modes, strings.TrimSuffix(strings.TrimSuffix(mode, "s"), "_token"))
+		}
+	}
+	if mode, has := pooling["pooling_mode"]; has && mode != nil {
+		modes = []string{strings.Trim(fmt.Sprint(mode), "[]")}
+	}
+	slices.Sort(modes)
+	d.Pooling = strings.TrimSuffix(strings.TrimSuffix(strings.Join(modes, " and "), "_tokens"),
+		"_sqrt_len") // which has the mean's direction
+	d.Pooling = cmp.Or(d.Pooling, "mean")
+	d.SkipPrompt = pooling["include_prompt"] == false
+	return nil
+}
+
+func optional(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+func readJSON(folder fs.FS, name string, v any) error {
+	b, err := readFile(folder, name, maxConfigBytes)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(b, v); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+// readFile reads a regular file of at most so many bytes. As in transformers, a vocab.txt stands in
+// for a missing tokenizer.json.
+func readFile(folder fs.FS, name string, most int64) ([]byte, error) {
+	info, err := fs.Stat(folder, name)
+	if name == "tokenizer.json" && errors.Is(err, fs.ErrNotExist) {
+		return fromVocabulary(folder)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() || info.Size() > most {
+		return nil, fmt.Errorf("%s: want a file of at most %d MiB", name, most>>20)
+	}
+	f, err := folder.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b := make([]byte, info.Size())
+	if _, err := io.ReadFull(f, b); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return b, nil
+}

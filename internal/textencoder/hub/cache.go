@@ -1,0 +1,212 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"choir.example/internal/platform/lockdir"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/textencoder"
+)
+
+// model is one model in the cache:
+//
+//	models--OWNER--MODEL/refs/REVISION          the commit of a branch or tag
+//	models--OWNER--MODEL/blobs/HASH             a file, or a link into the store of all models
+//	models--OWNER--MODEL/snapshots/COMMIT/FILE  a link to the blob
+//	models--OWNER--MODEL/.no_exist/COMMIT/FILE  empty: the model has no such file
+//	.locks/models--OWNER--MODEL/HASH.lock
+type model struct {
+	Config
+	name     string // without the revision
+	revision string
+	dir      string
+	commit   string // empty until the name, the cache or the hub has told it
+	client   *http.Client
+	progress func(done, total uint64)
+	waited   time.Duration // for a busy hub
+}
+
+func newModel(c Config, name string, progress func(done, total uint64)) *model {
+	c.Patience = cmp.Or(c.Patience, time.Minute)
+	if c.Wait == nil {
+		c.Wait = func(ctx context.Context, d time.Duration, _ error) error { return pause.For(ctx, d) }
+	}
+	name, revision, _ := strings.Cut(name, "@")
+	return &model{Config: c, name: name, revision: cmp.Or(revision, "main"), progress: progress,
+		dir:    filepath.Join(c.Cache, "models--"+strings.Replace(name, "/", "--", 1)),
+		client: newClient()}
+}
+
+func (m *model) ref() string { return filepath.Join(m.dir, "refs", m.revision) }
+
+func (m *model) snapshot() string { return filepath.Join(m.dir, "snapshots", m.commit) }
+
+func (m *model) hasSnapshot() bool { return m.has(".") }
+
+// has reports whether the snapshot has a file.
+func (m *model) has(file string) bool {
+	return m.commit != "" && exists(filepath.Join(m.snapshot(), file))
+}
+
+// readRef takes the commit from the name or the cache, if one of them has it. An incomplete model
+// keeps its commit, too: with another, Python would no longer find the files that it has fetched.
+func (m *model) readRef() error {
+	if commitPattern.MatchString(m.revision) {
+		m.commit = m.revision
+		return nil
+	}
+	ref, err := os.ReadFile(m.ref())
+	m.commit = strings.TrimSpace(string(ref))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err == nil && !commitPattern.MatchString(m.commit):
+		return &DamagedError{Files: []string{"refs/" + m.revision}, Paths: []string{m.ref()}}
+	}
+	return err
+}
+
+// isUsable reports whether the cache has the files that no model lacks.
+func (m *model) isUsable() bool {
+	hasTokeniser := m.has(tokenizerFile) ||
+		m.has(vocabularyFile) && !isBrokenLink(filepath.Join(m.snapshot(), tokenizerFile))
+	// sentence-transformers fetches the pooling last, so an interrupted download lacks only that.
+	return hasTokeniser && m.has("config.json") && m.has("modules.json") && m.has(weightsFile) &&
+		!errors.Is(textencoder.Check(os.DirFS(m.snapshot())), fs.ErrNotExist)
+}
+
+// remember makes the commit the meaning of a branch or tag that has none in the cache.
+func (m *model) remember() error {
+	if m.revision == m.commit {
+		return nil
+	}
+	return create(m.ref(), m.commit)
+}
+
+// create writes a file unless it exists.
+func create(path, content string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	_, err = f.WriteString(content)
+	return cmp.Or(err, f.Close())
+}
+
+// needIfAny is need for a file that a model may lack. The cache remembers if it does.
+func (m *model) needIfAny(ctx context.Context, file string) error {
+	mark := filepath.Join(m.dir, ".no_exist", m.commit, file)
+	if filepath.IsLocal(file) && exists(mark) && !m.has(file) {
+		return &fs.PathError{Op: "fetch", Path: file, Err: fs.ErrNotExist}
+	}
+	err := m.need(ctx, file)
+	if errors.Is(err, fs.ErrNotExist) {
+		_ = create(mark, "") // without it, the hub is asked again
+	}
+	return err
+}
+
+// need brings a file into the snapshot. The error is fs.ErrNotExist if the model has no such file.
+func (m *model) need(ctx context.Context, file string) error {
+	if !fs.ValidPath(file) || !filepath.IsLocal(file) {
+		return fmt.Errorf("it names the file %.60q, which is outside its folder", file)
+	}
+	if m.has(file) {
+		return nil
+	}
+	if m.Offline {
+		return fmt.Errorf("%w of %s: HF_HUB_OFFLINE is set", ErrUnreachable, file)
+	}
+	e, err := m.ask(ctx, file)
+	if err != nil {
+		return err
+	}
+	m.commit = e.commit
+	err = m.store(ctx, e)
+	_, damaged := errors.AsType[*DamagedError](err)
+	if err == nil || damaged || errors.Is(err, errTooLarge) {
+		return err
+	}
+	return fmt.Errorf("%w of %s: %v", ErrUnreachable, file, err) // not %w: it may be fs.ErrNotExist
+}
+
+// store links a file to its blob, which it fetches unless the cache has it.
+func (m *model) store(ctx context.Context, e entry) error {
+	blob, link := filepath.Join(m.dir, "blobs", e.hash), filepath.Join(m.snapshot(), e.file)
+	lock := filepath.Join(m.Cache, ".locks", filepath.Base(m.dir), e.hash+".lock")
+	for _, path := range []string{blob, link, lock} {
+		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+			return err
+		}
+	}
+	unlock, err := awaitLock(ctx, lock)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if exists(link) {
+		return nil
+	}
+	// A broken link to the blob works again once the blob is back. Any other is in the way.
+	if isBrokenLink(blob) {
+		return &DamagedError{Files: []string{e.file}, Paths: []string{blob}}
+	}
+	existed := exists(blob)
+	if !existed {
+		if err := m.download(ctx, e, blob); err != nil {
+			return err
+		}
+	}
+	target, err := filepath.Rel(filepath.Dir(link), blob)
+	switch {
+	case isBrokenLink(link):
+		return &DamagedError{Files: []string{e.file}, Paths: []string{link}}
+	case err == nil && os.Symlink(target, link) == nil, exists(link):
+		return nil
+	case existed: // there are no links here, and other snapshots may need the blob
+		return m.download(ctx, e, link)
+	}
+	return os.Rename(blob, link) // as Python does where there are no links
+}
+
+// awaitLock waits while another program fetches the same file.
+func awaitLock(ctx context.Context, path string) (unlock func(), _ error) {
+	for {
+		unlock, err := lockdir.Lock(path)
+		if errors.Is(err, lockdir.ErrNone) {
+			return func() {}, nil // the hash finds what two writers have spoilt
+		}
+		if !errors.Is(err, lockdir.ErrTaken) {
+			return unlock, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}
+
+func isBrokenLink(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil && !exists(path)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

@@ -1,0 +1,116 @@
+package hub_test
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/textencoder/hub"
+)
+
+// withoutSize makes the hub itself serve a file: by HEAD without its size, and by GET with get.
+func (m *mirror) withoutSize(file string, get http.HandlerFunc) {
+	m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+		if path.Base(r.URL.Path) != file {
+			return false
+		}
+		w.Header().Set("X-Repo-Commit", commit)
+		w.Header().Set("Etag", fmt.Sprintf(`"%x"`, sha256.Sum256(m.files[file].Data)))
+		if r.Method == http.MethodGet {
+			m.note(&m.ranges, r.Header.Get("Range"))
+			get(w, r)
+		}
+		return true
+	}
+}
+
+func TestTheSizeMayComeWithTheFile(t *testing.T) {
+	m := newMirror(t)
+	body := string(m.files[weights].Data)
+	for _, have := range []int{0, 1000, len(body)} {
+		m.Cache, m.ranges = t.TempDir(), nil
+		write(t, m.weightsBlob()+".choir.incomplete", body[:have])
+		m.withoutSize(weights, m.whole)
+		m.mustFetch(t)
+		if len(m.ranges) != 1 || have > 0 && m.ranges[0] != fmt.Sprintf("bytes=%d-", have) {
+			t.Errorf("with %d bytes, it asked for %q", have, m.ranges)
+		}
+	}
+	m.Cache = t.TempDir()
+	m.withoutSize(weights, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
+	m.mustFetch(t) // in chunks, so no answer has stated a size
+}
+
+func TestFilesWithoutASizeHaveLimits(t *testing.T) {
+	for _, stated := range []bool{true, false} {
+		m := newMirror(t)
+		m.withoutSize("modules.json", func(w http.ResponseWriter, _ *http.Request) {
+			if stated {
+				w.Header().Set("Content-Length", fmt.Sprint(2<<20))
+			}
+			_, _ = w.Write(make([]byte, 2<<20))
+		})
+		err := m.mustFail(t, "at most 1 MiB")
+		if errors.Is(err, hub.ErrUnreachable) || len(m.ranges) != 1 {
+			t.Errorf("%v, after requests for %q", err, m.ranges)
+		}
+	}
+}
+
+// busy makes the hub refuse its first requests of a method.
+func (m *mirror) busy(method string, times, code int, header string) {
+	m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if r.Method != method || times == 0 {
+			return false
+		}
+		times--
+		if key, value, found := strings.Cut(header, ": "); found {
+			w.Header().Set(key, value)
+		}
+		w.WriteHeader(code)
+		return true
+	}
+}
+
+func TestABusyHubIsAskedAgain(t *testing.T) {
+	for _, c := range []struct {
+		times, code int
+		header      string
+		waits       []time.Duration // in seconds
+		failure     string
+	}{
+		{1, 429, `RateLimit: "resolvers";r=0;t=55`, []time.Duration{55}, ""},
+		{1, 503, `RateLimit: "resolvers";r=99;t=55`, []time.Duration{1}, ""},
+		{2, 503, "Retry-After: 7", []time.Duration{7, 7}, ""},
+		{2, 500, "Retry-After: -3", []time.Duration{1, 2}, ""},
+		{1, 503, "Retry-After: Mon, 01 Jan 1990 00:00:00 GMT", []time.Duration{1}, ""},
+		{1, 503, "Retry-After: Mon, 01 Jan 2190 00:00:00 GMT", nil, "try again in"},
+		{1, 429, "Retry-After: 99999999999999999999", nil, "try again in"},
+		{3, 429, "Retry-After: 300", []time.Duration{300, 300}, "try again in 5m0s"},
+		{6, 502, "", []time.Duration{1, 2, 4, 8, 16}, "502"},
+		{1, 400, "", nil, "400"},
+	} {
+		for _, method := range []string{http.MethodHead, http.MethodGet} {
+			m := newMirror(t)
+			m.busy(method, c.times, c.code, c.header)
+			if c.failure == "" {
+				m.mustFetch(t)
+			} else if err := m.mustFail(t, c.failure); !errors.Is(err, hub.ErrUnreachable) {
+				t.Error(err)
+			}
+			inSeconds := func(got, want time.Duration) bool { return got == want*time.Second }
+			if !slices.EqualFunc(m.waits, c.waits, inSeconds) {
+				t.Errorf("%s, %d, %s: waited %v, want %d seconds", method, c.code, c.header, m.waits,
+					c.waits)
+			}
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package textencoder
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/model/kernel"
+)
+
+// network has the weights of BERT, in the memory of its file.
+type network struct {
+	words     table
+	positions []float32 // with the embedding of the first segment
+	norm      norm
+	blocks    []block
+}
+
+type block struct {
+	attend, mix, up, down dense // attend gives queries, keys and values
+	mixNorm, downNorm     norm
+}
+
+// table has a vector for each token: floats, or else ints with a scale for each token.
+type table struct {
+	floats, scales []float32
+	ints           []int8
+}
+
+type norm struct{ weight, bias []float32 }
+
+// dense is a layer with floats of inputs × outputs, or else with packed ints and their scales.
+type dense struct {
+	kernel.Int8Layer
+	floats []float32
+}
+
+// run returns the last layer's vector for each token. They lie in s.
+func (n *network) run(d *description, ids []int32, s *scratch) []float32 {
+	s.fit(d, len(ids))
+	x := s.x[:len(ids)*d.Dim]
+	copy(x, n.positions)
+	for t, id := range ids {
+		n.words.add(x[t*d.Dim:][:d.Dim], int(id))
+	}
+	n.norm.apply(x, d.Epsilon)
+	for i := range n.blocks {
+		b := &n.blocks[i]
+		for t := 0; t < len(ids); t += chunk {
+			b.attend.apply(s.qkv[3*t*d.Dim:], matrix(x[t*d.Dim:], d.Dim), min(chunk, len(ids)-t), s)
+		}
+		attend(len(ids), d, s)
+		for t := 0; t < len(ids); t += chunk {
+			b.finish(x[t*d.Dim:min(t+chunk, len(ids))*d.Dim], matrix(s.qkv[3*t*d.Dim:], 3*d.Dim), d, s)
+		}
+	}
+	return x
+}
+
+// finish updates the vectors x of a chunk with their attention, and then feeds them forward.
+func (b *block) finish(x []float32, attention kernel.Matrix, d *description, s *scratch) {
+	rows := len(x) / d.Dim
+	b.mix.apply(s.y, attention, rows, s)
+	kernel.Add(x, x, s.y)
+	b.mixNorm.apply(x, d.Epsilon)
+
+	wide := s.wide[:rows*d.Inner]
+	b.up.apply(wide, matrix(x, d.Dim), rows, s)
+	kernel.GELU(wide, wide)
+	b.down.apply(s.y, matrix(wide, d.Inner), rows, s)
+	kernel.Add(x, x, s.y)
+	b.downNorm.apply(x, d.Epsilon)
+}
+
+func (t *table) add(x []float32, id int) {
+	if t.floats != nil {
+		kernel.Add(x, x, t.floats[id*len(x):][:len(x)])
+		return
+	}
+	kernel.AxpyInt8(x, t.scales[id], t.ints[id*len(x):][:len(x)])
+}
+
+// apply normalises each row of x in place.
+func (n norm) apply(x []float32, epsilon float32) {
+	for row := range slices.Chunk(x, len(n.weight)) {
+		kernel.Normalise(row, n.weight, n.bias, epsilon)
+	}
+}
+
+// apply writes the layer's outputs for at most a chunk of rows to y. Each row is rounded by its own
+// scale.
+func (l *dense) apply(y []float32, x kernel.Matrix, rows int, s *scratch) {
+	n, k := l.Outputs, l.Inputs
+	if l.floats != nil {
+		kernel.NN(matrix(y, n), x, matrix(l.floats, n), rows, n, k, kernel.Epilogue{Bias: l.Bias})
+		return
+	}
+	for i := range rows {
+		s.scales[i] = kernel.QuantiseRow(s.rounded[i*kernel.Int8Stride(k):][:k], x.Data[i*x.Stride:][:k])
+	}
+	l.Apply(matrix(y, n), s.rounded, s.scales[:rows], kernel.Identity)
+}
+
+// attend replaces the queries of n tokens by their attention.
+func attend(n int, d *description, s *scratch) {
+	size, stride := d.Dim/d.Heads, 3*d.Dim
+	width := paddedTokens(n) // whole vectors are faster
+	keys := s.keys[:size*width]
+	clear(keys)
+	for at := 0; at < d.Dim; at += size {
+		kernel.Transpose(matrix(keys, width), matrix(s.qkv[d.Dim+at:], stride), n, size)
+		kernel.Scale(keys, float32(1/math.Sqrt(float64(size))))
+		values := matrix(s.qkv[2*d.Dim+at:], stride)
+		for t := 0; t < n; t += chunk {
+			rows, queries := min(chunk, n-t), matrix(s.qkv[t*stride+at:], stride)
+			scores := matrix(s.wide, width)
+			kernel.NN(scores, queries, matrix(keys, width), rows, width, size,
+				kernel.Epilogue{Bias: padding[maxTokens-n:][:width]})
+			kernel.SoftmaxRows(scores.Data[:rows*width], width)
+			kernel.NN(queries, scores, values, rows, size, n, kernel.Epilogue{})
+		}
+	}
+}
+
+func paddedTokens(n int) int { return (n + 7) &^ 7 }
+
+// padding has the scores to add for tokens, and then for the places after the last one.
+var padding = func() (p [maxTokens + 8]float32) {
+	for i := maxTokens; i < len(p); i++ {
+		p[i] = float32(math.Inf(-1))
+	}
+	return p
+}()
+
+func matrix(values []float32, stride int) kernel.Matrix {
+	return kernel.Matrix{Data: values, Stride: stride}
+}

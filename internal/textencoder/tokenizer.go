@@ -1,0 +1,140 @@
+package textencoder
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"choir.example/internal/textencoder/tokens"
+)
+
+// tokenizerConfig is a folder's tokenizer_config.json.
+type tokenizerConfig struct {
+	bertSettings
+	Class  string  `json:"tokenizer_class"`
+	Length float64 `json:"model_max_length"`
+	Side   string  `json:"truncation_side"`
+}
+
+// bertSettings are those from which transformers' BertTokenizer makes its normaliser. It ignores
+// the one in tokenizer.json.
+type bertSettings struct {
+	Lower   bool  `json:"do_lower_case"`
+	Chinese bool  `json:"tokenize_chinese_chars"`
+	Strip   *bool `json:"strip_accents"` // nil: as Lower
+}
+
+func readTokenizerConfig(folder fs.FS) (tokenizerConfig, error) {
+	c := tokenizerConfig{bertSettings: bertSettings{Lower: true, Chinese: true}}
+	err := optional(readJSON(folder, "tokenizer_config.json", &c))
+	if err == nil && c.Side != "" && c.Side != "right" {
+		err = fmt.Errorf("its truncation_side is %.30q, want right", c.Side)
+	}
+	return c, err
+}
+
+// bert returns nil unless the class is BertTokenizer, which is also the default.
+func (c tokenizerConfig) bert() *bertSettings {
+	if c.Class != "" && strings.TrimSuffix(c.Class, "Fast") != "BertTokenizer" {
+		return nil
+	}
+	return &c.bertSettings
+}
+
+// readTokeniser reads the tokeniser's settings, and returns its tables.
+func (d *description) readTokeniser(folder fs.FS) (tables tokens.Tables, _ error) {
+	file, err := readFile(folder, "tokenizer.json", maxTokenizerBytes)
+	if err != nil {
+		return tables, err
+	}
+	if d.Tokeniser, tables, err = tokens.Compile(file); err != nil {
+		return tables, fmt.Errorf("tokenizer.json: %w", err)
+	}
+	// Every version reads this setting from Lower alone.
+	d.Lower, d.Tokeniser.LowerFirst = d.Lower || d.Tokeniser.LowerFirst, false
+	return tables, nil
+}
+
+// tokenising returns the tokeniser's settings, with those of the other files that override them.
+func (d *description) tokenising() tokens.Config {
+	c := d.Tokeniser
+	c.LowerFirst = d.Lower
+	if b := d.Bert; b != nil && !c.Unigram {
+		c.Clean, c.Chinese, c.Lower, c.Strip = true, b.Chinese, b.Lower, *cmp.Or(b.Strip, &b.Lower)
+		c.Prefix, c.Longest = "##", 100
+	}
+	return c
+}
+
+// fromVocabulary returns the tokenizer.json that BertTokenizer makes of a vocab.txt.
+func fromVocabulary(folder fs.FS) ([]byte, error) {
+	list, err := readFile(folder, "vocab.txt", maxTokenizerBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("it has neither tokenizer.json nor vocab.txt")
+	}
+	c, unread := readTokenizerConfig(folder)
+	if err := cmp.Or(err, unread); err != nil {
+		return nil, err
+	}
+	ids, next := map[string]int{}, 0
+	for line := range strings.Lines(string(list)) {
+		ids[strings.TrimRight(line, "\r\n")], next = next, next+1
+	}
+	special, err := specialTokens(folder, ids)
+	if err != nil {
+		return nil, err
+	}
+	if c.bert() == nil {
+		return nil, fmt.Errorf("it has no tokenizer.json, and its vocab.txt is for %.30q, "+
+			"want BertTokenizer", c.Class)
+	}
+	type object = map[string]any
+	var added []object
+	for _, token := range special {
+		added = append(added, object{"id": ids[token], "content": token})
+	}
+	named := func(kind, id string) object { return object{kind: object{"id": id}} }
+	return json.Marshal(object{
+		"added_tokens":  added,
+		"normalizer":    object{"type": "BertNormalizer"}, // tokenising has its settings
+		"pre_tokenizer": object{"type": "BertPreTokenizer"},
+		"model":         object{"type": "WordPiece", "unk_token": special[0], "vocab": ids},
+		"post_processor": object{"type": "TemplateProcessing",
+			"single": []object{named("SpecialToken", "cls"), named("Sequence", "A"),
+				named("SpecialToken", "sep")},
+			"special_tokens": object{"cls": object{"ids": []int{ids[special[1]]}},
+				"sep": object{"ids": []int{ids[special[2]]}}}},
+	})
+}
+
+// specialTokens returns the special tokens of a vocab.txt, beginning with the unknown one and those
+// before and after a text.
+func specialTokens(folder fs.FS, ids map[string]int) (special []string, _ error) {
+	var c, added map[string]any
+	if err := cmp.Or(optional(readJSON(folder, "tokenizer_config.json", &c)),
+		optional(readJSON(folder, "added_tokens.json", &added))); err != nil {
+		return nil, err
+	}
+	listed, _ := c["added_tokens_decoder"].(map[string]any)
+	for _, kind := range []string{"unk", "cls", "sep", "pad", "mask"} {
+		given := c[kind+"_token"]
+		if token, ok := given.(map[string]any); ok {
+			given = token["content"]
+		}
+		token, _ := given.(string)
+		token = cmp.Or(token, "["+strings.ToUpper(kind)+"]")
+		if _, has := ids[token]; !has {
+			return nil, fmt.Errorf("vocab.txt lacks the token %.30q", token)
+		}
+		special = append(special, token)
+		delete(added, token)
+		delete(listed, fmt.Sprint(ids[token]))
+	}
+	if len(added)+len(listed) > 0 {
+		return nil, errors.New("it has added tokens beside vocab.txt, which need a tokenizer.json")
+	}
+	return special, nil
+}

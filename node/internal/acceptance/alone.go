@@ -1,0 +1,116 @@
+package acceptance
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/eval/baseline"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/predict/personal"
+	"choir.example/model"
+	"choir.example/model/data"
+	"choir.example/model/task"
+	"choir.example/node/internal/examples"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// aloneWork is how long a model trains alone, without the pauses, before its last pass begins. It
+// is enough for a small network to stop improving, and short beside a job's rounds.
+const aloneWork = 30 * time.Second
+
+// Alone trains a job's baseline on the rows of one node. It returns the best pass, and a figure on
+// the validation rows; nil if they do not tell. For that figure, each half of them is answered by
+// the pass that is best on the other half. It calls pause before each step.
+func Alone(
+	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader, pause func(),
+) (*model.Model, *float64, error) {
+	sums, _, err := rows.Statistics(math.MaxInt64)
+	if err != nil {
+		return nil, nil, err
+	}
+	own, err := data.NewStatistics(job.Schema, sums)
+	if err != nil {
+		return nil, nil, err
+	}
+	m := &model.Model{Variant: model.VariantFloat32, Network: job.Network, Schema: job.Schema,
+		Statistics: own, Params: job.Initial(own, spec.Seed)}
+	judge, err := task.OfModel(m)
+	if err != nil {
+		return nil, nil, err
+	}
+	var work fedavg.Work
+	if err := rows.Train(own, &work, job.Counts(1)); err != nil {
+		return nil, nil, err
+	}
+	start, paused := time.Now(), time.Duration(0)
+	cfg := baseline.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	cfg.More = func(int) bool { return time.Since(start)-paused < aloneWork }
+	cfg.Pass.Pause = func() {
+		begin := time.Now()
+		pause()
+		paused += time.Since(begin)
+	}
+	best := crossed{judge: judge}
+	_, err = baseline.Train(ctx, cfg, m.Params, baseline.Examples{
+		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
+		Validate: func(p *model.Predictor) (model.Evaluation, error) {
+			halves, err := byHalf(rows, func(rows []data.Row, has [][]int32) model.Evaluation {
+				return task.EvaluateByBatch(judge, p, job.Network.Outputs(), own, rows, has...)
+			})
+			best.see(halves)
+			return both(halves), err
+		}})
+	if err != nil {
+		return nil, nil, err
+	}
+	sum := both(best.others)
+	if values := task.Values(judge, &sum); values != nil {
+		return m, value(values[0]), nil
+	}
+	return m, nil, nil
+}
+
+// byHalf evaluates each half of the validation rows.
+func byHalf(
+	from *examples.Reader, evaluate func([]data.Row, [][]int32) model.Evaluation,
+) (sums [2]model.Evaluation, err error) {
+	err = from.Validation(func(all []data.Row, allHas [][]int32) {
+		var rows [2][]data.Row
+		var has [2][][]int32
+		for i, row := range all {
+			half := personal.Half(row)
+			rows[half] = append(rows[half], row)
+			if allHas != nil {
+				has[half] = append(has[half], allHas[i])
+			}
+		}
+		for half := range sums {
+			sums[half].Add(evaluate(rows[half], has[half]))
+		}
+	})
+	return sums, err
+}
+
+func both(halves [2]model.Evaluation) (sum model.Evaluation) {
+	sum.Add(halves[0])
+	sum.Add(halves[1])
+	return sum
+}
+
+// crossed follows the best pass on each half of the rows.
+type crossed struct {
+	judge  task.Task
+	best   [2][]int64
+	others [2]model.Evaluation // of that pass on the other half
+}
+
+// see takes a pass. Of equal ones the later counts.
+func (c *crossed) see(halves [2]model.Evaluation) {
+	for half := range halves {
+		if values := task.Values(c.judge, &halves[half]); !task.Better(c.judge, c.best[half], values) {
+			c.best[half], c.others[half] = values, halves[1-half]
+		}
+	}
+}

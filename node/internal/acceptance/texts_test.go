@@ -1,0 +1,80 @@
+package acceptance
+
+import (
+	"log/slog"
+	"math"
+	"slices"
+	"testing"
+
+	"choir.example/internal/testutil/tier"
+	"choir.example/model/data"
+	"choir.example/node/internal/embedding"
+	"choir.example/node/internal/examples"
+	"choir.example/node/internal/fedtest"
+	"choir.example/node/internal/storetest"
+	"choir.example/node/internal/texttest"
+	"choir.example/node/store"
+)
+
+// A release in use has the same losses, whichever way the next one reads the texts.
+func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
+	t.Parallel()
+	e, tables := texttest.NewEncoders(t), storetest.Tables(t, t.TempDir())
+	table := texttest.Table(t, tables)
+	storetest.Import(t, table, store.Validation, texttest.CSV(0, 40))
+	pool := examples.NewPool(fedtest.Must(examples.NewBudget("", 0)))
+	pool.Backlog = embedding.New(tables, e, slog.Default())
+	schemas := []*data.Schema{e.Schema, e.Add(t, 2), texttest.Schema(t, texttest.Hashes)}
+	for i, used := range schemas {
+		var want []float64
+		for k, next := range schemas {
+			old, rows := texttest.Model(t, used), fedtest.Must(pool.Aside(table, next))
+			before, _, err := measureBoth(old, old.Predictor(), texttest.Model(t, next), rows)
+			rows.Close()
+			var losses []float64
+			for _, loss := range before.losses {
+				losses = append(losses, float64(loss))
+			}
+			if want == nil {
+				want = losses
+			}
+			if err != nil || len(losses) != 40 || !slices.Equal(losses, want) ||
+				slices.ContainsFunc(losses, math.IsNaN) {
+				t.Errorf("schema %d before %d: losses %.3v (%v), want %.3v", i, k, losses, err, want)
+			}
+		}
+	}
+	if n := e.Texts.Load(); n != 2*40 {
+		t.Errorf("%d texts were encoded, want 40 by each encoder", n)
+	}
+}
+
+// The check of a release leaves a large backlog to the background, which keeps to the hours.
+func TestComparisonEncodesFewTexts(t *testing.T) {
+	tier.Long.Require(t)
+	t.Parallel()
+	e, tables := texttest.NewEncoders(t), storetest.Tables(t, t.TempDir())
+	table := texttest.Table(t, tables)
+	storetest.Import(t, table, store.Validation, texttest.CSV(0, embedding.Small+1))
+	pool := examples.NewPool(fedtest.Must(examples.NewBudget("", 0)))
+	pool.Backlog = embedding.New(tables, e, slog.Default())
+	hashes := texttest.Schema(t, texttest.Hashes)
+	compared := func(used, next *data.Schema) int {
+		old, rows := texttest.Model(t, used), fedtest.Must(pool.Aside(table, next))
+		defer rows.Close()
+		before, now, err := measureBoth(old, old.Predictor(), texttest.Model(t, next), rows)
+		if err != nil || len(before.losses) != len(now.losses) {
+			t.Fatalf("%d and %d losses (%v)", len(before.losses), len(now.losses), err)
+		}
+		return len(now.losses)
+	}
+	if n := compared(hashes, e.Schema); n != mostUnencoded || e.Texts.Load() > 2*mostUnencoded {
+		t.Errorf("%d rows were compared, and %d texts encoded", n, e.Texts.Load())
+	}
+	if n := compared(e.Add(t, 2), hashes); n != mostUnencoded {
+		t.Errorf("%d rows were compared with a release whose encoder is behind", n)
+	}
+	if n := compared(hashes, e.Schema); n != embedding.Small+1 {
+		t.Errorf("%d rows were compared with a small backlog, want all", n)
+	}
+}

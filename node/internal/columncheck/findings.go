@@ -1,0 +1,99 @@
+package columncheck
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/internal/data/validate"
+	"choir.example/internal/present/schemafit"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// Findings say how the node's rows fit a job. They hold no values.
+type Findings struct {
+	Job   string `json:"job"`
+	Table string `json:"table"`
+	Rows  int64  `json:"rows"` // for training and validation
+	// rows that the job's schema leaves out, for their label or a required value
+	LeftOutRows int64              `json:"left_out_rows,omitempty"`
+	LeftOut     []schemafit.Column `json:"left_out,omitempty"`
+	Odd         []schemafit.Odd    `json:"odd,omitempty"` // columns that are far from the federation's
+	// whether coordinators hear of Odd
+	Told bool `json:"told,omitempty"`
+}
+
+// Lines words the findings for the node's owner, with their cures.
+func (f Findings) Lines() (lines []string) {
+	for _, odd := range f.Odd[:min(len(f.Odd), schemafit.MostNamed)] {
+		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in another "+
+			"unit, such as cents, remove their imports with choir data delete, and import them converted",
+			odd.Column, f.Table, f.Job, odd.How)
+		if f.Told {
+			line += "; coordinators are told this"
+		}
+		lines = append(lines, line)
+	}
+	if len(f.LeftOut) > 0 {
+		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this node's %d rows: %s; "+
+			"if they are right, run %s, and send FILE to the job's operator; choir job show %s says "+
+			"what to do with it", f.Job, f.Rows, schemafit.LeftOut(f.LeftOutRows, f.LeftOut),
+			schemafit.Export(f.Table), f.Job))
+	}
+	return lines
+}
+
+// inspect reads a table once.
+func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings, error) {
+	type watched struct {
+		validate.Apart
+		name  string
+		place int
+	}
+	var numbers []watched
+	table := rows.Schema()
+	for _, c := range j.schema.Columns {
+		if u, ok := j.Usual[c.Name]; ok {
+			if p := spanOf(table, c.Name); p.to > 0 {
+				numbers = append(numbers, watched{validate.Apart{Usual: u.Usual}, c.Name, p.from})
+			}
+		}
+	}
+	f := Findings{Job: j.Job, Table: table.Name,
+		Rows: int64(rows.Count(store.Train) + rows.Count(store.Validation))}
+	left, arrived := newLeftOut(table, j.schema), int64(0)
+	if len(numbers)+len(left.differing) == 0 {
+		return f, nil
+	}
+	seen := 0
+	err := rows.Scan(func(row data.Row, m *store.Meta) error {
+		for i := range numbers {
+			n := &numbers[i]
+			if m.Arrived != arrived {
+				n.Import()
+			}
+			n.Number(row[n.place]) // as stored: the job's range may cut it
+		}
+		arrived = m.Arrived
+		if m.Part != store.Held {
+			left.see(row)
+		}
+		if seen++; seen%1024 == 0 {
+			return ctx.Err()
+		}
+		return nil
+	})
+	for i := range numbers {
+		if d := numbers[i].Judge("most of the federation's rows"); d != nil {
+			f.Odd = append(f.Odd, schemafit.Odd{Column: numbers[i].name, How: d.What})
+		}
+	}
+	f.LeftOutRows = left.LeftOutRows
+	for i, c := range left.Columns {
+		if c.LeftOutRows+c.LeftOutValues > 0 {
+			f.LeftOut = append(f.LeftOut, schemafit.Column{Name: j.schema.Columns[i].Name,
+				Rows: c.LeftOutRows, Values: c.LeftOutValues})
+		}
+	}
+	return f, err
+}

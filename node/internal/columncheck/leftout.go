@@ -1,0 +1,99 @@
+package columncheck
+
+import (
+	"math"
+	"reflect"
+	"slices"
+
+	"choir.example/internal/eval/review"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// leftOut counts what a job's schema leaves out of a table's rows.
+type leftOut struct {
+	review.ColumnCounts
+	terms     *data.Terms
+	differing []differing
+	converted data.Row
+}
+
+// differing is a column of the job that the table has in another form, or lacks.
+type differing struct {
+	*review.ColumnCount
+	kind        data.Kind
+	needed      bool // a row without it is left out
+	table, into span
+}
+
+// span is where a column's values are in a row.
+type span struct{ from, to int }
+
+func spanOf(s *data.Schema, column string) (p span) {
+	p.from, p.to = s.Place(column)
+	return p
+}
+
+func (p span) of(row data.Row) []float64 { return row[p.from:p.to] }
+
+func newLeftOut(table, job *data.Schema) *leftOut {
+	l := &leftOut{terms: data.NewTerms(table, job), converted: make(data.Row, job.Values())}
+	l.Columns = make([]review.ColumnCount, len(job.Columns))
+	for i, c := range job.Columns {
+		same := func(own data.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
+		if !slices.ContainsFunc(table.Columns, same) {
+			l.differing = append(l.differing, differing{&l.Columns[i], c.Kind,
+				c.Required || c.Name == job.Label, spanOf(table, c.Name), spanOf(job, c.Name)})
+		}
+	}
+	return l
+}
+
+// see takes a row of the table. A row that is left out counts only for the columns that cause it.
+func (l *leftOut) see(row data.Row) {
+	if len(l.differing) == 0 {
+		return
+	}
+	kept := l.terms.Into(l.converted, row)
+	if !kept {
+		l.LeftOutRows++
+	}
+	for _, d := range l.differing {
+		before, after := d.table.of(row), d.into.of(l.converted)
+		had, has := d.present(before), d.present(after)
+		switch {
+		case !kept && d.needed && has == 0:
+			d.LeftOutRows++
+		case !kept:
+		case has < min(had, len(after)), d.kind == data.Numeric && has > 0 && before[0] != after[0]:
+			d.LeftOutValues++
+		}
+	}
+}
+
+// present counts the values that are neither missing nor unused places.
+func (d differing) present(values []float64) (n int) {
+	if d.kind == data.Text { // it is whole or missing, in whatever form
+		values = values[:min(len(values), 1)]
+	}
+	for _, x := range values {
+		if !math.IsNaN(x) && (x != 0 || d.kind != data.Sequence && d.kind != data.Text) {
+			n++
+		}
+	}
+	return n
+}
+
+// CountLeftOut returns what a job's schema leaves out of the training and validation rows.
+func CountLeftOut(rows *store.Snapshot, job *data.Schema) (*review.ColumnCounts, error) {
+	l := newLeftOut(rows.Schema(), job)
+	if len(l.differing) == 0 {
+		return &l.ColumnCounts, nil
+	}
+	return &l.ColumnCounts, rows.Scan(func(row data.Row, m *store.Meta) error {
+		if m.Part != store.Held {
+			l.see(row)
+		}
+		return nil
+	})
+}

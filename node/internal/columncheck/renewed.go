@@ -1,0 +1,80 @@
+package columncheck
+
+import (
+	"cmp"
+	"math"
+
+	"choir.example/internal/data/validate"
+	"choir.example/model/data"
+)
+
+// A job's later statistics may be of a few days' rows, of which one shop in cents has any share. So
+// they do not simply replace what was usual. They excuse a node's numbers only as far as the other
+// nodes' have moved too, and never accuse numbers that were usual once.
+
+// usual is what a node holds for usual in a column.
+type usual struct {
+	validate.Usual
+	// Most stays above Floor, and Least below Ceiling, because the node has sound rows of about those
+	// sizes. They are 0 until it has summed enough rows.
+	Floor, Ceiling float64 `json:",omitempty"`
+}
+
+// renewed returns what is usual by column after new statistics. own may be nil.
+func renewed(before map[string]usual, stats, own *data.Statistics, noised bool) map[string]usual {
+	all, now, schema := map[string]usual{}, usualSizes(stats, own, noised), stats.Schema()
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		u, known := before[c.Name]
+		if c.Kind != data.Numeric || !known && now[c.Name] == (validate.Usual{}) {
+			continue
+		}
+		var mine, others float64
+		if own != nil {
+			seen, part := stats.Seen(i), momentsOf(c, own.Seen(i))
+			if rest, ok := momentsOf(c, seen).without(part, seen); ok {
+				others = coarse(rest.most(c, seen, part))
+			}
+			mine = part.magnitude(c)
+		}
+		if known && !noised {
+			u.move(now[c.Name], others)
+		} else {
+			u = usual{Usual: now[c.Name]}
+		}
+		if mine > 0 {
+			const room = 4 // for the spread of the node's numbers
+			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Most, math.Inf(1))))
+			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Least))
+		}
+		all[c.Name] = u
+	}
+	return all
+}
+
+// move follows new statistics. others is the size of the other nodes' numbers, 0 if it is unknown.
+func (u *usual) move(to validate.Usual, others float64) {
+	was := u.Usual
+	if to.Least < was.Least {
+		u.Least = max(to.Least, min(was.Least, cmp.Or(others, was.Least)))
+	} else {
+		u.Least = min(to.Least, cmp.Or(u.Ceiling, was.Least, was.Most))
+	}
+	if most := cmp.Or(to.Most, math.Inf(1)); was.Most > 0 && most > was.Most {
+		u.Most = min(most, max(was.Most, others))
+	} else if to.Most > 0 {
+		u.Most = max(to.Most, cmp.Or(u.Floor, was.Most, was.Least))
+	}
+}
+
+// magnitude returns the power of two nearest to the mean size, or 0 if that would tell of few rows.
+func (m moments) magnitude(c *data.Column) float64 {
+	if m.n < fewestValues/2 {
+		return 0
+	}
+	size := untransformed(c, math.Abs(m.sum)/m.n)
+	if c.Min < 0 {
+		size = math.Sqrt(m.squares / m.n)
+	}
+	return coarse(math.Exp2(math.Round(math.Log2(size))))
+}

@@ -1,0 +1,170 @@
+package encodercache
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/platform/osfile"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/textencoder"
+	"choir.example/node/internal/refusal"
+	"choir.example/node/internal/transport"
+)
+
+// Pauses after a download has failed. They double, since each try may cost the whole file.
+const (
+	firstPause = time.Second
+	lastPause  = time.Hour
+)
+
+// fetch downloads an encoder until it is here, or ctx ends.
+func (k *Keeper) fetch(ctx context.Context, e *entry) {
+	for wait := firstPause; ; wait = min(2*wait, lastPause) {
+		info, err := k.download(ctx, e)
+		if err != nil && ctx.Err() != nil {
+			return
+		}
+		if diskspace.IsFull(err) {
+			err, wait = refusal.Because(err, "its disk has no room for the encoder"), min(wait, lookEvery)
+		}
+		k.mu.Lock()
+		e.here, e.verified, e.checked, e.failure = err == nil, info, k.Now(), err
+		k.announce()
+		k.mu.Unlock()
+		if err == nil {
+			k.Log.Info("encoder fetched", "digest", e.digest, "bytes", info.Size())
+			return
+		}
+		k.Log.Warn("encoder not fetched; trying again", "digest", e.digest, "error", err)
+		if pause.For(ctx, wait) != nil {
+			return
+		}
+	}
+}
+
+// download completes an encoder's unfinished file, verifies it, and gives it its name.
+func (k *Keeper) download(ctx context.Context, e *entry) (os.FileInfo, error) {
+	if err := osfile.MkdirAll(k.dir); err != nil {
+		return nil, err
+	}
+	part := k.path(e) + partSuffix
+	if err := k.copyRest(ctx, e, part); err != nil {
+		return nil, err
+	}
+	if _, err := hasDigest(part, e.digest); err != nil {
+		return nil, errors.Join(err, os.Remove(part))
+	}
+	if err := osfile.Rename(part, k.path(e)); err != nil {
+		return nil, err
+	}
+	return os.Stat(k.path(e))
+}
+
+func (k *Keeper) copyRest(ctx context.Context, e *entry, path string) error {
+	f, err := osfile.OpenFile(path, os.O_RDWR|os.O_CREATE)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	id, _ := hex.DecodeString(e.digest) // Want has checked it
+	c, admitted := &transport.Copy{ID: id, To: f}, false
+	if c.Has, err = f.Seek(0, io.SeekEnd); err != nil {
+		return err
+	}
+	c.Progress = func(done, total int64) error {
+		if total > textencoder.MaxBytes {
+			return fmt.Errorf("it has %d bytes, and an encoder has at most %d", total, textencoder.MaxBytes)
+		}
+		k.mu.Lock()
+		e.done, e.total = done, total
+		if admitted {
+			e.failure = nil
+		}
+		k.mu.Unlock()
+		if admitted {
+			return nil
+		}
+		admitted = true
+		return diskspace.Check(k.dir, uint64(total-done))
+	}
+	if err := k.Copy(ctx, c); err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(c.Has), f.Sync())
+}
+
+var errOtherDigest = errors.New("the file does not have its digest")
+
+// hasDigest reads a file, and returns what it was like before that.
+func hasDigest(path, digest string) (os.FileInfo, error) {
+	f, err := osfile.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	var leaves blob.Leaves
+	leaf := make([]byte, min(info.Size(), blob.LeafBytes))
+	for left := info.Size(); left > 0; left -= int64(len(leaf)) {
+		leaf = leaf[:min(left, blob.LeafBytes)]
+		if _, err := io.ReadFull(f, leaf); err != nil {
+			return nil, err
+		}
+		leaves.Add(leaf)
+	}
+	if id := leaves.ID(); hex.EncodeToString(id[:]) != digest {
+		return nil, errOtherDigest
+	}
+	return info, nil
+}
+
+// verify checks the digest of a file, and discards a damaged one. e.loading must be held.
+func (k *Keeper) verify(e *entry) error {
+	info, err := hasDigest(k.path(e), e.digest)
+	if err != nil {
+		return k.discard(e, err)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !isSame(info, e.verified) { // what is mapped may be another file
+		e.unmap()
+	}
+	e.verified, e.checked = info, k.Now()
+	return nil
+}
+
+// discard removes a damaged file, so that Run fetches it again, and returns ErrMissing. e.loading
+// must be held.
+func (k *Keeper) discard(e *entry, why error) error {
+	k.Log.Warn("an encoder's file is damaged; fetching it again", "file", k.path(e), "error", why)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e.unmap()
+	_ = os.Remove(k.path(e)) // the download replaces it, too
+	e.here, e.verified, e.done = false, nil, 0
+	k.announce()
+	return ErrMissing
+}
+
+// Progress returns how many bytes of some encoders are here, and how many they have, as far as that
+// is known.
+func (k *Keeper) Progress(digests ...string) (done, total int64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, digest := range digests {
+		if e := k.entries[digest]; e != nil {
+			done, total = done+e.done, total+e.total
+		}
+	}
+	return done, total
+}

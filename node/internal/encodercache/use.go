@@ -1,0 +1,235 @@
+package encodercache
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/errkind"
+	"choir.example/internal/platform/mapfile"
+	"choir.example/internal/textencoder"
+	"choir.example/internal/textencoder/vectors"
+	"choir.example/model/data"
+	"choir.example/node/internal/refusal"
+)
+
+// ErrMissing says that an encoder's file is not here. If it is wanted, it is on its way.
+var ErrMissing = errkind.Of(errors.New("the node does not have the encoder yet"), fs.ErrNotExist)
+
+// mapping is an open encoder. Keeper.mu guards users.
+type mapping struct {
+	file                *mapfile.File
+	encoder             *textencoder.Encoder
+	users               int
+	predictions, others chan struct{} // each holds an element for a text that is being encoded
+}
+
+// Acquire returns an encoder until release is called. It waits for the download of one that is
+// wanted, and returns ErrMissing for any other. It fails if the download does, or if the node lacks
+// the memory. The encoder returns an empty vector if its file turns out to be damaged.
+func (k *Keeper) Acquire(
+	ctx context.Context, digest string,
+) (_ vectors.Encoder, release func(), _ error) {
+	for {
+		changed := k.Changed()
+		e, release, err := k.use(digest, false)
+		if !errors.Is(err, ErrMissing) || !k.IsWanted(digest) {
+			return e, release, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
+		}
+	}
+}
+
+// Check returns nil if an encoder can be used now, and ErrMissing while it is on its way. It does
+// not wake an idle one.
+func (k *Keeper) Check(digest string) error {
+	k.mu.Lock()
+	e := k.entries[digest]
+	known := e != nil && e.here && e.scratch > 0
+	k.mu.Unlock()
+	if known && k.isUntouched(e) {
+		return k.reserve(e)
+	}
+	_, release, err := k.use(digest, false)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// Put replaces the texts in the rows of a prediction by their vectors, and returns how many texts
+// were cut. It waits for no download, and for no other work.
+func (k *Keeper) Put(s *data.Schema, rows []data.Row) (cut int, _ error) {
+	set := vectors.Set{}
+	for _, digest := range Digests(s) {
+		e, release, err := k.use(digest, true)
+		if err != nil {
+			return 0, err
+		}
+		defer release()
+		set[digest] = e
+	}
+	cut, err := set.Put(s, rows)
+	for digest := range set {
+		if err != nil && !k.Have(digest) {
+			return 0, ErrMissing
+		}
+	}
+	return cut, err
+}
+
+func (k *Keeper) use(digest string, predicts bool) (_ vectors.Encoder, release func(), _ error) {
+	k.mu.Lock()
+	e := k.entries[digest]
+	k.mu.Unlock()
+	if e == nil {
+		return nil, nil, ErrMissing
+	}
+	m, err := k.load(e)
+	if err != nil {
+		return nil, nil, err
+	}
+	h := &handle{keeper: k, entry: e, mapping: m, lanes: m.others}
+	if predicts {
+		h.lanes = m.predictions
+	}
+	release = sync.OnceFunc(func() { k.release(e, m) })
+	if err := k.reserve(e); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return h, release, nil
+}
+
+// load returns an entry's mapping with one more user.
+func (k *Keeper) load(e *entry) (*mapping, error) {
+	e.loading.Lock()
+	defer e.loading.Unlock()
+	k.mu.Lock()
+	here, failure := e.here, e.failure
+	k.mu.Unlock()
+	if !here {
+		if _, refused := errors.AsType[*refusal.Error](failure); refused {
+			return nil, failure
+		}
+		return nil, ErrMissing
+	}
+	if !k.isUntouched(e) {
+		if err := k.verify(e); err != nil {
+			return nil, err
+		}
+	}
+	k.mu.Lock()
+	if m := e.mapped; m != nil {
+		defer k.mu.Unlock()
+		m.users++
+		return m, nil
+	}
+	k.mu.Unlock()
+	m, err := k.open(e)
+	if err != nil {
+		return nil, err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e.mapped, e.scratch = m, m.encoder.Memory()
+	return m, nil
+}
+
+// isUntouched reports whether a file looks as it did when it was verified.
+func (k *Keeper) isUntouched(e *entry) bool {
+	info, err := os.Stat(k.path(e))
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return err == nil && isSame(info, e.verified)
+}
+
+func isSame(a, b fs.FileInfo) bool {
+	return b != nil && os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
+
+// open maps a verified file.
+func (k *Keeper) open(e *entry) (m *mapping, err error) {
+	m = &mapping{users: 1, predictions: make(chan struct{}, k.lanes()),
+		others: make(chan struct{}, k.lanes())}
+	if m.file, err = mapfile.Open(k.path(e)); err != nil {
+		return nil, refusal.Because(err, "it cannot map the encoder into memory")
+	}
+	if !mapfile.Guard(func() { m.encoder, err = textencoder.Open(m.file.Bytes) }) {
+		_ = m.file.Close()
+		return nil, k.discard(e, errUnreadable)
+	}
+	if err != nil {
+		_ = m.file.Close()
+		return nil, refusal.Because(fmt.Errorf("encoder %.12s: %w", e.digest, err),
+			"its program cannot read the encoder")
+	}
+	return m, nil
+}
+
+func (k *Keeper) lanes() int { return max(k.Lanes, 1) }
+
+// reserve counts an encoder's working memory for as long as it is wanted, so that no refusal
+// depends on whether it happens to be idle.
+func (k *Keeper) reserve(e *entry) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if e.reserved || k.Reserve == nil {
+		return nil
+	}
+	err := k.Reserve(e.digest, 2*int64(k.lanes())*e.scratch)
+	e.reserved = err == nil
+	return err
+}
+
+func (k *Keeper) release(e *entry, m *mapping) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e.used = k.Now()
+	if m.users--; m.users == 0 && e.mapped != m {
+		_ = m.file.Close() // nothing can be done about it
+	}
+}
+
+// unmap lets an entry's weights go, once their last user is done. k.mu must be held.
+func (e *entry) unmap() {
+	if e.mapped != nil && e.mapped.users == 0 {
+		_ = e.mapped.file.Close() // nothing can be done about it
+	}
+	e.mapped = nil
+}
+
+// handle is an encoder in one user's hands.
+type handle struct {
+	keeper  *Keeper
+	entry   *entry
+	mapping *mapping
+	lanes   chan struct{}
+}
+
+var errUnreadable = errors.New("the disk does not deliver it")
+
+func (h *handle) Round(text string) (vector textvalue.Rounded, cut bool) {
+	h.lanes <- struct{}{}
+	defer func() { <-h.lanes }()
+	if mapfile.Guard(func() { vector, cut = h.mapping.encoder.Round(text) }) {
+		return vector, cut
+	}
+	h.entry.loading.Lock()
+	defer h.entry.loading.Unlock()
+	h.keeper.mu.Lock()
+	current := h.entry.mapped == h.mapping
+	h.keeper.mu.Unlock()
+	if current {
+		_ = h.keeper.discard(h.entry, errUnreadable)
+	}
+	return nil, false
+}

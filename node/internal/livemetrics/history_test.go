@@ -1,0 +1,52 @@
+package livemetrics
+
+import (
+	"testing"
+	"time"
+
+	"choir.example/internal/eval/livequality"
+	"choir.example/node/internal/examples"
+)
+
+func TestTheMarkOutlastsAWrongClock(t *testing.T) {
+	now := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
+	at := func(days time.Duration) examples.Mark { return examples.EndOf(now.Add(days * day)) }
+
+	h := history{Mark: at(0)}
+	h.followClock(now.Add(-10*day), at(-9))
+	if h.Mark != at(-9) {
+		t.Errorf("while the clock is behind, new rows must count; the mark is %v", h.Mark)
+	}
+	h.followClock(now, at(0))
+	if h.Mark != at(0) {
+		t.Errorf("with the clock right again, old rows must not count twice; the mark is %v", h.Mark)
+	}
+
+	h = history{Mark: at(400)}
+	h.followClock(now, at(0))
+	h.followClock(now.Add(day), at(1))
+	if h.Mark != at(0) {
+		t.Errorf("after a clock that was ahead, the mark is %v", h.Mark)
+	}
+}
+
+func TestFiguresHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
+	first, h := time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC), history{}
+	add := func(days time.Duration, rows int64, weight float64) {
+		h.open = &Period{Day: first.Add(days * day), Release: 1,
+			Shared: livequality.Score{Rows: rows, Weight: weight}}
+		h.addFigure()
+		h.closeOpen()
+	}
+	add(0, 40, 10)
+	add(1, 30, 0) // one label
+	add(2, 40, 10)
+	add(2, 70, 10) // its day has a figure
+	add(3, 1, 1)
+	h.drop(first.Add(3 * day).Equal)
+	add(3, 99, 20) // the dropped figure has left already
+	add(4, 1, 1)
+	if len(h.Figures) != 2 || h.Figures[0].Score.Rows != 80 || h.Figures[1].Score.Rows != 100 {
+		t.Errorf("%+v", h.Figures)
+	}
+}

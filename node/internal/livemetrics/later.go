@@ -1,0 +1,86 @@
+package livemetrics
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/present/format"
+	"choir.example/model"
+	"choir.example/node/internal/acceptance"
+)
+
+const laterDays = 30
+
+// Later compares a node's models on the rows of the last 30 days. Each row came after the models
+// that answered it, so it trained and chose none of them.
+type Later struct {
+	Figure   string   `json:"figure"` // the metric, such as AUC
+	Rows     int64    `json:"rows"`
+	Shared   float64  `json:"shared"`
+	Alone    *float64 `json:"alone,omitempty"`
+	Personal *float64 `json:"personal,omitempty"`
+	LeftOut  int64    `json:"left_out,omitempty"` // rows that came while one of these models was missing
+}
+
+// Later returns the comparison of the kinds of models that the node has now; nil if too few rows
+// have come.
+func (w *Watch) Later(name string) *Later {
+	h, _ := w.of(name)
+	periods := slices.DeleteFunc(slices.Clone(h.all()),
+		func(p Period) bool { return w.Now().Sub(p.Day) > laterDays*day })
+	if len(periods) == 0 {
+		return nil
+	}
+	wanted := periods[len(periods)-1].models() // a stopped node has none
+	if m := w.served(name); m != nil {
+		wanted = models{w.Evaluator.PersonalOf(m) != nil, w.Evaluator.AloneOf(m) != nil}
+	}
+	var sum Period
+	var others int64
+	for _, p := range periods {
+		if has := p.models(); (has.personal || !wanted.personal) && (has.alone || !wanted.alone) {
+			sum = sum.plus(p)
+		} else {
+			others += p.Shared.Rows
+		}
+	}
+	shared := sum.Shared.Value(h.Metric)
+	if !sum.Shared.Tells() {
+		return nil
+	}
+	l := &Later{Figure: h.Title, Rows: sum.Shared.Rows, Shared: *shared, LeftOut: others}
+	if wanted.alone {
+		l.Alone = sum.Alone.Value(h.Metric)
+	}
+	if wanted.personal {
+		l.Personal = sum.Personal.Value(h.Metric)
+	}
+	return l
+}
+
+// served returns the release in use of a model, or nil.
+func (w *Watch) served(name string) (m *model.Model) {
+	if w.Server != nil {
+		m, _ = w.Server.Model(name)
+	}
+	return m
+}
+
+// String says it, such as "AUC alone .811, shared .692, personal .824 on 4,310 later rows that
+// arrived in the last 30 days".
+func (l Later) String() string {
+	var parts []string
+	names := []string{"alone ", "shared ", "personal "}
+	for i, value := range []*float64{l.Alone, &l.Shared, l.Personal} {
+		if value != nil {
+			parts = append(parts, names[i]+acceptance.FormatMetric(*value))
+		}
+	}
+	line := fmt.Sprintf("%s %s on %s that arrived in the last %d days", l.Figure,
+		strings.Join(parts, ", "), format.Count(l.Rows, "later row"), laterDays)
+	if l.LeftOut > 0 {
+		line += fmt.Sprintf("; %s came while a model was missing", format.Count(l.LeftOut, "other row"))
+	}
+	return line
+}

@@ -1,0 +1,134 @@
+package livemetrics
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
+	"choir.example/node/internal/drift"
+)
+
+// Quality is how a model has done on a node, for its owner.
+type Quality struct {
+	Model  string `json:"model"`
+	Figure string `json:"figure"` // the metric, such as AUC
+	Metric string `json:"metric"` // its name for programs, such as auc
+	Days   []Day  `json:"days"`   // with new rows, oldest first
+	// of the last 30 days, oldest first
+	Columns []Columns `json:"columns"`
+	// those of the last new rows and of the last requests, unless they are old
+	Newest []Columns `json:"newest_columns"`
+}
+
+// Day has the metric on the rows that arrived on one day. It is absent if they do not tell.
+type Day struct {
+	Day      time.Time `json:"day"`     // its start in UTC
+	Release  uint64    `json:"release"` // the last that was served
+	Rows     int64     `json:"rows"`
+	Shared   *float64  `json:"shared,omitempty"`
+	Personal *float64  `json:"personal,omitempty"` // on the rows that came while there was one
+}
+
+// Qualities returns those of the models that have any, sorted by name. A running node lists only
+// the models that it serves.
+func (w *Watch) Qualities() (all []Quality) {
+	w.mu.Lock()
+	byModel := maps.Clone(w.byModel)
+	w.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(byModel)) {
+		h := byModel[name]
+		q := Quality{name, h.Title, h.Metric, h.days(), h.Columns, h.newestColumns(w.Now())}
+		if len(q.Days)+len(q.Columns) > 0 && (w.Server == nil || w.served(name) != nil) {
+			all = append(all, q)
+		}
+	}
+	return all
+}
+
+func (h history) days() (all []Day) {
+	periods := slices.SortedStableFunc(slices.Values(h.all()),
+		func(a, b Period) int { return a.Day.Compare(b.Day) })
+	var sum Period
+	for i, p := range periods {
+		sum = sum.plus(p)
+		if i+1 == len(periods) || !periods[i+1].Day.Equal(p.Day) {
+			all = append(all, Day{p.Day, p.Release, sum.Shared.Rows, sum.Shared.Value(h.Metric),
+				sum.Personal.Value(h.Metric)})
+			sum = Period{}
+		}
+	}
+	return all
+}
+
+// Lines words the last days, and the columns that stand out. With all it words every day and
+// column.
+func (q Quality) Lines(all bool) (lines []string) {
+	const week = 7
+	days := q.Days
+	if !all {
+		days = days[max(len(days)-week, 0):]
+	}
+	if len(days) > 0 {
+		lines = append(lines,
+			fmt.Sprintf("%s: live %s, by the day on which rows came:", q.Model, q.Figure))
+	}
+	for _, d := range days {
+		lines = append(lines, "  "+d.String())
+	}
+	for _, of := range q.Newest {
+		lines = append(lines, of.lines(q.Model, all)...)
+	}
+	return lines
+}
+
+func (d Day) String() string {
+	figures := "too few to tell"
+	if d.Shared != nil {
+		figures = "shared " + livequality.Format(*d.Shared)
+	}
+	if d.Shared != nil && d.Personal != nil {
+		figures += ", personal " + livequality.Format(*d.Personal)
+	}
+	return fmt.Sprintf("%s, release %d, %s: %s", d.Day.Format(time.DateOnly), d.Release,
+		format.Count(d.Rows, "row"), figures)
+}
+
+func (c Columns) lines(model string, all bool) []string {
+	const notable = .05 // share of unknown values, or of those out of range
+	noun, verdict := "new row", "no column has drifted"
+	if c.Requests {
+		noun = "requested row"
+	}
+	if !c.Enough {
+		verdict = "too few to tell drift"
+	}
+	var lines []string
+	for _, one := range c.Columns {
+		if one.How != "" {
+			verdict = "columns have drifted from the rows that the release learnt from; check their source"
+		}
+		if all || one.How != "" || one.Unknown+one.OutOfRange >= notable {
+			lines = append(lines, "  "+describe(one))
+		}
+	}
+	return slices.Insert(lines, 0, fmt.Sprintf("%s: %s up to %s: %s", model, format.Count(c.Rows, noun),
+		c.Day.Format(time.DateOnly), verdict))
+}
+
+func describe(c drift.Column) string {
+	parts := []string{fmt.Sprintf("drift %.0f %%", 100*c.Drift)}
+	if c.How != "" {
+		parts[0] += " (" + c.How + ")"
+	}
+	for i, share := range []float64{c.Missing, c.Unknown, c.OutOfRange} {
+		if share > 0 {
+			parts = append(parts,
+				fmt.Sprintf("%.3g %% %s", 100*share, []string{"missing", "unknown", "out of range"}[i]))
+		}
+	}
+	return c.Name + ": " + strings.Join(parts, ", ")
+}

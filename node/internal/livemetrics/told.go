@@ -1,0 +1,79 @@
+package livemetrics
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/eval/livequality"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// figure is a score that may leave the node. No two have a row in common, so their differences tell
+// nothing.
+type figure struct {
+	Day     time.Time         `json:"day"` // on which its last row came
+	Score   livequality.Score `json:"score"`
+	Release uint64            `json:"release"` // that was served then
+}
+
+// pendingWith returns the pending figure with a period's rows. Those that have no say in the
+// metric, such as a day with one label, do not count towards the fifty.
+func (h *history) pendingWith(p Period) figure {
+	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
+		return h.Pending
+	}
+	return figure{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
+}
+
+// Withhold keeps the figures of a model's releases up to a version on the node for good.
+func (w *Watch) Withhold(name string, version uint64) {
+	if h, known := w.of(name); !known || version <= h.Withheld {
+		return
+	}
+	w.change(name, func(h *history) { h.withhold(version) })
+}
+
+func (h *history) withhold(version uint64) {
+	if version > h.Withheld {
+		h.Withheld, h.Figures, h.Pending = version, nil, figure{}
+	}
+}
+
+// addFigure makes a figure of the rows that none has, if they are enough, and their day has none.
+func (h *history) addFigure() {
+	next := h.Pending
+	if h.open != nil {
+		next = h.pendingWith(*h.open)
+	}
+	if !next.Score.Tells() || !next.Day.After(h.Told) {
+		return
+	}
+	h.closeOpen()
+	kept := h.Figures[max(len(h.Figures)-livequality.MostFigures+1, 0):]
+	h.Figures, h.Pending, h.Told = append(slices.Clip(kept), next), figure{}, next.Day
+}
+
+// Condition returns what coordinators may hear of a model, if anything of the node's rows may
+// leave.
+func (w *Watch) Condition(name string) *choirv1.ModelCondition {
+	h, _ := w.of(name)
+	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
+	for _, f := range h.Figures {
+		livequality.AddFigure(m, livequality.DayOf(f.Day), f.Score)
+		m.Release = f.Release
+	}
+	for _, of := range h.newestColumns(w.Now()) {
+		for _, c := range of.Columns {
+			if c.How != "" {
+				m.Drifted = append(m.Drifted, &choirv1.DriftedColumn{Column: c.Name, Requests: of.Requests,
+					How: c.How, Percent: 10 * uint32(math.Round(10*c.Drift)), Day: livequality.DayOf(of.Day)})
+			}
+		}
+	}
+	slices.SortStableFunc(m.Drifted,
+		func(a, b *choirv1.DriftedColumn) int { return cmp.Compare(b.Percent, a.Percent) })
+	m.Drifted = m.Drifted[:min(len(m.Drifted), livequality.MostDrifted)]
+	return m
+}

@@ -1,0 +1,99 @@
+package personalize
+
+import (
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"choir.example/internal/platform/shred"
+	"choir.example/internal/predict/personal"
+	"choir.example/internal/sealedfile"
+	"choir.example/node/inference"
+	"choir.example/node/store"
+)
+
+// A personal model is saved in personal-NAME.choir, where NAME is in hexadecimal digits. Its table
+// destroys the key with any row. So no copy of the file outlasts an erasure, a deleted import or a
+// dropped table, even if these happen while the node is stopped.
+const (
+	filePrefix = "personal-"
+	fileSuffix = ".choir"
+)
+
+// saved is what the file has.
+type saved struct {
+	Release inference.ModelInUse
+	Model   *personal.Model // nil if the shared model answers; then there is no file
+	Time    time.Time       // of its rows
+	Rows    int             // that it has learnt from
+	Stored  int             // training and validation rows that the table had
+}
+
+func fileName(model string) string {
+	return filePrefix + hex.EncodeToString([]byte(model)) + fileSuffix
+}
+
+func (a *Adapter) file(model string, source *store.Snapshot) (sealedfile.File, error) {
+	box, err := source.Box(filePrefix)
+	return sealedfile.In(a.Dir, fileName(model), box), err
+}
+
+// Load takes up the saved models of the releases in use, and destroys all others.
+func (a *Adapter) Load() {
+	if a.Server != nil {
+		for _, used := range a.Server.InUse() {
+			a.load(used)
+		}
+	}
+	_ = a.Tidy() // it logs
+}
+
+// load passes over a file that is damaged, or whose key is gone. The node trains again then.
+func (a *Adapter) load(used inference.ModelInUse) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	release, _ := a.Server.Model(used.Name)
+	if release == nil || !a.wants(release, used.Version) || a.suspended > 0 {
+		return
+	}
+	e := &entry{release: release, table: a.Evaluator.TableOf(release), loaded: true}
+	if e.table == nil {
+		return
+	}
+	e.source = e.table.Snapshot()
+	defer e.source.Close()
+	file, err := a.file(used.Name, e.source)
+	if err == nil && file.ReadJSON(&e.saved) == nil && e.Release == used && e.Model != nil {
+		a.put(e)
+	}
+}
+
+// save writes the file of an entry, or removes it. The caller holds mu.
+func (a *Adapter) save(e *entry) error {
+	if e.Model == nil {
+		return a.destroyOthers(*a.entries.Load())
+	}
+	file, err := a.file(e.release.Name, e.source)
+	if err != nil {
+		return err
+	}
+	return file.WriteJSON(e.saved)
+}
+
+// destroyOthers destroys the files of all models that have no personal one among the entries.
+func (a *Adapter) destroyOthers(entries map[string]*entry) (err error) {
+	kept := map[string]bool{}
+	for name, e := range entries {
+		kept[fileName(name)] = e.Model != nil
+	}
+	names, _ := fs.Glob(os.DirFS(a.Dir), filePrefix+"*"+fileSuffix) // the pattern is well formed
+	for _, name := range names {
+		if !kept[name] {
+			err = errors.Join(err, shred.File(filepath.Join(a.Dir, name)))
+		}
+	}
+	return err
+}
