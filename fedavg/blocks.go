@@ -9,7 +9,7 @@ import (
 
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/encoding/entropy"
-	"choir.example/internal/intcodec/packed"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/model/codec"
 )
 
@@ -21,7 +21,7 @@ type ints[T codec.Int] struct {
 	r             *canon.Reader
 	length, width int
 	read          int
-	last, all     uint64 // unions of bits, see packed.Unpack: of the last block, and of all so far
+	last, all     uint64 // unions of bits, see intcodec.Unpack: of the last block, and of all so far
 	// fills a block from r in another format, and returns what stands for last
 	decode func(block []T) uint64
 }
@@ -59,10 +59,10 @@ func (v *ints[T]) next(block []T) []T {
 	if len(body) == 0 {
 		return nil
 	}
-	v.last = packed.Unpack(block, body, v.width)
+	v.last = intcodec.Unpack(block, body, v.width)
 	v.all |= v.last
 	if v.read += len(block); v.read == v.length {
-		if err := packed.CheckWidth[T](v.width, v.all); err != nil {
+		if err := intcodec.CheckWidth[T](v.width, v.all); err != nil {
 			v.r.Fail("%v", err)
 		}
 	}
@@ -75,12 +75,12 @@ func (v *ints[T]) skim(bound int64) {
 	for v.decode == nil && v.length-v.read > blockLength && v.r.Err() == nil {
 		switch {
 		case v.width == 4:
-			bits := packed.Bits(v.r.Peek(4 * blockLength))
+			bits := intcodec.Bits(v.r.Peek(4 * blockLength))
 			if bits >= uint64(bound) {
 				return
 			}
 			v.all |= bits
-		case v.width > 4 || 1<<(8*v.width-1) > bound || packed.CheckWidth[T](v.width, v.all) != nil:
+		case v.width > 4 || 1<<(8*v.width-1) > bound || intcodec.CheckWidth[T](v.width, v.all) != nil:
 			return
 		}
 		v.r.Next(blockLength * v.width)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/intcodec/head"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
@@ -103,7 +103,7 @@ func (p *Payload) Encode() []byte {
 	f := p.format()
 	f.write(&w)
 	w.Uint(versionFor(p.Cut, p.Evaluations))
-	head.Write(&w, head.Header(p.Header), p.Weight)
+	intcodec.WriteHeader(&w, intcodec.Header(p.Header), p.Weight)
 	f.writeVectors(&w, p.Vectors)
 	f.writeScalars(&w, &p.Update)
 	f.writeEvaluations(&w, p.Evaluations)
@@ -147,7 +147,7 @@ func readPayload(
 	if err != nil {
 		return nil, fmt.Errorf("decode update: %w", err)
 	}
-	h, weight := head.Read(r)
+	h, weight := intcodec.ReadHeader(r)
 	p := &Payload{Header(h), Update{Weight: weight, Sparse: f.sparse, Bits: f.bits, Coded: f.coded}}
 	vectors(r, f, p)
 	p.Scalars = f.readScalars(r, len(p.Vectors), most.scalars)

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 )
 
 // along returns how far got goes in the direction of want, as a share of want, and the length of
@@ -111,7 +111,7 @@ func TestMemoriesMirrorTheServer(t *testing.T) {
 		client, err := NewClient(a)
 		must(t, err)
 		w, state := work(a), a.FirstState()
-		w.Shared, w.Steps = a.Shared(state), []int32{-3 * steps.Octave, steps.Octave}[:a.ballots()]
+		w.Shared, w.Steps = a.Shared(state), []int32{-3 * intcodec.StepsPerOctave, intcodec.StepsPerOctave}[:a.ballots()]
 		u, err := client.Update(t.Context(), w)
 		must(t, err)
 		sum := NewSum(a.Shape())
@@ -128,7 +128,7 @@ func TestMemoriesMirrorTheServer(t *testing.T) {
 		must(t, sum.Add(u))
 		// the second vector is the first divided by 2 steps of 0.01
 		if next := a.NextSteps(1, sum); s.Name == "scaffold" &&
-			!withinFactor(steps.Size(next[1])/steps.Size(next[0]), 50, 2) {
+			!withinFactor(intcodec.StepSize(next[1])/intcodec.StepSize(next[0]), 50, 2) {
 			t.Errorf("scaffold's steps are %v", next)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
@@ -133,7 +133,7 @@ func (s *Settings) Algorithm(input []int, outputs int, ids ...int) (*Algorithm, 
 		return nil, err
 	}
 	if a.follows() && s.Compression.Range == 0 {
-		a.Grid = gridAt(steps.First)
+		a.Grid = gridAt(intcodec.FirstStep)
 	}
 	if a.Rule, err = s.Robust.rule(a.Grid.Step()); err != nil {
 		return nil, err

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model/codec"
 )
@@ -37,7 +37,7 @@ func (a *Algorithm) CheckSteps(given []int32) error {
 	if len(given) != 0 && len(given) != want {
 		return fmt.Errorf("%d steps of the codec, want %d", len(given), want)
 	}
-	return steps.Check(nil, given)
+	return intcodec.CheckStep(nil, given)
 }
 
 // GridOf returns the grid of the i-th vector of an update, in the round that At chose.
@@ -48,7 +48,7 @@ func (a *Algorithm) GridOf(i int) codec.Grid {
 	return gridAt(a.stepOf(i))
 }
 
-func gridAt(step int32) codec.Grid { return codec.Grid{Range: steps.Size(step) * MaxQ} }
+func gridAt(step int32) codec.Grid { return codec.Grid{Range: intcodec.StepSize(step) * MaxQ} }
 
 // stepOf returns the step of the i-th vector. Under a clip norm all vectors have the delta's,
 // because one bound on the integers holds for them all.
@@ -59,14 +59,14 @@ func (a *Algorithm) stepOf(i int) int32 {
 	if i < len(a.steps) {
 		return min(a.steps[i], a.coarsest())
 	}
-	return min(steps.Nearest(a.Grid.Step()), a.coarsest())
+	return min(intcodec.NearestStep(a.Grid.Step()), a.coarsest())
 }
 
 // coarsest is the largest step. Rounding adds up to a quarter of a squared step to the square of
 // each coordinate. This step keeps that below a sixteenth of the squared clip norm.
 func (a *Algorithm) coarsest() int32 {
 	if a.Clip == 0 {
-		return steps.Coarsest
+		return intcodec.CoarsestStep
 	}
-	return steps.AtMost(a.Clip / (2 * math.Sqrt(float64(a.Size()))))
+	return intcodec.StepAtMost(a.Clip / (2 * math.Sqrt(float64(a.Size()))))
 }

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 )
 
 // Nodes vote on the next round's steps. For each vector an update ends its scalars with a ballot:
@@ -44,8 +44,8 @@ const ballotLen = 32
 type choices struct{ stay, apart, most int32 }
 
 var (
-	firstChoices = choices{stay: 10, apart: steps.Octave, most: ballotLen - 1}
-	laterChoices = choices{stay: steps.MostFall, apart: 1, most: steps.MostFall + steps.MostRise}
+	firstChoices = choices{stay: 10, apart: intcodec.StepsPerOctave, most: ballotLen - 1}
+	laterChoices = choices{stay: intcodec.MaxStepFall, apart: 1, most: intcodec.MaxStepFall + intcodec.MaxStepRise}
 )
 
 // ballots is the number of ballots in an update.
@@ -59,7 +59,7 @@ func (a *Algorithm) ballots() int {
 // choices returns the choices for the i-th vector, and the step that they move.
 func (a *Algorithm) choices(i int) (choices, int32) {
 	if len(a.steps) == 0 {
-		return firstChoices, steps.First
+		return firstChoices, intcodec.FirstStep
 	}
 	return laterChoices, a.stepOf(i)
 }
@@ -90,7 +90,7 @@ func (a *Algorithm) vote(ballot []int64, i int, norm float64) {
 	c, from := a.choices(i)
 	choice := c.stay
 	if norm > 0 {
-		want := steps.Nearest(a.toRMS(i) * norm / math.Sqrt(float64(a.Size())))
+		want := intcodec.NearestStep(a.toRMS(i) * norm / math.Sqrt(float64(a.Size())))
 		choice += int32(math.Ceil(float64(want-from)/float64(c.apart) - .5)) // the finer of two
 	}
 	clear(ballot)
@@ -130,7 +130,7 @@ func (a *Algorithm) NextSteps(round uint64, sum *Sum) []int32 {
 		}
 		c, from := a.choices(i)
 		choice := min(median(ballotOf(sum.Scalars, i, n), c.stay), c.most)
-		next[i] = max(min(from+(choice-c.stay)*c.apart, a.coarsest()), steps.Finest)
+		next[i] = max(min(from+(choice-c.stay)*c.apart, a.coarsest()), intcodec.FinestStep)
 		moved = moved || choice != c.stay
 	}
 	if !moved { // so a first round of zeros keeps its wide choices for the next

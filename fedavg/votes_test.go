@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/model"
 )
 
@@ -83,7 +83,7 @@ func (v *voters) round(updates ...*Update) []float32 {
 	must(v.t, err)
 	before := v.steps
 	v.steps = a.NextSteps(1, c.Sum)
-	must(v.t, steps.Check(before, v.steps))
+	must(v.t, intcodec.CheckStep(before, v.steps))
 	return next
 }
 
@@ -147,7 +147,7 @@ func TestRoundingAddsLittleToAPrivateUpdatesNoise(t *testing.T) {
 	v := newVoters(t, largeModel, Settings{})
 	private := *v.a
 	private.Privacy.Protect = ProtectExample
-	v.steps = []int32{steps.Nearest(private.toRMS(0) * small)}
+	v.steps = []int32{intcodec.NearestStep(private.toRMS(0) * small)}
 	delta, added := v.delta(large), 0.
 	for i, x := range v.round(v.update(delta))[:len(delta)] {
 		added += math.Pow(float64(x-delta[i])/large, 2) / float64(len(delta))
@@ -194,7 +194,7 @@ func TestLiarCannotMoveTheStep(t *testing.T) {
 				t.Fatalf("votes for %d: step %v after round %d", end, three.step(), round+1)
 			}
 			two.round(two.update(two.delta(.01)), lie)
-			if step := two.step(); step < steps.Size(steps.First) || step > 1.5*.01/4 {
+			if step := two.step(); step < intcodec.StepSize(intcodec.FirstStep) || step > 1.5*.01/4 {
 				t.Fatalf("votes for %d: step %v of two nodes after round %d", end, step, round+1)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"choir.example/internal/boosterfile"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/boosters"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
@@ -53,7 +53,7 @@ type ONNXSource struct {
 //
 // The file may also be XGBoost's own JSON, or LightGBM's own text.
 func ImportONNX(file []byte, from ONNXSource) (*Model, error) {
-	if boosterfile.KindOf(file) != boosterfile.Other {
+	if modelimport.KindOf(file) != modelimport.Other {
 		g, err := importer.ReadBooster(file, from.Schema)
 		if err != nil {
 			return nil, err

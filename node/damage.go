@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
 )
@@ -15,7 +15,7 @@ import (
 // docs/reference/files.md lists the cases.
 
 // Mended says that a damaged or missing file was mended.
-type Mended = mend.Mended
+type Mended = sealedfile.Repair
 
 // damages returns all damage that the node has not mended. No public text depends on what rows
 // hold, or on how many are damaged.
@@ -81,7 +81,7 @@ func (n *Node) damageToTraining() *refusal.Error {
 
 // logDamage tells what was mended lately, and what is lost.
 func (n *Node) logDamage() {
-	for _, m := range mend.Notes(n.cfg.Dir) {
+	for _, m := range sealedfile.Repairs(n.cfg.Dir) {
 		n.deps.Log.Warn("a damaged file was mended; check the disk", "file", m.File, "how", m.How,
 			"at", m.Time)
 	}

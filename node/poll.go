@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -144,7 +144,7 @@ func idle(reply *choirv1.PollReply) time.Duration {
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil,
 		Models: n.modelReports(), Damage: n.publicDamage(),
-		Mended: len(mend.Notes(n.cfg.Dir)) > 0, OddColumns: n.oddColumns()}
+		Mended: len(sealedfile.Repairs(n.cfg.Dir)) > 0, OddColumns: n.oddColumns()}
 	if why := n.releaseTrouble(); why != nil {
 		r.Trouble = why.Public
 	}

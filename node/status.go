@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/inference"
 	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/embedding"
@@ -154,7 +154,7 @@ func (n *Node) Status() (*Status, error) {
 	if n.server != nil {
 		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
-	s.Mended = mend.Notes(n.cfg.Dir)
+	s.Mended = sealedfile.Repairs(n.cfg.Dir)
 	s.Jobs = jobParts(s.Sent)
 	s.Masks, s.Masking = n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
 	s.Doing, s.Declined = n.worker.Progress.Status()

@@ -15,8 +15,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/present/format"
 	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
 	"github.com/alecthomas/kong"
@@ -125,7 +125,7 @@ func printError(errs io.Writer, err error) int {
 	case errors.As(err, &cure):
 		hint = cure.Hint
 	}
-	fmt.Fprintf(errs, "choir: error: %s\n", plaintext.ShowBidi([]byte(err.Error())))
+	fmt.Fprintf(errs, "choir: error: %s\n", format.ShowBidi([]byte(err.Error())))
 	if hint != "" {
 		fmt.Fprintf(errs, "hint: %s\n", hint)
 	}

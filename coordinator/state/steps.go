@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -34,7 +34,7 @@ func (j *Job) moveSteps(r *Round, next []int32) error {
 	case r.Masks != nil && (len(next) == 0 || r.Masks.Repeats || r.Masks.failed()):
 		j.Steps = nil
 	default:
-		if err := steps.Check(r.Steps, next); err != nil {
+		if err := intcodec.CheckStep(r.Steps, next); err != nil {
 			return fmt.Errorf("%w: %v", ErrFormat, err)
 		}
 		j.Steps = next

@@ -21,7 +21,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -205,7 +205,7 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(code)
-		_, _ = w.Write(plaintext.ShowBidi(b.Bytes())) // the reader is gone
+		_, _ = w.Write(format.ShowBidi(b.Bytes())) // the reader is gone
 	}
 }
 

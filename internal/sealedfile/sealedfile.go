@@ -5,8 +5,11 @@
 //	err := f.Write(plain)
 //	plain, found, err := f.Read()
 //
-// The package gives no advice in its errors: only the caller knows whether a damaged file may be
-// removed.
+// A [Mirrored] file holds what a node must not lose, such as its privacy ledger. It is written
+// twice, and either copy repairs the other. [RecordRepair] keeps a record of each repair.
+//
+// The package never replaces a lost file, and gives no advice in its errors: only the caller knows
+// what is still safe without the file.
 package sealedfile
 
 import (

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/untested"
+	"choir.example/internal/modelimport"
 )
 
 // The newest major versions of the libraries that have written testdata.
@@ -23,7 +23,7 @@ func Untested(folder fs.FS) (warnings []string) {
 	_ = readJSON(folder, "modules.json", &modules)
 	for i, m := range modules[:min(len(modules), len(moduleKeys))] {
 		if m.Path != "" {
-			all[path.Join(m.Path, "config.json")] = untested.Layout{"": moduleKeys[i]}
+			all[path.Join(m.Path, "config.json")] = modelimport.Layout{"": moduleKeys[i]}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -31,7 +31,7 @@ func Untested(folder fs.FS) (warnings []string) {
 		if err != nil {
 			continue
 		}
-		var keys untested.Keys
+		var keys modelimport.UnknownKeys
 		keys.AddJSON(file, all[name])
 		shown := strings.Trim(strconv.Quote(name), `"`) // a module's path may reach a terminal
 		for _, warning := range append(untestedVersion(name, file), keys.Warnings("keys")...) {
@@ -67,11 +67,11 @@ func untestedVersion(name string, file []byte) []string {
 	if version == "" || err == nil && major <= newest {
 		return nil
 	}
-	return []string{untested.Version(format, version, "up to "+strconv.Itoa(newest)+".x")}
+	return []string{modelimport.VersionWarnings(format, version, "up to "+strconv.Itoa(newest)+".x")}
 }
 
 // layouts has, by file, the keys that are read or that change no vector.
-var layouts = map[string]untested.Layout{
+var layouts = map[string]modelimport.Layout{
 	"modules.json": {"": "idx name path type"},
 	"config.json": {"": `model_type hidden_act position_embedding_type is_decoder vocab_size
 		hidden_size intermediate_size num_attention_heads num_hidden_layers max_position_embeddings

@@ -14,7 +14,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/internal/intcodec/packed"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/model/kernel"
 )
 
@@ -221,7 +221,7 @@ func UnpackInts[T Int](width int, body []byte) ([]T, error) {
 		return nil, fmt.Errorf("%d bytes are no integers of width %d", len(body), width)
 	}
 	v := make([]T, len(body)/width)
-	if err := packed.CheckWidth[T](width, packed.Unpack(v, body, width)); err != nil {
+	if err := intcodec.CheckWidth[T](width, intcodec.Unpack(v, body, width)); err != nil {
 		return nil, err
 	}
 	return v, nil

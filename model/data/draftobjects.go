@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 	core "choir.example/model/internal/data"
 )
 
@@ -60,7 +60,7 @@ func (d *drafting) object(text []byte) error {
 		if _, twice := values[name]; twice {
 			return fmt.Errorf("key %s is given twice", core.Quoted(name))
 		}
-		v, err := exact.Next(j, text)
+		v, err := jsonvalue.Next(j, text)
 		if err != nil {
 			return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(j, err, ""))
 		}
@@ -99,7 +99,7 @@ func (d *drafting) member(name string, v any) error {
 		o.numbers = true
 		return o.see(string(x))
 	case float64:
-		o.numbers, o.rounded = true, o.rounded || exact.Large(x)
+		o.numbers, o.rounded = true, o.rounded || jsonvalue.Large(x)
 		return o.see(strconv.FormatFloat(x, 'f', -1, 64))
 	case bool:
 		o.booleans = true

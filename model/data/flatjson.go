@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
-// jsonMember is a key of an object and its value, as exact.Next returns it.
+// jsonMember is a key of an object and its value, as jsonvalue.Next returns it.
 type jsonMember struct {
 	name  string
 	value any
@@ -71,8 +71,8 @@ func cutValue(text string) (value any, rest string, ok bool) {
 		end++
 	}
 	x, err := strconv.ParseFloat(text[:end], 64)
-	if exact.Large(x) {
-		return exact.Number(text[:end]), text[end:], err == nil
+	if jsonvalue.Large(x) {
+		return jsonvalue.Number(text[:end]), text[end:], err == nil
 	}
 	return x, text[end:], err == nil
 }

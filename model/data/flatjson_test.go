@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
 // What flatMembers accepts, a decoder reads in the same way.
@@ -35,7 +35,7 @@ func FuzzFlatMembers(f *testing.F) {
 			var err error
 			name, _ := d.Token()
 			m.name, _ = name.(string)
-			if m.value, err = exact.Next(d, line); err != nil {
+			if m.value, err = jsonvalue.Next(d, line); err != nil {
 				t.Fatal(err)
 			}
 			want = append(want, m)

@@ -14,8 +14,8 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/data/placeholder"
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/errkind"
-	"choir.example/internal/format/exact"
 	core "choir.example/model/internal/data"
 )
 
@@ -171,12 +171,12 @@ func wordIn(v any) (text string, ok bool) {
 	case string:
 		text = strings.TrimSpace(v)
 	case json.Number:
-		if x, fits := exact.Number(string(v)).(float64); fits {
+		if x, fits := jsonvalue.Number(string(v)).(float64); fits {
 			return wordIn(x)
 		}
 		text = string(v)
 	case float64:
-		if !exact.Large(v) {
+		if !jsonvalue.Large(v) {
 			text = strconv.FormatFloat(v, 'f', -1, 64)
 		}
 	}

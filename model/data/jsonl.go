@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/errkind"
-	"choir.example/internal/format/exact"
 	core "choir.example/model/internal/data"
 )
 
@@ -258,7 +258,7 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	if err != nil || !ok {
 		return jsonError(d, err, "a key is not a string")
 	}
-	v, err := exact.Next(d, line)
+	v, err := jsonvalue.Next(d, line)
 	if err != nil {
 		return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(d, err, ""))
 	}

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"strconv"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
 // asJSON converts a Go value to what a node decodes from the JSON of a request.
@@ -28,7 +28,7 @@ func asJSON(value any) (_ any, err error) {
 // scalar is asJSON for a single value. It refuses a float32, which may have lost digits of an id.
 func scalar(value any) (any, error) {
 	if n, ok := value.(json.Number); ok {
-		return exact.Number(string(n)), nil
+		return jsonvalue.Number(string(n)), nil
 	}
 	switch v := reflect.ValueOf(value); {
 	case value == nil, v.Kind() == reflect.Float64 && math.IsNaN(v.Float()):
@@ -40,9 +40,9 @@ func scalar(value any) (any, error) {
 	case v.Kind() == reflect.Bool:
 		return v.Bool(), nil
 	case v.CanInt():
-		return exact.Number(strconv.FormatInt(v.Int(), 10)), nil
+		return jsonvalue.Number(strconv.FormatInt(v.Int(), 10)), nil
 	case v.CanUint():
-		return exact.Number(strconv.FormatUint(v.Uint(), 10)), nil
+		return jsonvalue.Number(strconv.FormatUint(v.Uint(), 10)), nil
 	}
 	return nil, fmt.Errorf("a %T, want a string, a bool, an integer or a float64", value)
 }

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
 // decodeStrict decodes a JSON object. It refuses unknown fields and text after the object.
@@ -317,8 +317,8 @@ func (q *fastParser) value() (any, bool) {
 	}
 	before := q.text
 	x, ok := q.number()
-	if ok && exact.Large(x) {
-		return exact.Number(before[:len(before)-len(q.text)]), true
+	if ok && jsonvalue.Large(x) {
+		return jsonvalue.Number(before[:len(before)-len(q.text)]), true
 	}
 	return x, ok
 }

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/model/data"
 	"choir.example/proto/inference"
 
@@ -248,9 +248,9 @@ func plain(parameters map[string]*inference.InferParameter) any {
 		case *inference.InferParameter_StringParam:
 			out[name] = v.StringParam
 		case *inference.InferParameter_Int64Param:
-			out[name] = exact.Number(strconv.FormatInt(v.Int64Param, 10))
+			out[name] = jsonvalue.Number(strconv.FormatInt(v.Int64Param, 10))
 		case *inference.InferParameter_Uint64Param:
-			out[name] = exact.Number(strconv.FormatUint(v.Uint64Param, 10))
+			out[name] = jsonvalue.Number(strconv.FormatUint(v.Uint64Param, 10))
 		default: // only its presence matters
 			out[name] = p
 		}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/internal/format/jsontext"
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 )
@@ -68,28 +68,28 @@ func (a *inferReply) parameters(each func(name, value string)) {
 func (a *inferReply) append(b []byte) (body []byte, text int) {
 	m := a.release
 	b = append(b, `{"model_name":`...)
-	b = jsontext.Append(b, m.model.Name)
+	b = jsonvalue.AppendString(b, m.model.Name)
 	b = append(b, `,"model_version":"`...)
 	b = strconv.AppendUint(b, m.version, 10)
 	b = append(b, '"')
 	if a.id != "" {
 		b = append(b, `,"id":`...)
-		b = jsontext.Append(b, a.id)
+		b = jsonvalue.AppendString(b, a.id)
 	}
 	b = append(b, `,"parameters":{"digest":"`...)
 	b = append(b, m.digest...)
 	b = append(b, `","prediction_id":"`...)
 	b = hex.AppendEncode(b, a.prediction[:])
 	b = append(b, `","variant":`...)
-	b = jsontext.Append(b, m.model.Variant)
+	b = jsonvalue.AppendString(b, m.model.Variant)
 	b = append(b, `,"answer":`...)
-	b = jsontext.Append(b, a.source())
+	b = jsonvalue.AppendString(b, a.source())
 	if a.hasOtherReasons() {
 		b = append(b, `,"reasons":"shared"`...)
 	}
 	if a.warnings != "" {
 		b = append(b, `,"warnings":`...)
-		b = jsontext.Append(b, a.warnings)
+		b = jsonvalue.AppendString(b, a.warnings)
 	}
 	b = append(b, `},"outputs":[`...)
 	for i := range a.outputs {

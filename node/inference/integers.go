@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 )
@@ -24,8 +24,8 @@ func keepDigits(body []byte, decoded any) (err error) {
 	case *Feedback:
 		inputs, outcome = v.Inputs, &v.Outcome
 	}
-	rounded := func(t Tensor) bool { return slices.ContainsFunc(t.Data, exact.Rounded) }
-	if !exact.Rounded(*outcome) && !slices.ContainsFunc(inputs, rounded) || err != nil {
+	rounded := func(t Tensor) bool { return slices.ContainsFunc(t.Data, jsonvalue.Rounded) }
+	if !jsonvalue.Rounded(*outcome) && !slices.ContainsFunc(inputs, rounded) || err != nil {
 		return err
 	}
 	var raw struct {
@@ -37,15 +37,15 @@ func keepDigits(body []byte, decoded any) (err error) {
 	}
 	for i := range inputs {
 		if rounded(inputs[i]) {
-			v, err := exact.Value(raw.Inputs[i].Data)
+			v, err := jsonvalue.Value(raw.Inputs[i].Data)
 			if err != nil {
 				return err
 			}
 			inputs[i].Data, _ = v.([]any)
 		}
 	}
-	if exact.Rounded(*outcome) {
-		*outcome, err = exact.Value(raw.Outcome)
+	if jsonvalue.Rounded(*outcome) {
+		*outcome, err = jsonvalue.Value(raw.Outcome)
 	}
 	return err
 }
@@ -53,14 +53,14 @@ func keepDigits(body []byte, decoded any) (err error) {
 // keepDigitsOfItems is keepDigits for the lists of items among a request's parameters.
 func keepDigitsOfItems(body []byte, parameters any) (err error) {
 	for _, name := range []string{predictor.Exclude, predictor.Candidates} {
-		if !exact.Rounded(parameter(parameters, name)) {
+		if !jsonvalue.Rounded(parameter(parameters, name)) {
 			continue
 		}
 		var raw struct{ Parameters map[string]json.RawMessage }
 		if err := json.Unmarshal(body, &raw); err != nil {
 			return err
 		}
-		if parameters.(map[string]any)[name], err = exact.Value(raw.Parameters[name]); err != nil {
+		if parameters.(map[string]any)[name], err = jsonvalue.Value(raw.Parameters[name]); err != nil {
 			return err
 		}
 	}
@@ -72,12 +72,12 @@ func integers[T int64 | uint64](x []float64, at func(i int) T) data.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
-	if !slices.ContainsFunc(x, exact.Large) || len(x) > maxRows { // too many are refused later
+	if !slices.ContainsFunc(x, jsonvalue.Large) || len(x) > maxRows { // too many are refused later
 		return data.Values{Numbers: x}
 	}
 	mixed := make([]any, len(x))
 	for i := range x {
-		mixed[i] = exact.Number(fmt.Sprint(at(i)))
+		mixed[i] = jsonvalue.Number(fmt.Sprint(at(i)))
 	}
 	return data.Values{Mixed: mixed}
 }

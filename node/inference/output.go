@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/format/jsontext"
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -115,7 +115,7 @@ func (m *release) countAlerts(answer []task.Tensor) {
 // appendJSON appends the output as JSON, with its data unless they are binary.
 func (o *output) appendJSON(b []byte, rows int) []byte {
 	b = append(b, `{"name":`...)
-	b = jsontext.Append(b, o.Name)
+	b = jsonvalue.AppendString(b, o.Name)
 	b = append(b, `,"datatype":"`...)
 	b = append(b, o.Datatype()...)
 	b = append(b, `","shape":[`...)
@@ -140,7 +140,7 @@ func (o *output) appendJSON(b []byte, rows int) []byte {
 		case o.Flags != nil:
 			b = strconv.AppendBool(b, o.Flags[i])
 		default:
-			b = jsontext.Append(b, o.Texts[i])
+			b = jsonvalue.AppendString(b, o.Texts[i])
 		}
 	}
 	return append(b, "]}"...)

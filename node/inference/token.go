@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -38,7 +38,7 @@ func openToken(dir string, rand io.Reader) (token, error) {
 	}
 	text := strings.TrimSpace(string(b))
 	if isDamagedToken(text) {
-		mend.Note(dir, TokenFile, "made again; give callers the new token")
+		sealedfile.RecordRepair(dir, TokenFile, "made again; give callers the new token")
 		return newToken(path, rand)
 	}
 	if len(text) < 32 {

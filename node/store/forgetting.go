@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/store/internal/forget"
 	"choir.example/privacy/seal"
 )
@@ -59,7 +59,7 @@ func newForgetting(dir string, box *seal.Box) *forgetting {
 // load reads the files.
 func (f *forgetting) load() error {
 	plain, _, err := f.file(ErasedFileName).Read()
-	if errors.Is(err, mend.ErrLost) {
+	if errors.Is(err, sealedfile.ErrLost) {
 		f.lostStones, err = tombstonesLost(err, f.file(ErasedFileName)), nil
 	}
 	var stones forget.Tombstones
@@ -71,7 +71,7 @@ func (f *forgetting) load() error {
 	}
 	state := &expiryState{}
 	err = f.file(expiryFileName).ReadJSON(state)
-	f.lostExpiry = errors.Is(err, mend.ErrLost)
+	f.lostExpiry = errors.Is(err, sealedfile.ErrLost)
 	if err != nil && !f.lostExpiry {
 		return fmt.Errorf("read the confirmed time: %w", err)
 	}
@@ -80,7 +80,9 @@ func (f *forgetting) load() error {
 	return nil
 }
 
-func (f *forgetting) file(name string) mend.File { return mend.In(f.dir, name, f.box) }
+func (f *forgetting) file(name string) sealedfile.Mirrored {
+	return sealedfile.MirroredIn(f.dir, name, f.box)
+}
 
 func (f *forgetting) write(name string, plain []byte) error {
 	return diskError(f.file(name).Write(plain))

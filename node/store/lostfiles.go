@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"choir.example/internal/errkind"
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -16,7 +16,7 @@ import (
 // row may then be an erased customer's, so the tables take none, and make no backup.
 func (t *Tables) LostTombstones() error { return t.forgetting.lostStones }
 
-func tombstonesLost(err error, file mend.File) error {
+func tombstonesLost(err error, file sealedfile.Mirrored) error {
 	return errkind.Of(fmt.Errorf("%w, so the node does not know who was erased: it takes no rows and "+
 		"does not train; stop the node, remove %s, run choir data erase for each customer who was "+
 		"erased here, and start it", err, file.Paths()), ErrNotStored)
@@ -40,7 +40,7 @@ func (t *Tables) mendExpiry() {
 		}
 	}
 	if f.saveExpiry(&expiryState{Clock: oldest}) == nil { // otherwise the next sweep saves it
-		mend.Note(f.dir, expiryFileName, "set back to the oldest import; expired rows stay hidden "+
+		sealedfile.RecordRepair(f.dir, expiryFileName, "set back to the oldest import; expired rows stay hidden "+
 			"until running time or choir data expire --yes confirms the clock")
 	}
 }
@@ -51,6 +51,6 @@ func noteMissingFirst(dir string) {
 	_, rows := os.Lstat(filepath.Join(dir, FileName))
 	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))
 	if errors.Is(rows, fs.ErrNotExist) && keys == nil {
-		mend.Note(dir, FileName, "was missing, so its table is gone; restore a backup, or import again")
+		sealedfile.RecordRepair(dir, FileName, "was missing, so its table is gone; restore a backup, or import again")
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 )
 
 // RoundSteps follows the opening of a training round whose updates are rounded by the adaptive
@@ -34,12 +34,12 @@ func (h *history) setSteps(r *RoundSteps) error {
 	}
 	next := make([]int32, len(r.Steps))
 	for i, step := range r.Steps {
-		next[i] = int32(min(max(step, steps.Finest-1), steps.Coarsest+1))
+		next[i] = int32(min(max(step, intcodec.FinestStep-1), intcodec.CoarsestStep+1))
 	}
 	if a.masks != nil {
 		j.steps = nil
 	}
-	switch err = steps.Check(j.steps, next); {
+	switch err = intcodec.CheckStep(j.steps, next); {
 	case a.RoundKind != roundTraining || a.stepped || len(a.batches) > 0 || len(next) == 0:
 		err = errors.New("steps come once, when a training round opens")
 	case j.steps != nil && j.stepped == r.Round && !slices.Equal(j.steps, next):

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"choir.example/fedavg"
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 )
 
 // Under masks, a round's steps say how large its sums are expected to be: each is the root mean
@@ -13,7 +13,7 @@ import (
 
 // mostFall is how far a step falls from one rotated round to the next. It is little, because one
 // quiet round must not make the next one wrap.
-const mostFall = steps.Octave / 2
+const mostFall = intcodec.StepsPerOctave / 2
 
 // reach is how much longer a weighted sum is than its updates. That is Σw if they agree, and
 // √Σw² if they are independent. In a group, the geometric mean is within a factor of 3 of both.
@@ -34,9 +34,9 @@ func (r Round) Follow(next []int32, sum *fedavg.Sum, weights []uint64) (all []in
 	}
 	for i, v := range sum.Vectors {
 		seen := norm(v) / math.Sqrt(float64(len(v))) / reach(weights)
-		step := steps.Nearest(max(seen, 1) * r.Spacing)
+		step := intcodec.NearestStep(max(seen, 1) * r.Spacing)
 		if r.narrow() {
-			step = min(max(step, r.Steps[i]-mostFall), r.Steps[i]+steps.MostRise)
+			step = min(max(step, r.Steps[i]-mostFall), r.Steps[i]+intcodec.MaxStepRise)
 		}
 		if next != nil {
 			step = max(step, next[i])

@@ -5,7 +5,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/intcodec/head"
+	"choir.example/internal/encoding/intcodec"
 )
 
 // versionMasked begins a masked payload or sum. Those of package fedavg begin with other numbers.
@@ -16,7 +16,7 @@ const versionMasked = 7
 func appendHead(dst []byte, h fedavg.Header, weight int64) []byte {
 	w := canon.Writer{Buf: dst}
 	w.Uint(versionMasked)
-	head.Write(&w, head.Header(h), weight)
+	intcodec.WriteHeader(&w, intcodec.Header(h), weight)
 	return w.Buf
 }
 
@@ -26,7 +26,7 @@ func readHead(r *canon.Reader) (*fedavg.Payload, error) {
 	if version := r.Uint(); version != versionMasked {
 		r.Fail("version %d is not that of a masked update", version)
 	}
-	h, weight := head.Read(r)
+	h, weight := intcodec.ReadHeader(r)
 	if r.Err() != nil {
 		return nil, fmt.Errorf("decode update: %w", r.Err())
 	}

@@ -7,8 +7,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/hadamard"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/encoding/seeds"
-	"choir.example/internal/intcodec/steps"
 	"choir.example/privacy/secagg"
 )
 
@@ -71,7 +71,7 @@ func (r Round) rotate(u *fedavg.Update) (all [][]float32) {
 // Rounding errors grow with the root of the group's size, so four times the nodes take a bit more.
 // It takes further bits if the heavy members could drop out and leave a sum of mostly errors.
 func (r Round) ring(i int, unit uint64) (step float64, width int) {
-	half := room * steps.Size(r.Steps[i]) / r.Spacing
+	half := room * intcodec.StepSize(r.Steps[i]) / r.Spacing
 	width = 8 + (bits.Len(uint(len(r.members)-1))+1)/2
 	lightest := slices.Sorted(slices.Values(r.members))[:min(r.threshold, len(r.members))]
 	most := max(math.Ldexp(coarsest*half*reach(lightest), 1-width), float64(unit))

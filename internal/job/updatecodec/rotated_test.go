@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/intcodec/steps"
+	"choir.example/internal/encoding/intcodec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/privacy/secagg"
 )
@@ -131,7 +131,7 @@ func TestGuardAWrapOfTheNarrowRingIsFound(t *testing.T) {
 func TestGuardARotatedRowIsNoMultipleOfItsWeight(t *testing.T) {
 	const weight = 1009
 	r := adaptive(rotatedLength)
-	r.Steps = []int32{steps.Finest}
+	r.Steps = []int32{intcodec.FinestStep}
 	u := drawn(vectors(rotatedLength, 7), 1, weight)[0]
 	zeros := update(5, make([]int32, rotatedLength)...)
 	near := 0
@@ -185,7 +185,7 @@ func TestGuardStepsFollowSumsByABoundedFactor(t *testing.T) {
 	weights := []int64{900, 500, 700}
 	r := after(t, adaptive(rotatedLength), uneven(rotatedLength, 1000, weights...))
 	for scale, move := range map[float64]int32{
-		0: -2, 1000: 0, 2000: 4, 100_000: steps.MostRise,
+		0: -2, 1000: 0, 2000: 4, 100_000: intcodec.MaxStepRise,
 	} {
 		next := after(t, r, uneven(rotatedLength, scale, weights...)).Steps
 		if next[0] != r.Steps[0]+move {

@@ -1,5 +1,5 @@
-// Package format writes sizes and counts for people. Commands, the console and reports all use it,
-// so one size reads the same everywhere.
+// Package format formats sizes, counts and untrusted text for display. Commands, the console and
+// reports all use it, so one size reads the same everywhere.
 package format
 
 import (

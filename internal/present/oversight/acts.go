@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
 
@@ -49,10 +49,10 @@ func Acts(records []audit.Record) []Act {
 			if i+1 < len(records) {
 				after = records[i+1]
 			}
-			a.Text = plaintext.Line(describe(record, after, holders))
+			a.Text = format.OneLine(describe(record, after, holders))
 			a.addChanges(record, jobs)
 			if a.By == "" {
-				a.By = plaintext.Line(olderPerson(record, after))
+				a.By = format.OneLine(olderPerson(record, after))
 			}
 			acts = append(acts, a)
 		}
@@ -120,7 +120,7 @@ func describe(record, after audit.Record, holders map[[32]byte]string) string {
 		return "restored the federation from a backup"
 	case *audit.JobSubmitted:
 		if terms, ok := after.(*audit.JobTerms); ok && terms.IsQuery() {
-			return plaintext.Line(fmt.Sprintf("asked %s about table %s: %s", r.Job, terms.Scope.Table,
+			return format.OneLine(fmt.Sprintf("asked %s about table %s: %s", r.Job, terms.Scope.Table,
 				terms.Scope.Question))
 		}
 		return "submitted job " + r.Job

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 )
 
 // Change is one line of the terms that an update changes.
@@ -33,9 +33,9 @@ func (t *Terms) Changes(next *Terms) (all []Change) {
 		if l == now[i] || l.Name == "Sums" && t.HideAmong == 0 { // Protection names new masks
 			continue
 		}
-		c := Change{Name: l.Name, From: plaintext.Line(l.Text), To: plaintext.Line(now[i].Text)}
+		c := Change{Name: l.Name, From: format.OneLine(l.Text), To: format.OneLine(now[i].Text)}
 		if l.Name == "Columns" && t.Complete && t.MoreColumns+next.MoreColumns == 0 {
-			c.brief = plaintext.Line(otherColumns(t.Columns, next.Columns))
+			c.brief = format.OneLine(otherColumns(t.Columns, next.Columns))
 		}
 		all = append(all, c)
 	}

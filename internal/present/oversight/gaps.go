@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
@@ -33,7 +32,7 @@ func GapOf(name string) Gap {
 			"erase the customer there by hand; only a node without a trainer, or with " +
 				"trainer: {tables_only: true}, can sign \"done\""},
 		audit.GapDamage: {"a table is damaged", "run choir data repair"},
-	}[name], Gap{"gap " + plaintext.Line(name), "a newer choir explains it"})
+	}[name], Gap{"gap " + format.OneLine(name), "a newer choir explains it"})
 }
 
 // gapsOf returns the gaps of a partial answer.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/trainermetrics"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
 
@@ -70,7 +70,7 @@ func (t *Terms) own() []Line {
 		lines = append(lines, Line{"First model", t.Start})
 	}
 	for i := range lines {
-		lines[i].Text = plaintext.Line(lines[i].Text)
+		lines[i].Text = format.OneLine(lines[i].Text)
 	}
 	return lines
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/privacy/audit"
 )
 
@@ -65,7 +65,7 @@ func (o Order) What() string {
 	if o.Reason != "" {
 		text += ": " + o.Reason
 	}
-	return plaintext.Line(text)
+	return format.OneLine(text)
 }
 
 // String names the node, and says why it is outstanding.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/boosterfile"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/classic"
 	"choir.example/model/internal/onnxfile"
 )
@@ -19,10 +19,10 @@ import (
 // the graph reads the model's own numbers.
 func Read(file []byte, columns []classic.Column) (*onnxfile.Graph, error) {
 	read := readLightGBM
-	switch boosterfile.KindOf(file) {
-	case boosterfile.XGBoost:
+	switch modelimport.KindOf(file) {
+	case modelimport.XGBoost:
 		read = readXGBoost
-	case boosterfile.XGBoostBinary:
+	case modelimport.XGBoostBinary:
 		return nil, errors.New("the file of XGBoost is binary; save the model under a name that " +
 			`ends in .json: model.save_model("model.json")`)
 	}

@@ -6,16 +6,15 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/boosterfile"
-	"choir.example/internal/untested"
+	"choir.example/internal/modelimport"
 )
 
 // Untested returns warnings about a file's version and its unknown keys.
 func Untested(file []byte) []string {
-	switch boosterfile.KindOf(file) {
-	case boosterfile.XGBoost:
+	switch modelimport.KindOf(file) {
+	case modelimport.XGBoost:
 		return untestedXGBoost(strictJSON(file))
-	case boosterfile.LightGBM:
+	case modelimport.LightGBM:
 		return untestedLightGBM(string(file))
 	}
 	return nil
@@ -32,19 +31,19 @@ func untestedXGBoost(file []byte) (warnings []string) {
 	version := head.Version[:]
 	if slices.Compare(version, oldestXGBoost) < 0 || slices.Compare(version, newestXGBoost) > 0 {
 		release := func(v []int) string { return fmt.Sprintf("%d.%d", v[0], v[1]) }
-		warnings = append(warnings, untested.Version("XGBoost version", release(version),
+		warnings = append(warnings, modelimport.VersionWarnings("XGBoost version", release(version),
 			release(oldestXGBoost)+" to "+release(newestXGBoost)))
 	}
-	var keys untested.Keys
+	var keys modelimport.UnknownKeys
 	keys.AddJSON(file, xgbLayout())
 	return append(warnings, keys.Warnings("keys")...)
 }
 
 // xgbLayout has the keys that are read, and those that predictions do not depend on. The learner's
 // attributes are the user's own.
-func xgbLayout() untested.Layout {
+func xgbLayout() modelimport.Layout {
 	const booster = "learner.gradient_booster"
-	layout := untested.Layout{
+	layout := modelimport.Layout{
 		"": "learner version",
 		"learner": "attributes feature_names feature_types gradient_booster learner_model_param " +
 			"objective",
@@ -78,7 +77,7 @@ const lgbKeys = `tree version num_class num_tree_per_iteration label_index max_f
 func untestedLightGBM(file string) (warnings []string) {
 	text, _, _ := strings.Cut(file, "\nend of trees")
 	known, version := strings.Fields(lgbKeys), ""
-	var keys untested.Keys
+	var keys modelimport.UnknownKeys
 	for line := range strings.Lines(text) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "=")
 		if key == "version" {
@@ -88,7 +87,7 @@ func untestedLightGBM(file string) (warnings []string) {
 		}
 	}
 	if version != "v3" && version != "v4" {
-		warnings = append(warnings, untested.Version("LightGBM format", version, "v3 and v4"))
+		warnings = append(warnings, modelimport.VersionWarnings("LightGBM format", version, "v3 and v4"))
 	}
 	return append(warnings, keys.Warnings("keys")...)
 }

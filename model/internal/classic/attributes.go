@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/untested"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/onnxfile"
 )
 
@@ -49,7 +49,7 @@ func UnknownAttributes(g *onnxfile.Graph) []string {
 	if err != nil {
 		return nil // Import refuses the graph
 	}
-	var unknown untested.Keys
+	var unknown modelimport.UnknownKeys
 	for _, n := range needed(g, answer) {
 		if operators[n.Op] == nil && !slices.Contains(endingOperators, n.Op) {
 			continue // likewise

@@ -16,7 +16,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/unmatched"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/forest"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
@@ -49,7 +49,7 @@ type Model struct {
 	// by column: the input that layers take for a missing value, if the graph says what one means
 	Gaps map[string]float32
 
-	Unmatched []unmatched.Categories
+	Unmatched []modelimport.UnmatchedCategories
 }
 
 // Reads reports whether a graph is for this package.
@@ -86,7 +86,7 @@ type reader struct {
 	folded   map[string]*onnxfile.Tensor // constants that nodes have computed
 	features int                         // made so far
 
-	unmatched []unmatched.Categories
+	unmatched []modelimport.UnmatchedCategories
 }
 
 // operator computes a node's value from that of its first input that is no constant.

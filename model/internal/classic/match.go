@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/unmatched"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/data"
 )
 
@@ -106,7 +106,7 @@ func (r *reader) noteNumbers(f feature, keys []float64) {
 
 // note keeps a column's first finding. found has the key of each category, and then that of a gap.
 func (r *reader) note(c Column, keys []string, found []int, isGap func(string) bool) {
-	u, used := unmatched.Categories{Column: c.Name}, make([]bool, len(keys))
+	u, used := modelimport.UnmatchedCategories{Column: c.Name}, make([]bool, len(keys))
 	for i, key := range found {
 		if key >= 0 {
 			used[key] = true
@@ -119,7 +119,7 @@ func (r *reader) note(c Column, keys []string, found []int, isGap func(string) b
 			u.Model = append(u.Model, key)
 		}
 	}
-	same := func(other unmatched.Categories) bool { return other.Column == c.Name }
+	same := func(other modelimport.UnmatchedCategories) bool { return other.Column == c.Name }
 	if len(u.Model)+len(u.Schema) > 0 && !slices.ContainsFunc(r.unmatched, same) {
 		r.unmatched = append(r.unmatched, u)
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
 // Callers name several items in a list, or in one text, because tensors and parameters of the
@@ -65,7 +65,7 @@ func namesIn(v any, phrasesIn func(text string) phrases) (names []string, err er
 		text = Composed(strings.TrimSpace(text))
 		switch {
 		case strings.HasPrefix(text, "[") && json.Valid([]byte(text)):
-			v, _ = exact.Value([]byte(text)) // it is valid
+			v, _ = jsonvalue.Value([]byte(text)) // it is valid
 		case strings.Contains(text, " "):
 			return phrasesIn(text).split(text), nil
 		default:

@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
 // fromDigits reads a number that a float64 may not hold. A name keeps all its digits.
 func (c *Column) fromDigits(n json.Number, into []float64) error {
-	if x, ok := exact.Number(string(n)).(float64); ok {
+	if x, ok := jsonvalue.Number(string(n)).(float64); ok {
 		return c.fromFloat(x, into)
 	}
 	if c.named() || c.Kind == Category || c.Kind == Key {
@@ -30,7 +30,7 @@ var errRounded = errors.New("may have lost digits as a float; give it as an inte
 
 // nameOf returns the id or category that a number stands for.
 func nameOf(x float64) (string, error) {
-	if exact.Large(x) {
+	if jsonvalue.Large(x) {
 		return "", fmt.Errorf("%v %w", x, errRounded)
 	}
 	return strconv.FormatFloat(x, 'f', -1, 64), nil

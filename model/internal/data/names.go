@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format/exact"
+	"choir.example/internal/encoding/jsonvalue"
 )
 
 // Ids may be texts, such as u247 or SKU-12. Either the schema lists them, and the position is the
@@ -106,7 +106,7 @@ func (s *Schema) numbered(c *Column, v *Values, unseen Unseen) (*Values, error) 
 	}
 	of, out := &s.Columns[s.column(c.Of)], &Values{}
 	for k := range v.Len() {
-		if v.Mixed != nil && exact.Rounded(v.Mixed[k]) || v.Numbers != nil && exact.Large(v.Numbers[k]) {
+		if v.Mixed != nil && jsonvalue.Rounded(v.Mixed[k]) || v.Numbers != nil && jsonvalue.Large(v.Numbers[k]) {
 			return nil, fmt.Errorf("row %d: input %s: an id %w", k+1, c.Name, errRounded)
 		}
 		names, err := v.names(k, of)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/unmatched"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/classic"
 	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
@@ -40,7 +40,7 @@ type Result struct {
 	Removed string             // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
 	Gaps    map[string]float32 // as for data.WithGaps
 
-	Unmatched []unmatched.Categories
+	Unmatched []modelimport.UnmatchedCategories
 
 	ending *interval                // of a network's outputs
 	codes  map[string][]data.Spread // of the layers that give categories' codes

@@ -3,7 +3,7 @@ package importer
 import (
 	"fmt"
 
-	"choir.example/internal/untested"
+	"choir.example/internal/modelimport"
 	"choir.example/model/internal/classic"
 	"choir.example/model/internal/onnxfile"
 )
@@ -17,7 +17,7 @@ func Untested(g *onnxfile.Graph) (warnings []string) {
 	check := func(format string, version, newest int64) {
 		if version > newest {
 			warnings = append(warnings,
-				untested.Version(format, fmt.Sprint(version), fmt.Sprint("up to ", newest)))
+				modelimport.VersionWarnings(format, fmt.Sprint(version), fmt.Sprint("up to ", newest)))
 		}
 	}
 	check("ONNX IR version", g.IRVersion, newestIR)

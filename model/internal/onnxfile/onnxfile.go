@@ -11,7 +11,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"choir.example/internal/untested"
+	"choir.example/internal/modelimport"
 )
 
 const (
@@ -37,7 +37,7 @@ type Graph struct {
 	Nodes     []Node             // in the file's order, without Constant nodes
 	Constants map[string]*Tensor // initialisers, and the outputs of Constant nodes
 
-	UnknownFields untested.Keys // that the file has, and the known onnx.proto lacks
+	UnknownFields modelimport.UnknownKeys // that the file has, and the known onnx.proto lacks
 }
 
 // A Value is an input or an output of a graph.
@@ -59,7 +59,7 @@ type reader struct {
 	room     int64            // bytes that external data may still take
 	listRoom int              // integers and strings that may still be read
 	taken    map[string]int64 // bytes read from each file of external data
-	unknown  untested.Keys
+	unknown  modelimport.UnknownKeys
 }
 
 func (r *reader) fail(err error) {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/internal/mend"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
@@ -83,7 +82,7 @@ func openResults(dir string, box *seal.Box, log *slog.Logger) *results {
 			"file", w.file.Path, "error", err)
 		w.byModel = map[string]savedResult{}
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			mend.Note(dir, resultsFile, "removed; the node measures its models again")
+			sealedfile.RecordRepair(dir, resultsFile, "removed; the node measures its models again")
 		}
 	}
 	return w

@@ -16,7 +16,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/dp"
@@ -32,8 +32,8 @@ type Ledger struct {
 	// Answered returns those of them that are queries. It may be nil.
 	Answered func() []string
 
-	file     mend.File
-	estate   mend.File // see estateFile
+	file     sealedfile.Mirrored
+	estate   sealedfile.Mirrored // see estateFile
 	write    func(state any) error
 	changing sync.Mutex // held from reading the state until the next one is saved
 	mu       sync.Mutex // guards state

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/mend"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/dp"
@@ -20,10 +19,10 @@ const estateFile = "estate"
 // OpenLedger reads the ledger, or its spare. If both are lost, the ledger pays for nothing: a new
 // one would give the budget back. Call HoldIfLost next.
 func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
-	l := &Ledger{file: mend.In(dir, ledgerFile, box), estate: mend.In(dir, estateFile, box)}
+	l := &Ledger{file: sealedfile.MirroredIn(dir, ledgerFile, box), estate: sealedfile.MirroredIn(dir, estateFile, box)}
 	l.write = l.file.WriteJSON
 	err := l.file.ReadJSON(&l.state)
-	if errors.Is(err, mend.ErrLost) || !l.file.Exists() && l.estate.Exists() {
+	if errors.Is(err, sealedfile.ErrLost) || !l.file.Exists() && l.estate.Exists() {
 		l.state.Estate.Holds, err = []Hold{{Lost: true}}, nil
 	} else if err == nil {
 		l.mendEstate()
@@ -38,7 +37,7 @@ func OpenLedger(dir string, box *seal.Box) (*Ledger, error) {
 func (l *Ledger) mendEstate() {
 	_, sound, err := l.estate.Read()
 	if !sound && l.saveEstate(l.state) == nil && err != nil {
-		mend.Note(l.estate.Dir, estateFile, "made again from the ledger")
+		sealedfile.RecordRepair(l.estate.Dir, estateFile, "made again from the ledger")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/fedtest"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -59,7 +59,7 @@ func TestLostLedgerKeepsRestoresAndRetirement(t *testing.T) {
 		}, "count as spent"},
 		"restored by an older program": {func(k *Succession, dir string) error {
 			defer openTestLedger(t, dir)
-			defer mend.In(dir, "estate", nil).Remove()
+			defer sealedfile.MirroredIn(dir, "estate", nil).Remove()
 			return restore(k, dir)
 		}, "count as spent"},
 	} {
@@ -77,7 +77,7 @@ func TestLostLedgerKeepsRestoresAndRetirement(t *testing.T) {
 			fedtest.Lose(t, dir, ledgerFile)
 			if removed {
 				_ = os.Remove(filepath.Join(dir, ledgerFile))
-				_ = os.Remove(filepath.Join(dir, mend.SpareDir, ledgerFile))
+				_ = os.Remove(filepath.Join(dir, sealedfile.SpareDir, ledgerFile))
 			}
 			open()
 			if err := k.TrustLog("n2"); err != nil {

@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/sealedfile"
 	"choir.example/model/data"
@@ -105,7 +104,7 @@ func Open(
 			"error", err)
 		w.jobs = nil
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			mend.Note(dir, file, "removed; the node compares its columns in the next round")
+			sealedfile.RecordRepair(dir, file, "removed; the node compares its columns in the next round")
 		}
 	}
 	return w

@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -85,7 +85,7 @@ var (
 	ownFiles = []string{"release-*", "personal-*.choir", "alone-*.choir", "kept", "catalogues",
 		"transfers", "spool", "carry", "masks", "columns", "live",
 		"worth", "last-token", "officers", "roster", "roots", "clock", "orders", "erasures", "heads",
-		"node.sock", ".new-*", mend.NotesDir}
+		"node.sock", ".new-*", sealedfile.RepairsDir}
 
 	// The ledger and the journal say what the rows have spent, so they stay as long as the rows.
 	rowKeys = []string{"keys/data.key", "keys/unseal.key", "keys/*.key.former", "store.keys*",
@@ -114,7 +114,7 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 	if err != nil {
 		return n, err
 	}
-	for _, name := range []string{"keys", "trainer", mend.SpareDir} {
+	for _, name := range []string{"keys", "trainer", sealedfile.SpareDir} {
 		_ = syscall.Rmdir(filepath.Join(dir, name)) // only if it is empty
 	}
 	n.Finished = true
@@ -124,7 +124,7 @@ func FinishLeaving(ctx context.Context, dir string) (*Note, error) {
 func destroyAll(dir string, patterns []string, destroy func(path string) error) (failed error) {
 	for _, pattern := range patterns {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
-		spares, _ := fs.Glob(os.DirFS(dir), mend.SpareDir+"/"+pattern)
+		spares, _ := fs.Glob(os.DirFS(dir), sealedfile.SpareDir+"/"+pattern)
 		for _, name := range append(spares, names...) {
 			failed = errors.Join(failed, destroy(filepath.Join(dir, name)))
 		}

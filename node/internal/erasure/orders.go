@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 )
 
 // ordersFile is the name of the state in the node's directory.
@@ -81,10 +81,10 @@ func (b *pendingOrders) schedule(cfg Config, now time.Duration) map[uint64]time.
 
 // load starts empty if the file is lost. The node's orders know which erasures waited, and it
 // fetches those again.
-func (b *pendingOrders) load(file mend.File) error {
+func (b *pendingOrders) load(file sealedfile.Mirrored) error {
 	err := file.ReadJSON(b)
-	if errors.Is(err, mend.ErrLost) {
-		mend.Note(file.Dir, file.Name, "the waiting erasures are fetched again, and wait anew")
+	if errors.Is(err, sealedfile.ErrLost) {
+		sealedfile.RecordRepair(file.Dir, file.Name, "the waiting erasures are fetched again, and wait anew")
 		err = file.Remove()
 	}
 	if err != nil {
@@ -93,7 +93,7 @@ func (b *pendingOrders) load(file mend.File) error {
 	return nil
 }
 
-func (b *pendingOrders) save(file mend.File) error {
+func (b *pendingOrders) save(file sealedfile.Mirrored) error {
 	if err := file.WriteJSON(b); err != nil {
 		return fmt.Errorf("save the pending erasures: %w", err)
 	}

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
-	"choir.example/internal/mend"
 	"choir.example/internal/rpc/ownerid"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/store"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -67,7 +67,7 @@ type Queue struct {
 	// Incomplete says that orders may have been lost. Until Complete, all hidden rows stay hidden.
 	Incomplete atomic.Bool
 
-	file mend.File
+	file sealedfile.Mirrored
 	wake chan struct{} // buffers one signal
 
 	hiding sync.Mutex // held while the tables are told whom to hide
@@ -83,7 +83,7 @@ type Queue struct {
 // Open reads the orders that the node has taken before.
 func (q *Queue) Open(dir string, box *seal.Box) error {
 	q.Config = Config{cmp.Or(q.Config.Delay, 3*day), cmp.Or(q.Config.PerDay, 100)}
-	q.file, q.wake = mend.In(dir, ordersFile, box), make(chan struct{}, 1)
+	q.file, q.wake = sealedfile.MirroredIn(dir, ordersFile, box), make(chan struct{}, 1)
 	return q.state.load(q.file)
 }
 

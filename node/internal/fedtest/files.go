@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 )
@@ -36,7 +36,7 @@ func Box(t testing.TB, dir string) *seal.Box {
 func Lose(t testing.TB, dir, name string) {
 	t.Helper()
 	Flip(t, filepath.Join(dir, name))
-	spare := filepath.Join(dir, mend.SpareDir, name)
+	spare := filepath.Join(dir, sealedfile.SpareDir, name)
 	if _, err := os.Stat(spare); err == nil {
 		Flip(t, spare)
 	}

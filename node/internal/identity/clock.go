@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -36,9 +36,9 @@ func IsNear(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 // another, or it precedes something that the node has verified. The node never sets the machine's
 // clock.
 type Clock struct {
-	now     func() time.Time // the machine's
-	doubted atomic.Bool      // the coordinators should be asked
-	file    mend.File        // keeps the last borrowed time
+	now     func() time.Time    // the machine's
+	doubted atomic.Bool         // the coordinators should be asked
+	file    sealedfile.Mirrored // keeps the last borrowed time
 
 	mu sync.Mutex // guards the fields below
 	// the latest of: the program's build, the node's and its roster's certificates,
@@ -62,7 +62,7 @@ func newClock(now func() time.Time, floor time.Time) *Clock {
 
 // keepIn reads the last borrowed time from a directory, and saves later ones there.
 func (c *Clock) keepIn(dir string, box *seal.Box) error {
-	c.file = mend.In(dir, clockFile, box)
+	c.file = sealedfile.MirroredIn(dir, clockFile, box)
 	plain, ok, err := readReplaceable(c.file,
 		"removed; the node asks for the time when it doubts its own")
 	if err != nil {

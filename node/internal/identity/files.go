@@ -4,16 +4,16 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 )
 
 // readReplaceable reads a file that gives nothing away if it is forgotten. It removes a lost one,
 // with a note of what happens then.
-func readReplaceable(f mend.File, then string) (plain []byte, found bool, err error) {
+func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bool, err error) {
 	plain, found, err = f.Read()
-	if errors.Is(err, mend.ErrLost) {
-		mend.Note(f.Dir, f.Name, then)
+	if errors.Is(err, sealedfile.ErrLost) {
+		sealedfile.RecordRepair(f.Dir, f.Name, then)
 		err = f.Remove()
 	}
 	if err != nil {
@@ -24,9 +24,9 @@ func readReplaceable(f mend.File, then string) (plain []byte, found bool, err er
 
 // readPin reads a file that says whom the node trusts. A lost one stays as it is, so that the node
 // knows of the loss at its next start, too.
-func readPin(f mend.File) (plain []byte, found bool, lost, err error) {
+func readPin(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
-	if errors.Is(err, mend.ErrLost) {
+	if errors.Is(err, sealedfile.ErrLost) {
 		return nil, false, err, nil
 	}
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -40,7 +40,7 @@ type Identity struct {
 const File = "identity"
 
 // Exists reports whether a directory may have an identity. It needs no key.
-func Exists(dir string) bool { return mend.File{Dir: dir, Name: File}.Exists() }
+func Exists(dir string) bool { return sealedfile.Mirrored{Dir: dir, Name: File}.Exists() }
 
 // Public returns the node's public key.
 func (id *Identity) Public() ed25519.PublicKey { return id.Key.Public().(ed25519.PublicKey) }
@@ -64,14 +64,14 @@ func (id *Identity) Save(dir string, box *seal.Box) error {
 	for _, a := range id.Addresses {
 		w.String(a)
 	}
-	return mend.In(dir, File, box).Write(w.Buf)
+	return sealedfile.MirroredIn(dir, File, box).Write(w.Buf)
 }
 
 // Load returns nil if there is no identity.
 func Load(dir string, box *seal.Box) (*Identity, error) {
-	b, found, err := mend.File{Dir: dir, Name: File, Box: box, Private: true}.Read()
+	b, found, err := sealedfile.Mirrored{Dir: dir, Name: File, Box: box, Private: true}.Read()
 	switch {
-	case errors.Is(err, mend.ErrLost):
+	case errors.Is(err, sealedfile.ErrLost):
 		return nil, fmt.Errorf("identity in %s: %w: it is damaged, or was sealed under other keys "+
 			"than those beside it; put back a copy of %s, or start again with an empty directory, "+
 			"another name and a new token, and restore a data backup", dir, seal.ErrSealed,

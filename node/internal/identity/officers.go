@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -20,7 +20,7 @@ const maxOfficers = 64
 // Officers are the fingerprints of the officers' keys, from the token at first and then from the
 // coordinators. It is not safe for concurrent use.
 type Officers struct {
-	file  mend.File
+	file  sealedfile.Mirrored
 	log   *slog.Logger
 	known bool // the node has received a list, even if empty
 	keys  [][]byte
@@ -28,7 +28,7 @@ type Officers struct {
 
 // OpenOfficers reads the saved keys.
 func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error) {
-	o := &Officers{file: mend.In(dir, officersFile, box), log: log}
+	o := &Officers{file: sealedfile.MirroredIn(dir, officersFile, box), log: log}
 	plain, found, err := readReplaceable(o.file,
 		"learnt again from the coordinators, so a change of officers meanwhile went unnoticed")
 	if err != nil {
@@ -47,7 +47,7 @@ func OpenOfficers(dir string, box *seal.Box, log *slog.Logger) (*Officers, error
 
 // SaveOfficers saves the keys with which a node enrols.
 func SaveOfficers(dir string, box *seal.Box, keys [][]byte) error {
-	return mend.In(dir, officersFile, box).Write([]byte(joinKeys(keys, "\n")))
+	return sealedfile.MirroredIn(dir, officersFile, box).Write([]byte(joinKeys(keys, "\n")))
 }
 
 // Update saves the keys that a coordinator names, and warns if they have changed.

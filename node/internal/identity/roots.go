@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -19,7 +19,7 @@ const rootsFile = "roots"
 // several rotations at once. Only the newest root is trusted: the key of an older one cannot lead
 // the node back.
 type Roots struct {
-	file mend.File
+	file sealedfile.Mirrored
 	log  *slog.Logger
 
 	mu    sync.Mutex // guards the fields below
@@ -31,7 +31,7 @@ type Roots struct {
 func openRoots(
 	dir string, enrolled *x509.Certificate, box *seal.Box, log *slog.Logger,
 ) (*Roots, error) {
-	b := &Roots{file: mend.In(dir, rootsFile, box), log: log,
+	b := &Roots{file: sealedfile.MirroredIn(dir, rootsFile, box), log: log,
 		roots: seal.LineageFrom(enrolled)}
 	plain, ok, lost, err := readPin(b.file)
 	if err != nil || !ok {
@@ -111,7 +111,7 @@ func (b *Roots) Regain(roots seal.Lineage) error {
 		return err
 	}
 	b.roots, b.lost = roots, nil
-	mend.Note(b.file.Dir, rootsFile, "learnt again with a new token")
+	sealedfile.RecordRepair(b.file.Dir, rootsFile, "learnt again with a new token")
 	return nil
 }
 

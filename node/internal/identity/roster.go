@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -22,7 +22,7 @@ var ErrNotListed = errors.New("its key is not in the list of coordinators")
 // node refuses all other coordinators, even if the root certified them. Before the first roster it
 // accepts every coordinator with a certificate. A nil Roster has no roster.
 type Roster struct {
-	file mend.File
+	file sealedfile.Mirrored
 
 	SawUnlisted atomic.Bool // a coordinator outside the roster was refused
 	SawNewKey   atomic.Bool // one was refused for the first time
@@ -34,7 +34,7 @@ type Roster struct {
 }
 
 func openRoster(dir string, box *seal.Box) (*Roster, error) {
-	b := &Roster{file: mend.In(dir, rosterFile, box)}
+	b := &Roster{file: sealedfile.MirroredIn(dir, rosterFile, box)}
 	plain, ok, lost, err := readPin(b.file)
 	if err != nil || !ok {
 		b.lost = lost
@@ -124,7 +124,7 @@ func (b *Roster) Regain(next audit.Roster) error {
 		return err
 	}
 	b.current, b.lost = &next, nil
-	mend.Note(b.file.Dir, rosterFile, "learnt again with a new token")
+	sealedfile.RecordRepair(b.file.Dir, rosterFile, "learnt again with a new token")
 	return nil
 }
 

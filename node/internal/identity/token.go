@@ -3,7 +3,7 @@ package identity
 import (
 	"fmt"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -11,7 +11,7 @@ const tokenFile = "last-token"
 
 // LoadToken returns the last token that the owner gave, or an empty one.
 func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
-	file := mend.In(dir, tokenFile, box)
+	file := sealedfile.MirroredIn(dir, tokenFile, box)
 	text, ok, err := readReplaceable(file, "removed; the node needs no token while it is a member")
 	if err != nil || !ok {
 		return &seal.Token{}, err
@@ -25,5 +25,5 @@ func LoadToken(dir string, box *seal.Box) (*seal.Token, error) {
 
 // SaveToken keeps a token for LoadToken.
 func SaveToken(dir string, box *seal.Box, token *seal.Token) error {
-	return mend.In(dir, tokenFile, box).Write([]byte(token.String()))
+	return sealedfile.MirroredIn(dir, tokenFile, box).Write([]byte(token.String()))
 }

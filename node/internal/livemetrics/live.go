@@ -20,7 +20,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/sealedfile"
@@ -84,7 +83,7 @@ func Open(dir string, box *seal.Box, deps Deps) *Watch {
 		w.Log.Warn("the live quality of earlier days is lost", "file", w.file.Path, "error", err)
 		w.byModel = map[string]history{}
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			mend.Note(dir, file, "removed; the node measures live quality from today on")
+			sealedfile.RecordRepair(dir, file, "removed; the node measures live quality from today on")
 		}
 	}
 	return w

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 )
 
 // hasSpare reports whether a record is kept twice. All are, but for prepared answers: those are
@@ -16,8 +16,8 @@ func (r *Records) hasSpare(path string) bool {
 	return r.durable && !strings.HasSuffix(path, answerFile)
 }
 
-func (r *Records) withSpare(path string) mend.File {
-	return mend.In(filepath.Dir(r.dir), filepath.Join(Dir, filepath.Base(path)), r.box)
+func (r *Records) withSpare(path string) sealedfile.Mirrored {
+	return sealedfile.MirroredIn(filepath.Dir(r.dir), filepath.Join(Dir, filepath.Base(path)), r.box)
 }
 
 func (r *Records) saveWithSpare(path string, body []byte) error {
@@ -31,11 +31,11 @@ func (r *Records) loadWithSpare(path string) ([]byte, error) {
 	defer r.keeping.Unlock()
 	file := r.withSpare(path)
 	body, _, err := file.Read()
-	if errors.Is(err, mend.ErrLost) && filepath.Base(path) == weightsFile {
-		mend.Note(file.Dir, file.Name, "removed; the node rounds its public weights anew")
+	if errors.Is(err, sealedfile.ErrLost) && filepath.Base(path) == weightsFile {
+		sealedfile.RecordRepair(file.Dir, file.Name, "removed; the node rounds its public weights anew")
 		return nil, file.Remove()
 	}
-	if errors.Is(err, mend.ErrLost) {
+	if errors.Is(err, sealedfile.ErrLost) {
 		r.lost.CompareAndSwap(nil, new(fmt.Errorf("%w, so the node declines that masked job; have an "+
 			"operator stop the job for good, then stop the node, remove %s, and start it", err,
 			file.Paths())))
@@ -45,7 +45,7 @@ func (r *Records) loadWithSpare(path string) ([]byte, error) {
 
 // mendAll reads each record that has a copy, which mends the other one.
 func (r *Records) mendAll() {
-	for _, dir := range []string{r.dir, filepath.Join(filepath.Dir(r.dir), mend.SpareDir, Dir)} {
+	for _, dir := range []string{r.dir, filepath.Join(filepath.Dir(r.dir), sealedfile.SpareDir, Dir)} {
 		entries, _ := os.ReadDir(dir) // a node without masked jobs has neither
 		for _, e := range entries {
 			if name := e.Name(); name[0] != '.' && r.hasSpare(name) {

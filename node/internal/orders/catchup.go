@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
 )
@@ -87,6 +87,6 @@ func (f *Follower) catchUp(ctx context.Context) {
 	if err := f.verified.save(); err != nil {
 		f.Log.Warn("the orders that were fetched again are not saved", "error", err)
 	} else if lost != nil {
-		mend.Note(f.verified.file.Dir, File, "fetched again from the coordinators")
+		sealedfile.RecordRepair(f.verified.file.Dir, File, "fetched again from the coordinators")
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 )
@@ -40,15 +40,15 @@ type entry struct {
 
 // verified is the orders that a node has verified, ascending.
 type verified struct {
-	file    mend.File
+	file    sealedfile.Mirrored
 	lost    error // neither copy of the file is sound, and entries may not be all
 	entries []*entry
 }
 
 func openVerified(dir string, box *seal.Box) (verified, error) {
-	b := verified{file: mend.In(dir, File, box)}
+	b := verified{file: sealedfile.MirroredIn(dir, File, box)}
 	err := b.file.ReadJSON(&b.entries)
-	if errors.Is(err, mend.ErrLost) {
+	if errors.Is(err, sealedfile.ErrLost) {
 		b.lost = err
 	} else if err != nil {
 		return b, fmt.Errorf("read orders: %w", err)

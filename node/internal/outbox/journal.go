@@ -14,8 +14,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/mechanism"
-	"choir.example/internal/mend"
 	"choir.example/internal/rpc"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -48,7 +48,7 @@ func openJournal(dir string) (*Journal, error) {
 		return nil, err
 	}
 	if damaged {
-		mend.Note(dir, journalFile, "its damaged lines were dropped")
+		sealedfile.RecordRepair(dir, journalFile, "its damaged lines were dropped")
 	}
 	if err := j.rewrite(); !store.IsDiskFull(err) {
 		return j, err

@@ -7,8 +7,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -102,7 +102,7 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 		return &h, payload, nil
 	}
 	o.deps.Log.Error("spooled update is damaged and is removed", "file", name, "error", err)
-	mend.Note(filepath.Dir(o.Spool.dir), "spool/"+name, "removed; its round may count without it")
+	sealedfile.RecordRepair(filepath.Dir(o.Spool.dir), "spool/"+name, "removed; its round may count without it")
 	return nil, nil, o.Spool.remove(name)
 }
 

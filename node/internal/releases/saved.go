@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"choir.example/internal/encoding/blob"
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/training"
@@ -166,7 +166,7 @@ func (f *Follower) loadRelease(path string) error {
 		return err
 	}
 	if len(file) < 40 || blob.ID(file[40:]) != [32]byte(file[8:40]) {
-		mend.Note(f.Dir, filepath.Base(path), "fetched again, as soon as a coordinator answers")
+		sealedfile.RecordRepair(f.Dir, filepath.Base(path), "fetched again, as soon as a coordinator answers")
 		return errors.New("it is damaged")
 	}
 	s, err := sizeOf(file[40:])

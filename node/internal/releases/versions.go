@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/sealedfile"
 )
 
 // The blob's id covers all of a saved release but its version. With a bit flipped there, the node
@@ -17,7 +17,7 @@ import (
 // spare: its eight bytes, the first eight of the id, and a CRC-32 of both.
 
 func (f *Follower) spareVersionPath(path string) string {
-	return filepath.Join(f.Dir, mend.SpareDir, filepath.Base(path)+".version")
+	return filepath.Join(f.Dir, sealedfile.SpareDir, filepath.Base(path)+".version")
 }
 
 func spareVersion(version uint64, id [32]byte) []byte {
@@ -44,7 +44,7 @@ func (f *Follower) MendVersions() {
 		case len(spare) < 8 || string(spare) != string(spareVersion(binary.BigEndian.Uint64(spare), id)):
 			f.keepVersion(path) // it was damaged, or of another release
 		case binary.BigEndian.Uint64(spare) != version && overwriteStart(path, spare[:8]) == nil:
-			mend.Note(f.Dir, name, "its version was restored from its spare")
+			sealedfile.RecordRepair(f.Dir, name, "its version was restored from its spare")
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/internal/mend"
 	"choir.example/internal/platform/shred"
 	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
@@ -208,7 +207,7 @@ func (c *StrategyState) write(name string, body []byte) error {
 func (c *StrategyState) read(name string) ([]byte, error) {
 	body, _, err := c.file(name).Read()
 	if errors.Is(err, seal.ErrSealed) && shred.File(c.file(name).Path) == nil {
-		mend.Note(filepath.Dir(c.dir), filepath.Join(filepath.Base(c.dir), name),
+		sealedfile.RecordRepair(filepath.Dir(c.dir), filepath.Join(filepath.Base(c.dir), name),
 			"removed; the node starts anew in that job")
 		return nil, nil
 	}

@@ -20,7 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -52,7 +52,7 @@ type Witness struct {
 	// Distrust returns the damage that makes Verify refuse a record, or nil. It may be nil itself.
 	Distrust func(audit.Record) *refusal.Error
 
-	file mend.File
+	file sealedfile.Mirrored
 	lost error                           // neither copy of the file is sound; set by Open
 	kept atomic.Pointer[audit.KeptHeads] // nil before the first head; the value does not change
 	turn chan struct{}                   // full while somebody may replace kept
@@ -62,12 +62,12 @@ type Witness struct {
 // Open reads the heads that the node has kept.
 func (w *Witness) Open(dir string) error {
 	w.turn, w.news = make(chan struct{}, 1), make(chan []byte, 1)
-	w.file = mend.File{Dir: dir, Name: File, Check: func(file []byte) error {
+	w.file = sealedfile.Mirrored{Dir: dir, Name: File, Check: func(file []byte) error {
 		_, err := audit.DecodeKeptHeads(file)
 		return err
 	}}
 	file, found, err := w.file.Read()
-	if errors.Is(err, mend.ErrLost) {
+	if errors.Is(err, sealedfile.ErrLost) {
 		w.lost, err = err, nil
 	}
 	if !found {

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -162,7 +162,7 @@ func TestHeadsMustExtendEachOther(t *testing.T) {
 	r.admit(r.tell("abXdefg"), errFork, 5, true)
 	r.admit(r.tell("abcdef"), nil, 6, true) // its own history goes on, and the evidence stays
 
-	if err := mend.In(r.dir, File, nil).Remove(); err != nil { // the owner's way out
+	if err := sealedfile.MirroredIn(r.dir, File, nil).Remove(); err != nil { // the owner's way out
 		t.Fatal(err)
 	}
 	r.restart()
@@ -302,7 +302,7 @@ func TestDamagedHeadsAreNamed(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.admit(r.tell("abc"), nil, 3, false)
-	for _, name := range []string{File, filepath.Join(mend.SpareDir, File)} {
+	for _, name := range []string{File, filepath.Join(sealedfile.SpareDir, File)} {
 		if err := os.Truncate(filepath.Join(r.dir, name), 50); err != nil {
 			t.Fatal(err)
 		}

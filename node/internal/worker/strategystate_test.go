@@ -12,7 +12,6 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/mend"
 	"choir.example/internal/sealedfile"
 	"choir.example/model"
 	"choir.example/node/internal/erasure"
@@ -218,7 +217,7 @@ func TestDamagedStrategyStateIsReported(t *testing.T) {
 	_, err = r.payload(t.Context(), training.NewTask(&choirv1.Task{
 		Key: r.key(2, 1), Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Job: r.job, Seed: 42, Model: r.model,
 	}), fedavg.Header{Cluster: "test", Job: "job", Round: 2, Attempt: 1, Node: "node-01"})
-	notes := mend.Notes(r.dir)
+	notes := sealedfile.Repairs(r.dir)
 	if err != nil || len(notes) != 1 || notes[0].File != "carry/6a6f62" {
 		t.Errorf("%v, notes %v; want a new start, and a note of it", err, notes)
 	}

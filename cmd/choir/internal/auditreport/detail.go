@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
 )
 
@@ -22,7 +22,7 @@ var errTooLong = errors.New("the page is too long; narrow the period, or use -o 
 type sheet struct{ b bytes.Buffer }
 
 func (s *sheet) Write(p []byte) (int, error) {
-	s.b.Write(plaintext.ShowBidi(p))
+	s.b.Write(format.ShowBidi(p))
 	if s.b.Len() > mostBytes {
 		return 0, errTooLong
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 
 	"golang.org/x/term"
 )
@@ -45,7 +45,7 @@ func PrintJSON(w io.Writer, v any) error {
 	if err := e.Encode(v); err != nil {
 		return err
 	}
-	_, err := w.Write(plaintext.EscapeBidi(b.Bytes()))
+	_, err := w.Write(format.EscapeBidi(b.Bytes()))
 	return err
 }
 
@@ -62,7 +62,7 @@ func NewTable(head ...string) *Table { return &Table{head: head} }
 func (t *Table) Add(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		if row[i] = string(plaintext.ShowBidi(fmt.Append(nil, c))); row[i] == "" {
+		if row[i] = string(format.ShowBidi(fmt.Append(nil, c))); row[i] == "" {
 			row[i] = "-"
 		}
 	}

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 )
 
 // PrintWarnings prints the warnings of a coordinator's reply.
 func PrintWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
-		fmt.Fprintln(w, "choir: warning:", plaintext.Line(warning))
+		fmt.Fprintln(w, "choir: warning:", format.OneLine(warning))
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 )
 
 // Status is MLflow's word for where a run stands.
@@ -146,7 +146,7 @@ func (r *Run) add(change func(*entries)) {
 }
 
 func (r *Run) warn(what, why string) {
-	fmt.Fprintf(r.talk, "warning: MLflow at %s %s: %s\n", r.url, what, plaintext.Line(why))
+	fmt.Fprintf(r.talk, "warning: MLflow at %s %s: %s\n", r.url, what, format.OneLine(why))
 }
 
 // deliver sends what waits, until it has tried twice after End.
@@ -230,7 +230,7 @@ func (r *Run) End(status Status) {
 	case r.dropped:
 		r.warn("lacks the later rounds of this run", "too many metrics had to wait")
 	default:
-		fmt.Fprintln(r.talk, "reported to MLflow:", plaintext.Line(r.page))
+		fmt.Fprintln(r.talk, "reported to MLflow:", format.OneLine(r.page))
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/original"
-	"choir.example/internal/boosterfile"
+	"choir.example/internal/modelimport"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -21,7 +21,7 @@ const probedBytes = 256 << 20
 // cannot be tried, counts as taken by position.
 func reading(path string, from model.ONNXSource, m *model.Model) original.Reading {
 	r := original.Reading{Codes: from.Codes, Converted: IsONNX(path),
-		XGBoost: boosterKind(path) == boosterfile.XGBoost}
+		XGBoost: boosterKind(path) == modelimport.XGBoost}
 	if m.Schema.Image != nil {
 		return r
 	}

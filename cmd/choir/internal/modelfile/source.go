@@ -15,9 +15,8 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/boosterfile"
+	"choir.example/internal/modelimport"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -26,20 +25,20 @@ import (
 func IsONNX(name string) bool { return strings.EqualFold(filepath.Ext(name), ".onnx") }
 
 // IsImported reports whether an argument names an ONNX file, or one of XGBoost or LightGBM.
-func IsImported(name string) bool { return IsONNX(name) || boosterKind(name) != boosterfile.Other }
+func IsImported(name string) bool { return IsONNX(name) || boosterKind(name) != modelimport.Other }
 
-func boosterKind(name string) boosterfile.Kind {
+func boosterKind(name string) modelimport.Kind {
 	info, err := os.Stat(name)
 	if err != nil || !info.Mode().IsRegular() { // a look would use up a pipe
-		return boosterfile.Other
+		return modelimport.Other
 	}
 	f, err := os.Open(name)
 	if err != nil {
-		return boosterfile.Other
+		return modelimport.Other
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, boosterfile.HeadBytes)) // an error recurs later
-	return boosterfile.KindOf(head)
+	head, _ := io.ReadAll(io.LimitReader(f, modelimport.HeadBytes)) // an error recurs later
+	return modelimport.KindOf(head)
 }
 
 // Source holds the flags that say which rows a model file is for. Each may be empty.
@@ -99,7 +98,7 @@ type table struct {
 	// how an imported model reads them; with answers, only its codes
 	reading original.Reading
 	// the categories that only the model has, or only the schema
-	unmatched []unmatched.Categories
+	unmatched []modelimport.UnmatchedCategories
 }
 
 // imported reads a graph for the schema that the flags name.
@@ -237,7 +236,7 @@ func readONNX(path string, from model.ONNXSource) (*model.Model, error) {
 // readAndMatch is readONNX, and also returns the categories that have no partner.
 func readAndMatch(
 	path string, from model.ONNXSource,
-) (*model.Model, []unmatched.Categories, error) {
+) (*model.Model, []modelimport.UnmatchedCategories, error) {
 	file, err := readAtMost(path, model.MaxONNX)
 	if err != nil {
 		return nil, nil, cli.FileError("model", err)
@@ -247,10 +246,10 @@ func readAndMatch(
 		return nil, nil, err
 	}
 	defer root.Close()
-	var found []unmatched.Categories
+	var found []modelimport.UnmatchedCategories
 	from.Dir = root.FS()
 	from.Unmatched = func(column string, onlyModel, onlySchema []string) {
-		found = append(found, unmatched.Categories{Column: column, Model: onlyModel, Schema: onlySchema})
+		found = append(found, modelimport.UnmatchedCategories{Column: column, Model: onlyModel, Schema: onlySchema})
 	}
 	m, err := model.ImportONNX(file, from)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/modelimport"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
-	"choir.example/internal/unmatched"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -30,7 +30,7 @@ type Answered struct {
 	// A single one is that of the second of two classes.
 	Answers [][]float32
 
-	Unmatched []unmatched.Categories
+	Unmatched []modelimport.UnmatchedCategories
 }
 
 // comparison holds both models' answers as numbers, or as probabilities. Of two classes it has the

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/written"
-	"choir.example/internal/format/jsontext"
+	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/model/task"
 )
 
@@ -36,7 +36,7 @@ func (j *jsonLines) Append(
 			b, keys = j.appendObject(b, row, outputs)
 		} else {
 			for i, cell := range fitted(row, len(j.header), layout.Separator) {
-				b = append(jsontext.Append(appendKey(b, j.header[i]), cell), ',')
+				b = append(jsonvalue.AppendString(appendKey(b, j.header[i]), cell), ',')
 			}
 		}
 		for i := range outputs {
@@ -50,7 +50,7 @@ func (j *jsonLines) Append(
 		if row.Error == "" {
 			answered++
 		} else {
-			b = append(jsontext.Append(appendKey(b, keys[len(outputs)]), row.Error), ',')
+			b = append(jsonvalue.AppendString(appendKey(b, keys[len(outputs)]), row.Error), ',')
 		}
 		b = append(b[:len(b)-1], '}', '\n')
 	}
@@ -83,7 +83,7 @@ func (j *jsonLines) appendObject(b []byte, row Row, outputs []task.Tensor) ([]by
 	}
 	text := strings.TrimSpace(strings.ToValidUTF8(row.Cells[0], "\ufffd"))
 	if row.Error != "" && (!strings.HasPrefix(text, "{") || !json.Valid([]byte(text))) {
-		return append(jsontext.Append(appendKey(b, "line"), text), ','), j.keys
+		return append(jsonvalue.AppendString(appendKey(b, "line"), text), ','), j.keys
 	}
 	if strings.ContainsAny(text, "\r\n") { // an element of an indented array
 		var line bytes.Buffer
@@ -120,11 +120,11 @@ func appendValues(b []byte, o *task.Tensor, row int) []byte {
 func appendValue(b []byte, o *task.Tensor, i int) []byte {
 	switch {
 	case len(o.Texts) > 0:
-		return jsontext.Append(b, o.Texts[i])
+		return jsonvalue.AppendString(b, o.Texts[i])
 	case len(o.Flags) > 0:
 		return strconv.AppendBool(b, o.Flags[i])
 	}
 	return appendNumber(b, o.Numbers[i])
 }
 
-func appendKey(b []byte, key string) []byte { return append(jsontext.Append(b, key), ':') }
+func appendKey(b []byte, key string) []byte { return append(jsonvalue.AppendString(b, key), ':') }

@@ -12,7 +12,6 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/rowfilter"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -191,7 +190,7 @@ func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
 
 // printError prints an error that does not end the command.
 func printError(t *cli.Terminal, err error) {
-	fmt.Fprintf(t.Err, "choir: error: %s\n", plaintext.ShowBidi([]byte(err.Error())))
+	fmt.Fprintf(t.Err, "choir: error: %s\n", format.ShowBidi([]byte(err.Error())))
 	if hinted, ok := errors.AsType[*cli.Hinted](err); ok {
 		fmt.Fprintf(t.Err, "hint: %s\n", hinted.Hint)
 	}

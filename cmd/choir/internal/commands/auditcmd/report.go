@@ -9,7 +9,6 @@ import (
 
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/format"
 )
 
@@ -74,7 +73,7 @@ func printSummary(w io.Writer, summary []auditreport.Finding) {
 		if f.Attention {
 			mark = "!"
 		}
-		fmt.Fprintf(w, "%s %-10s  %s\n", mark, f.Topic, plaintext.Line(f.Text))
+		fmt.Fprintf(w, "%s %-10s  %s\n", mark, f.Topic, format.OneLine(f.Text))
 	}
 	fmt.Fprintln(w)
 }

@@ -15,7 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
 	"choir.example/model"
@@ -70,7 +70,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	title := fmt.Sprintf("job %s, round %d", job, c.Round)
 	if terms := oversight.TermsOf(log.Records, job); terms != nil && terms.Question != "" {
 		shown["question"] = terms.Question
-		title += plaintext.Line(", a query of table " + terms.Table + ": " + terms.Question)
+		title += format.OneLine(", a query of table " + terms.Table + ": " + terms.Question)
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, shown)

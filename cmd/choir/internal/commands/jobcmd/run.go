@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"choir.example/internal/eval/review"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -102,7 +101,7 @@ func (v *runView) text() (lines []string) {
 			line = "its latest run " + is + " a trial"
 		}
 		if v.Why != "" {
-			line += ": " + string(plaintext.ShowBidi([]byte(v.Why)))
+			line += ": " + string(format.ShowBidi([]byte(v.Why)))
 		}
 		lines = append(lines, line)
 	}

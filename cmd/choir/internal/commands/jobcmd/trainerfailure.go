@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -26,9 +26,9 @@ func newTrainerFailures(s *choirv1.JobStatus) (all []trainerFailure) {
 // String marks each line, so that none passes for the command's own.
 func (f trainerFailure) String() string {
 	text := fmt.Sprintf("the trainer of %s failed in round %d, at %s; its last lines may hold rows:",
-		plaintext.Line(f.Node), f.Round, f.Time.Format(time.RFC3339))
+		format.OneLine(f.Node), f.Round, f.Time.Format(time.RFC3339))
 	for _, line := range f.Lines {
-		text += "\n  | " + plaintext.Line(line)
+		text += "\n  | " + format.OneLine(line)
 	}
 	return text
 }

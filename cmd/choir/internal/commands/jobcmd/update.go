@@ -11,7 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -128,7 +128,7 @@ func newUpdateView(u *choirv1.JobUpdate) *updateView {
 
 func (v *updateView) printChanges(out io.Writer) {
 	for _, c := range v.Changes {
-		fmt.Fprintf(out, "  %s\n", plaintext.Line(c.Key+": "+c.How))
+		fmt.Fprintf(out, "  %s\n", format.OneLine(c.Key+": "+c.How))
 	}
 }
 

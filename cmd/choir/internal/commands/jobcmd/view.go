@@ -6,7 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/schemafit"
@@ -131,7 +131,7 @@ func inBrackets(reason string) string {
 	if reason == "" {
 		return ""
 	}
-	return " (" + string(plaintext.ShowBidi([]byte(reason))) + ")"
+	return " (" + string(format.ShowBidi([]byte(reason))) + ")"
 }
 
 func (v *jobView) releaseText() string {

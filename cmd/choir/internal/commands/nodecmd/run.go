@@ -9,8 +9,8 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/mend"
 	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/sealedfile"
 	"choir.example/node"
 )
 
@@ -95,7 +95,7 @@ func (c *runCommand) notEnrolled(err error) error {
 func (c *runCommand) Enrol(ctx context.Context, cfg node.Config, deps node.Deps) error {
 	token, err := daemon.ReadToken(c.Join)
 	if err != nil {
-		if errors.Is(err, os.ErrNotExist) && mend.In(cfg.Dir, "identity", nil).Exists() {
+		if errors.Is(err, os.ErrNotExist) && sealedfile.MirroredIn(cfg.Dir, "identity", nil).Exists() {
 			return nil
 		}
 		return err

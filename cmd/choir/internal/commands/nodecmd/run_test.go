@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"choir.example/internal/mend"
+	"choir.example/internal/sealedfile"
 	"choir.example/node"
 )
 
 func TestASpareIdentityNeedsNoToken(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c, identity := &runCommand{}, mend.In(dir, "identity", nil)
+	c, identity := &runCommand{}, sealedfile.MirroredIn(dir, "identity", nil)
 	c.Join = filepath.Join(dir, "gone.token")
 	if c.Enrol(t.Context(), node.Config{Dir: dir}, node.Deps{}) == nil {
 		t.Error("a new node starts without a token")

@@ -13,7 +13,6 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/weight"
 	"choir.example/internal/present/format"
@@ -92,7 +91,7 @@ func (c *statusCommand) printNode(t *cli.Terminal, s *node.Status) error {
 		fmt.Fprintln(t.Out, strings.Join(texts.Lines(), "\n"))
 	}
 	for _, e := range s.Encoders {
-		fmt.Fprintln(t.Out, plaintext.Line(e.String()))
+		fmt.Fprintln(t.Out, format.OneLine(e.String()))
 	}
 	for _, f := range s.Fit {
 		fmt.Fprintln(t.Out, strings.Join(f.Lines(), "\n"))
@@ -222,7 +221,7 @@ func (c *statusCommand) printSent(t *cli.Terminal, s *node.Status) error {
 	}
 	for _, x := range shown {
 		if x.Question != "" {
-			fmt.Fprintf(t.Out, "%s asked about %s\n", x.Job, plaintext.Line(x.Question))
+			fmt.Fprintf(t.Out, "%s asked about %s\n", x.Job, format.OneLine(x.Question))
 		}
 	}
 	if slices.ContainsFunc(s.Sent, func(x node.Sent) bool { return x.Kind == "evaluate" }) {

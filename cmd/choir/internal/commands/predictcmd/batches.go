@@ -15,8 +15,8 @@ import (
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/written"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/predict/scoring"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
 
@@ -124,7 +124,7 @@ func (b *batcher) takeGood(line int, row data.Row) error {
 func (b *batcher) Take(bad *data.BadRow) error {
 	b.bad, b.firstBad = b.bad+1, cmp.Or(b.firstBad, error(bad))
 	if b.bad <= badNamed {
-		fmt.Fprintf(b.t.Err, "no answer: %s\n", plaintext.ShowBidi([]byte(bad.Error())))
+		fmt.Fprintf(b.t.Err, "no answer: %s\n", format.ShowBidi([]byte(bad.Error())))
 	}
 	var reasons []string
 	for _, f := range bad.Faults() {

@@ -13,10 +13,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/query"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -126,7 +126,7 @@ func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
 	}
 	if why != "" && why != w.said {
 		fmt.Fprintf(w.talk, "choir: the query %s\nchoir: if you do not wait, choir query --resume %s "+
-			"prints the answer later\n", plaintext.Line(why), w.name)
+			"prints the answer later\n", format.OneLine(why), w.name)
 	}
 	w.said = why
 	return false

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/query"
 	"choir.example/internal/present/format"
 	"choir.example/simulate/report"
@@ -38,10 +37,10 @@ func (c *Command) print(t *cli.Terminal, r *result) (err error) {
 	}
 	fmt.Fprintf(t.Err, "choir: %s answered %s\n", format.Count(r.Nodes, "node"), r.Name)
 	for _, s := range r.Silent {
-		fmt.Fprintf(t.Err, "choir: no answer from %s: %s\n", some(s.Nodes), plaintext.Line(s.Reason))
+		fmt.Fprintf(t.Err, "choir: no answer from %s: %s\n", some(s.Nodes), format.OneLine(s.Reason))
 	}
 	for _, note := range notes {
-		fmt.Fprintln(t.Err, "choir: note:", plaintext.Line(note))
+		fmt.Fprintln(t.Err, "choir: note:", format.OneLine(note))
 	}
 	return err
 }
@@ -223,13 +222,13 @@ func quantile(m query.Measured, percent float64) string {
 func printTable(w io.Writer, s sheet) error {
 	var head []string
 	for _, h := range s.head {
-		head = append(head, plaintext.Line(strings.ToUpper(h.join(" "))))
+		head = append(head, format.OneLine(strings.ToUpper(h.join(" "))))
 	}
 	table := cli.NewTable(head...)
 	for _, line := range s.lines {
 		var cells []any
 		for _, text := range line {
-			cells = append(cells, plaintext.Line(text))
+			cells = append(cells, format.OneLine(text))
 		}
 		table.Add(cells...)
 	}

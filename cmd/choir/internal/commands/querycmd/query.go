@@ -9,8 +9,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job/query"
+	"choir.example/internal/present/format"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -93,7 +93,7 @@ func refine(ctx context.Context, f *client.Federation, r *result, talk io.Writer
 			return nil, err
 		}
 		if err != nil {
-			fmt.Fprintln(talk, "choir: warning: no finer answer:", plaintext.Line(err.Error()))
+			fmt.Fprintln(talk, "choir: warning: no finer answer:", format.OneLine(err.Error()))
 			break
 		}
 		r = next

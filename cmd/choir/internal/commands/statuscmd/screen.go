@@ -9,7 +9,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	choirv1 "choir.example/proto/choir/v1"
@@ -51,7 +50,7 @@ func printScreen(w io.Writer, o *choirv1.Overview, confirmed, all bool) error {
 	if len(blind) > 0 {
 		fmt.Fprintf(&b, "\nNot seen:\n  %s\n", strings.Join(blind, "\n  "))
 	}
-	_, err := w.Write(plaintext.ShowBidi([]byte(b.String())))
+	_, err := w.Write(format.ShowBidi([]byte(b.String())))
 	return err
 }
 

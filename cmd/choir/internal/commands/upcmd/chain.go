@@ -15,8 +15,8 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/fedavg"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
@@ -151,7 +151,7 @@ func (ch *chain) say(format string, args ...any) { fmt.Fprintf(ch.t.Err, format+
 
 // warn prints an error that does not end the command.
 func (ch *chain) warn(err error) {
-	ch.say("choir: warning: %s", plaintext.ShowBidi([]byte(err.Error())))
+	ch.say("choir: warning: %s", format.ShowBidi([]byte(err.Error())))
 	if hint := hintOf(err); hint != "" {
 		ch.say("hint: %s", hint)
 	}

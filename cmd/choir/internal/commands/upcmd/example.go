@@ -17,7 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/localnode"
-	"choir.example/internal/format/plaintext"
+	"choir.example/internal/present/format"
 	"choir.example/model/data"
 	"choir.example/node"
 )
@@ -156,7 +156,7 @@ func (e *example) command(model string) string {
 	for _, in := range e.Inputs {
 		line += " " + cli.ShellWord(in.Name) + "=" + cli.ShellWord(fmt.Sprint(in.Data[0]))
 	}
-	return plaintext.Line(line)
+	return format.OneLine(line)
 }
 
 // answer returns the outputs in one line, each with its first few values.
@@ -176,5 +176,5 @@ func (e *example) answer() string {
 		}
 		parts = append(parts, part)
 	}
-	return plaintext.Line(strings.Join(parts, ", "))
+	return format.OneLine(strings.Join(parts, ", "))
 }

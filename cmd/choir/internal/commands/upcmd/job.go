@@ -18,7 +18,6 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
-	"choir.example/internal/format/plaintext"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
@@ -149,7 +148,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 			since = time.Now()
 			if time.Since(toldVectors) > tellAgain {
 				toldVectors = since
-				ch.say("job %s %s", name, plaintext.Line(s.Reason))
+				ch.say("job %s %s", name, format.OneLine(s.Reason))
 			}
 		case s.State == state.JobPaused || s.State == state.JobStopped,
 			s.Release == 0 && int(least) > len(ch.running())-leftOut(s) && s.Reason != "" && !failed,
@@ -234,7 +233,7 @@ func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.J
 		ch.say("job %s is updated for its next run:", to.Name)
 	}
 	for _, c := range reply.Update.GetChanges() {
-		ch.say("  %s", plaintext.Line(c.Key+": "+c.How))
+		ch.say("  %s", format.OneLine(c.Key+": "+c.How))
 	}
 	// The summary says what an update waits for.
 	if reply.Update.GetWaits() == "" && len(reply.Update.GetChanges()) > 0 && ch.beginsOnRequest() {
@@ -291,5 +290,5 @@ func standingOf(s *choirv1.JobStatus) string {
 	for _, n := range s.LeftOut[:min(len(s.LeftOut), view.MaxNamedNodes)] {
 		text += "; " + n.Node + " is left out: " + n.Reason
 	}
-	return plaintext.Line(text)
+	return format.OneLine(text)
 }

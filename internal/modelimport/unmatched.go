@@ -1,20 +1,18 @@
-// Package unmatched tells the commands which categories an import could not match between a model's
-// file and its schema.
-package unmatched
+package modelimport
 
 import (
 	"fmt"
 	"strings"
 )
 
-// Categories are those of a column that only one side has.
-type Categories struct {
+// UnmatchedCategories are those of a column that only one side has.
+type UnmatchedCategories struct {
 	Column        string
 	Model, Schema []string
 }
 
 // String names them, with the cure.
-func (c Categories) String() string {
+func (c UnmatchedCategories) String() string {
 	var parts []string
 	if c.Model != nil {
 		parts = append(parts, "only the model knows "+quoted(c.Model))

@@ -1,6 +1,4 @@
-// Package boosterfile knows the model files of XGBoost and LightGBM by their first bytes. Their
-// names say too little: an architecture may be JSON, too.
-package boosterfile
+package modelimport
 
 import "bytes"
 

@@ -1,14 +1,4 @@
-// Package mend lets a node survive damage to its small files.
-//
-// A File holds what a node must not forget, such as its privacy ledger. It is written twice, and
-// either copy mends the other. Whatever a node mends, it says so with Note.
-//
-//	f := mend.In(dir, "ledger", box)
-//	err := f.Write(plain)
-//	plain, found, err := f.Read() // errors.Is(err, mend.ErrLost) if no copy is sound
-//
-// The package never replaces a lost file: only the caller knows what is still safe without it.
-package mend
+package sealedfile
 
 import (
 	"bytes"
@@ -31,8 +21,8 @@ const SpareDir = "spare"
 // ErrLost says that a file existed, and that neither it nor its spare is sound.
 var ErrLost = errors.New("is damaged or missing, and has no sound spare")
 
-// File is a file with a spare copy. It need not exist. Calls for one file must not be concurrent.
-type File struct {
+// Mirrored is a file with a spare copy. It need not exist. Calls for one file must not be concurrent.
+type Mirrored struct {
 	Dir  string // the node's
 	Name string // a path in Dir; its last element is authenticated with the contents
 	Box  *seal.Box
@@ -42,19 +32,21 @@ type File struct {
 	Private bool
 }
 
-// In returns a sealed file. It has the format of package sealedfile.
-func In(dir, name string, box *seal.Box) File { return File{Dir: dir, Name: name, Box: box} }
+// MirroredIn returns a sealed file. It has the format of package sealedfile.
+func MirroredIn(dir, name string, box *seal.Box) Mirrored {
+	return Mirrored{Dir: dir, Name: name, Box: box}
+}
 
 // Path returns the path of the first copy.
-func (f File) Path() string { return filepath.Join(f.Dir, f.Name) }
+func (f Mirrored) Path() string { return filepath.Join(f.Dir, f.Name) }
 
-func (f File) sparePath() string { return filepath.Join(f.Dir, SpareDir, f.Name) }
+func (f Mirrored) sparePath() string { return filepath.Join(f.Dir, SpareDir, f.Name) }
 
 // Paths names both copies, for a message.
-func (f File) Paths() string { return f.Path() + " and " + f.sparePath() }
+func (f Mirrored) Paths() string { return f.Path() + " and " + f.sparePath() }
 
 // Exists reports whether there may be a copy, sound or not.
-func (f File) Exists() bool {
+func (f Mirrored) Exists() bool {
 	_, first := os.Stat(f.Path())
 	_, spare := os.Stat(f.sparePath())
 	return !errors.Is(first, fs.ErrNotExist) || !errors.Is(spare, fs.ErrNotExist)
@@ -67,7 +59,7 @@ type fileCopy struct {
 	err            error // no damage, such as a lack of permission
 }
 
-func (f File) readCopy(path string) (c fileCopy) {
+func (f Mirrored) readCopy(path string) (c fileCopy) {
 	read := os.ReadFile
 	if f.Private {
 		read = seal.ReadPrivate
@@ -87,16 +79,16 @@ func (f File) readCopy(path string) (c fileCopy) {
 	return c
 }
 
-func (f File) label() []byte { return []byte(filepath.Base(f.Name)) }
+func (f Mirrored) label() []byte { return []byte(filepath.Base(f.Name)) }
 
 // Read returns the contents, and whether the file exists. It mends a damaged or missing copy from
 // the other. Of two sound copies the first counts: older programs write only that one.
-func (f File) Read() (plain []byte, found bool, err error) {
+func (f Mirrored) Read() (plain []byte, found bool, err error) {
 	first, spare := f.readCopy(f.Path()), f.readCopy(f.sparePath())
 	switch {
 	case first.sound:
 		if spare.damaged {
-			Note(f.Dir, filepath.Join(SpareDir, f.Name), "copied again")
+			RecordRepair(f.Dir, filepath.Join(SpareDir, f.Name), "copied again")
 		}
 		if !bytes.Equal(first.stored, spare.stored) {
 			_ = f.writeSpare(first.stored) // the next Write reports a failure
@@ -104,7 +96,7 @@ func (f File) Read() (plain []byte, found bool, err error) {
 		return first.plain, true, nil
 	case first.err == nil && spare.sound:
 		if writeWithDir(f.Path(), spare.stored) == nil { // otherwise the spare goes on serving
-			Note(f.Dir, f.Name, "restored from its spare")
+			RecordRepair(f.Dir, f.Name, "restored from its spare")
 		}
 		return spare.plain, true, nil
 	}
@@ -115,7 +107,7 @@ func (f File) Read() (plain []byte, found bool, err error) {
 }
 
 // ReadJSON decodes the contents into v. It leaves v alone if the file does not exist.
-func (f File) ReadJSON(v any) error {
+func (f Mirrored) ReadJSON(v any) error {
 	plain, found, err := f.Read()
 	if !found {
 		return err
@@ -124,7 +116,7 @@ func (f File) ReadJSON(v any) error {
 }
 
 // Write replaces the contents durably. When it returns nil, no older copy is left.
-func (f File) Write(plain []byte) error {
+func (f Mirrored) Write(plain []byte) error {
 	if f.Box != nil {
 		plain = f.Box.Seal(f.label(), plain)
 	}
@@ -135,7 +127,7 @@ func (f File) Write(plain []byte) error {
 }
 
 // WriteJSON is Write for the JSON encoding of v.
-func (f File) WriteJSON(v any) error {
+func (f Mirrored) WriteJSON(v any) error {
 	plain, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -145,7 +137,7 @@ func (f File) WriteJSON(v any) error {
 
 // writeSpare removes a spare that it cannot write, as on a full disk: an old one would bring back
 // an old state.
-func (f File) writeSpare(stored []byte) error {
+func (f Mirrored) writeSpare(stored []byte) error {
 	if writeWithDir(f.sparePath(), stored) == nil {
 		return nil
 	}
@@ -153,10 +145,10 @@ func (f File) writeSpare(stored []byte) error {
 }
 
 // RemoveSpare durably removes the second copy.
-func (f File) RemoveSpare() error { return remove(f.sparePath()) }
+func (f Mirrored) RemoveSpare() error { return remove(f.sparePath()) }
 
 // Remove removes both copies.
-func (f File) Remove() error {
+func (f Mirrored) Remove() error {
 	if err := f.RemoveSpare(); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package mend
+package sealedfile
 
 import (
 	"crypto/rand"
@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/sealedfile"
 	"choir.example/privacy/seal"
 )
 
@@ -21,16 +20,16 @@ func must(t *testing.T, err error) {
 }
 
 // written returns a file that holds "one".
-func written(t *testing.T) File {
+func written(t *testing.T) Mirrored {
 	dir := t.TempDir()
 	box, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	must(t, err)
-	f := In(dir, "ledger", box)
+	f := MirroredIn(dir, "ledger", box)
 	must(t, f.Write([]byte("one")))
 	return f
 }
 
-func wantContents(t *testing.T, f File, want string) {
+func wantContents(t *testing.T, f Mirrored, want string) {
 	t.Helper()
 	if got, _, err := f.Read(); string(got) != want || err != nil {
 		t.Fatalf("got %q, %v; want %q", got, err, want)
@@ -45,7 +44,7 @@ func TestEitherCopyMendsTheOther(t *testing.T) {
 	}
 	must(t, os.Remove(f.Path()))
 	wantContents(t, f, "one")
-	if notes := Notes(f.Dir); len(notes) != 2 || notes[0].File != "ledger" ||
+	if notes := Repairs(f.Dir); len(notes) != 2 || notes[0].File != "ledger" ||
 		notes[0].How != "restored from its spare" || notes[1].File != "spare/ledger" {
 		t.Errorf("notes %v", notes)
 	}
@@ -54,11 +53,11 @@ func TestEitherCopyMendsTheOther(t *testing.T) {
 func TestNotesLastAMonth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		Note(dir, "old", "made again")
+		RecordRepair(dir, "old", "made again")
 		time.Sleep(29 * 24 * time.Hour)
-		Note(dir, "new", "made again")
+		RecordRepair(dir, "new", "made again")
 		time.Sleep(2 * 24 * time.Hour)
-		if notes := Notes(dir); len(notes) != 1 || notes[0].File != "new" {
+		if notes := Repairs(dir); len(notes) != 1 || notes[0].File != "new" {
 			t.Errorf("notes %v", notes)
 		}
 	})
@@ -79,7 +78,7 @@ func TestFileStaysLostUntilItIsRemoved(t *testing.T) {
 // An older program, or a crash, leaves the spare behind the file.
 func TestSpareFollowsTheFile(t *testing.T) {
 	f := written(t)
-	must(t, sealedfile.In(f.Dir, f.Name, f.Box).Write([]byte("two")))
+	must(t, In(f.Dir, f.Name, f.Box).Write([]byte("two")))
 	wantContents(t, f, "two")
 	must(t, os.Remove(f.Path()))
 	wantContents(t, f, "two")

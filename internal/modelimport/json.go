@@ -1,4 +1,4 @@
-package untested
+package modelimport
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ type Layout map[string]string
 
 // AddJSON adds the paths of the keys that the layout lacks. It stops at a syntax error, which is
 // for the file's reader to report.
-func (k *Keys) AddJSON(file []byte, layout Layout) {
+func (k *UnknownKeys) AddJSON(file []byte, layout Layout) {
 	w := walker{Decoder: json.NewDecoder(bytes.NewReader(file)), unknown: k,
 		known: map[string][]string{}}
 	for path, keys := range layout {
@@ -26,7 +26,7 @@ func (k *Keys) AddJSON(file []byte, layout Layout) {
 type walker struct {
 	*json.Decoder
 	known   map[string][]string
-	unknown *Keys
+	unknown *UnknownKeys
 	skipped json.RawMessage // reused for each value that is not checked
 }
 

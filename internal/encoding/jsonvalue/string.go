@@ -1,10 +1,9 @@
-// Package jsontext writes JSON strings for code that builds its answers in a buffer.
-package jsontext
+package jsonvalue
 
 import "encoding/json"
 
-// Append appends a JSON string. Plain ASCII costs no allocation.
-func Append(b []byte, text string) []byte {
+// AppendString appends a JSON string. Plain ASCII costs no allocation.
+func AppendString(b []byte, text string) []byte {
 	for i := range len(text) {
 		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
 			quoted, _ := json.Marshal(text) // a string always encodes

@@ -1,7 +1,8 @@
-// Package untested words the warnings about a model file of another program that has unknown keys,
-// or a version that choir was not tested with. A reader skips what it does not know, so such a file
-// may give other predictions without any error.
-package untested
+// Package modelimport has what the readers of other programs' model files share: the detection of
+// XGBoost and LightGBM files, and warnings about unknown keys, untested versions and unmatched
+// categories. A reader skips what it does not know, so such a file may give different predictions
+// without any error.
+package modelimport
 
 import (
 	"fmt"
@@ -12,14 +13,14 @@ import (
 // maxKeys is the number of keys that a warning names.
 const maxKeys = 8
 
-// Keys collects the unknown keys of a file. The zero value has none.
-type Keys struct {
+// UnknownKeys collects the unknown keys of a file. The zero value has none.
+type UnknownKeys struct {
 	names []string
 	more  bool
 }
 
 // Add notes a key, once.
-func (k *Keys) Add(name string) {
+func (k *UnknownKeys) Add(name string) {
 	switch {
 	case slices.Contains(k.names, name):
 	case len(k.names) < maxKeys:
@@ -31,7 +32,7 @@ func (k *Keys) Add(name string) {
 
 // Warnings returns one warning if there are keys. kind is the format's word for them, such as
 // "attributes".
-func (k *Keys) Warnings(kind string) []string {
+func (k *UnknownKeys) Warnings(kind string) []string {
 	if k.names == nil {
 		return nil
 	}
@@ -42,7 +43,7 @@ func (k *Keys) Warnings(kind string) []string {
 	return []string{fmt.Sprintf("unknown %s are ignored: %s", kind, list)}
 }
 
-// Version returns the warning for a version, which may come from the file, outside the tested ones.
-func Version(format, version, tested string) string {
+// VersionWarnings returns the warning for a version, which may come from the file, outside the tested ones.
+func VersionWarnings(format, version, tested string) string {
 	return fmt.Sprintf("%s %.30q is untested (tested: %s)", format, version, tested)
 }

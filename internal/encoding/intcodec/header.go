@@ -1,6 +1,7 @@
-// Package head writes and reads what every payload has after its version, with or without masks.
-// docs/internals/wire.md has the format.
-package head
+// Package intcodec has the parts of an integer-coded update that several packages read and write:
+// the header of a payload, packed integers, and the step sizes of the adaptive codec.
+// docs/internals/wire.md describes the formats.
+package intcodec
 
 import (
 	"math"
@@ -17,8 +18,8 @@ type Header struct {
 	Plan, Model  [32]byte
 }
 
-// Write writes a header and an update's weight.
-func Write(w *canon.Writer, h Header, weight int64) {
+// WriteHeader writes a header and an update's weight.
+func WriteHeader(w *canon.Writer, h Header, weight int64) {
 	w.String(h.Cluster)
 	w.String(h.Job)
 	w.Uint(h.Round)
@@ -29,8 +30,8 @@ func Write(w *canon.Writer, h Header, weight int64) {
 	w.Int(weight)
 }
 
-// Read reads what Write wrote.
-func Read(r *canon.Reader) (h Header, weight int64) {
+// ReadHeader reads what Write wrote.
+func ReadHeader(r *canon.Reader) (h Header, weight int64) {
 	h.Cluster, h.Job, h.Round = r.String(), r.String(), r.Uint()
 	attempt := r.Uint()
 	if attempt > math.MaxUint32 {

@@ -1,5 +1,4 @@
-// Package plaintext keeps users' texts from changing how a page reads.
-package plaintext
+package format
 
 import (
 	"bytes"
@@ -17,8 +16,8 @@ func ShowBidi(page []byte) []byte {
 	})
 }
 
-// Line spells out those characters too, and all that could end a line or control a terminal.
-func Line(text string) string {
+// OneLine spells out those characters too, and all that could end a line or control a terminal.
+func OneLine(text string) string {
 	return lineBreaking.ReplaceAllStringFunc(string(ShowBidi([]byte(text))), func(s string) string {
 		return fmt.Sprintf("[%U]", []rune(s)[0])
 	})

@@ -1,6 +1,7 @@
-// Package exact keeps the digits of large integers, such as 64-bit ids, among JSON values. A number
-// is a float64, except for an integer from 2^53 on, which is a json.Number.
-package exact
+// Package jsonvalue reads JSON values without rounding large integers, such as 64-bit ids, and
+// appends JSON strings to buffers. A number is a float64, except for an integer from 2^53 on, which
+// is a json.Number.
+package jsonvalue
 
 import (
 	"bytes"

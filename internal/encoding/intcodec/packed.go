@@ -1,6 +1,4 @@
-// Package packed reads integers that lie side by side at one width of whole bytes, in little-endian
-// two's complement, as package codec writes them. A vector may be read in any number of pieces.
-package packed
+package intcodec
 
 import (
 	"encoding/binary"
@@ -8,6 +6,9 @@ import (
 	"math"
 	"math/bits"
 )
+
+// Packed integers lie side by side at one width of whole bytes, in little-endian two's complement,
+// as package codec writes them. A vector may be read in any number of pieces.
 
 // Int is the type of integers that can be packed.
 type Int interface{ ~int32 | ~int64 }
