@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/catalogue"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
 )
@@ -44,7 +44,7 @@ type Architecture struct {
 	// With start they replace the release's, so [] trains all again
 	Frozen []string `json:"frozen,omitempty" yaml:"frozen"`
 
-	rows *data.Schema // that wide-deep reads, see For
+	rows *schemas.Schema // that wide-deep reads, see For
 }
 
 // WideDeepName names the architecture that reads numbers, categories, ids, texts and sequences
@@ -71,8 +71,8 @@ func (a Architecture) UsualOptimiser() (kind string, rate float64) {
 // architecture: text for a text column, next-item for a history, cnn for small images, strided for
 // an image column, otherwise a small perceptron. A job that names none of the three gets the model
 // of docs/reference/defaults.md.
-func DefaultArchitecture(s *data.Schema) Architecture {
-	if slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Image }) {
+func DefaultArchitecture(s *schemas.Schema) Architecture {
+	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Image }) {
 		return Architecture{Name: catalogue.Strided}
 	}
 	if s.Image != nil {
@@ -80,9 +80,9 @@ func DefaultArchitecture(s *data.Schema) Architecture {
 	}
 	if i, _ := s.IDColumn(); i >= 0 && len(s.Tables()) == 1 {
 		switch s.Columns[i].Kind {
-		case data.Text:
+		case schemas.Text:
 			return Architecture{Name: "text"}
-		case data.Sequence:
+		case schemas.Sequence:
 			return Architecture{Name: "next-item"}
 		}
 	}
@@ -91,11 +91,11 @@ func DefaultArchitecture(s *data.Schema) Architecture {
 
 // For returns the architecture with the loss that suits a schema's label, unless it names one.
 // Trees get their layer, and wide-deep its columns.
-func (a Architecture) For(s *data.Schema) Architecture {
+func (a Architecture) For(s *schemas.Schema) Architecture {
 	if a = a.withTrees(s); a.Name == WideDeepName {
 		a.rows = s
 	}
-	if a.Loss == "" && s != nil && s.LabelColumn().Kind == data.Numeric {
+	if a.Loss == "" && s != nil && s.LabelColumn().Kind == schemas.Numeric {
 		a.Loss = "squared"
 	}
 	return a
@@ -103,7 +103,7 @@ func (a Architecture) For(s *data.Schema) Architecture {
 
 // CheckColumns returns an error if a named architecture cannot read the schema's columns. It names
 // the column, and what would do.
-func (a Architecture) CheckColumns(s *data.Schema) error { return catalogue.CheckNamed(a.Name, s) }
+func (a Architecture) CheckColumns(s *schemas.Schema) error { return catalogue.CheckNamed(a.Name, s) }
 
 // Spec returns the architecture for examples of the input's shape, with a number of outputs. For
 // ids see Named.

@@ -1,8 +1,8 @@
 package model
 
-import "choir.example/model/internal/data"
+import "choir.example/internal/data/schemas"
 
 // UsualFor is an earlier name.
 //
 // Deprecated: Use [DefaultArchitecture].
-func UsualFor(s *data.Schema) Architecture { return DefaultArchitecture(s) }
+func UsualFor(s *schemas.Schema) Architecture { return DefaultArchitecture(s) }

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 )
 
@@ -18,7 +18,7 @@ func (m *Model) description() (string, error) {
 		return string(b), err
 	}
 	b, err := json.Marshal(metadata{m.Name, m.Variant, toFile(m.Network.Spec()),
-		data.WithoutGrowth(m.Schema).Encode(), m.Statistics.Encode(), m.Unseen, m.Thresholds})
+		schemas.WithoutGrowth(m.Schema).Encode(), m.Statistics.Encode(), m.Unseen, m.Thresholds})
 	return string(b), err
 }
 
@@ -76,11 +76,11 @@ func fromMetadata(text string) (*Model, error) {
 	if err := safetensors.StrictJSON([]byte(text), &meta); err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
-	schema, err := data.ParseSchema(meta.Schema)
+	schema, err := schemas.ParseSchema(meta.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}
-	t, err := data.DecodeStatistics(schema, meta.Statistics)
+	t, err := schemas.DecodeStatistics(schema, meta.Statistics)
 	if err != nil {
 		return nil, fmt.Errorf("metadata: %w", err)
 	}

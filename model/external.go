@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnx"
@@ -37,7 +37,7 @@ func (a Architecture) IsExternal() bool {
 // ReadExternal reads the safetensors file that an external architecture starts from. The model has
 // no schema yet; schema only decides the loss, and may be nil.
 func (a Architecture) ReadExternal(
-	h Head, input []int, outputs int, schema *data.Schema,
+	h Head, input []int, outputs int, schema *schemas.Schema,
 ) (*Model, error) {
 	if a.Layers != nil || a.Hidden != nil {
 		return nil, setting.Errorf("architecture", ": an external model has its layers in its trainer")

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/job/capability"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/external"
 )
 
@@ -16,7 +16,7 @@ import (
 type format interface {
 	predictor() *Predictor
 	native() (*Model, error)
-	carryOver(*data.Schema, *Network) (*Model, error)
+	carryOver(*schemas.Schema, *Network) (*Model, error)
 	encode() ([]byte, error)
 	externalFile() ([][]byte, error)
 	export() ([]byte, error)

@@ -3,7 +3,7 @@ package model
 import (
 	"reflect"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // CarryOver returns a recommender for a schema whose catalogue has grown, with what m has learnt
@@ -13,7 +13,7 @@ import (
 // Any model that choir trains gets a schema that differs from its own only in keys, owners and
 // ignored columns. CarryOver returns m itself if there is nothing to change, or the schemas differ
 // in anything else.
-func (m *Model) CarryOver(schema *data.Schema, network *Network) (*Model, error) {
+func (m *Model) CarryOver(schema *schemas.Schema, network *Network) (*Model, error) {
 	if schema == nil || m.Schema == nil || m.Params == nil {
 		return m, nil
 	}
@@ -21,14 +21,14 @@ func (m *Model) CarryOver(schema *data.Schema, network *Network) (*Model, error)
 }
 
 // carryOver changes nothing: only the trainer knows what its tensors mean.
-func (m trainerFormat) carryOver(*data.Schema, *Network) (*Model, error) { return m.Model, nil }
+func (m trainerFormat) carryOver(*schemas.Schema, *Network) (*Model, error) { return m.Model, nil }
 
-func (f ownFormat) carryOver(schema *data.Schema, network *Network) (*Model, error) {
+func (f ownFormat) carryOver(schema *schemas.Schema, network *Network) (*Model, error) {
 	m := f.Model
-	ids := data.Renumbering(schema, m.Schema)
-	if ids == nil && schema.Digest() != m.Schema.Digest() && data.SameInputs(schema, m.Schema) {
+	ids := schemas.Renumbering(schema, m.Schema)
+	if ids == nil && schema.Digest() != m.Schema.Digest() && schemas.SameInputs(schema, m.Schema) {
 		same := *m
-		statistics, err := data.DecodeStatistics(schema, m.Statistics.Encode())
+		statistics, err := schemas.DecodeStatistics(schema, m.Statistics.Encode())
 		same.Schema, same.Statistics = schema, statistics
 		return &same, err
 	}
@@ -44,7 +44,7 @@ func (f ownFormat) carryOver(schema *data.Schema, network *Network) (*Model, err
 		grown.Params, err = network.c.Inherit(m.Network.c, m.Params, ids)
 	}
 	if err == nil { // ids have no statistics
-		grown.Statistics, err = data.DecodeStatistics(schema, m.Statistics.Encode())
+		grown.Statistics, err = schemas.DecodeStatistics(schema, m.Statistics.Encode())
 	}
 	if err != nil {
 		return nil, err

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model/internal/catalogue"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
@@ -51,13 +51,13 @@ var recommenders = map[string]string{RecommendCounts: families.CountsKind,
 const keptNeighbours = 64
 
 // CheckLabel returns an error for settings that do not suit a kind of label.
-func (h Head) CheckLabel(kind data.Kind) error {
+func (h Head) CheckLabel(kind schemas.Kind) error {
 	switch {
-	case len(h.Quantiles) > 0 && kind != data.Numeric:
+	case len(h.Quantiles) > 0 && kind != schemas.Numeric:
 		return setting.Errorf("quantiles", " are for a numeric label")
-	case h.Recommend != "" && kind != data.ID:
+	case h.Recommend != "" && kind != schemas.ID:
 		return setting.Errorf("recommend", " is for a label of kind id with a history")
-	case h.Repeats && kind != data.ID:
+	case h.Repeats && kind != schemas.ID:
 		return setting.Errorf("repeats", " is for a label of kind id with a history")
 	case h.Init == InitBaseRate && kind == "":
 		return setting.Errorf("init", " is %s, which is for rows with a schema; leave init out", h.Init)
@@ -124,7 +124,7 @@ func (h Head) checkInit(spec Spec) error {
 
 // Initial returns the first parameters of a network whose Spec has this head. t are the statistics
 // of its rows; nil if it has no schema.
-func (h Head) Initial(n *Network, t *data.Statistics, seed uint64) []float32 {
+func (h Head) Initial(n *Network, t *schemas.Statistics, seed uint64) []float32 {
 	params := n.Initial(seed)
 	if net := n.c.Net; h.Init == InitBaseRate && t != nil && net != nil && net.CheckBaseRate() == nil {
 		net.StartAtBaseRate(params, t)

@@ -3,14 +3,14 @@ package model
 import (
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
-	"choir.example/model/internal/data"
 )
 
 func TestTheUsualNetworkForLargeImagesIsSmall(t *testing.T) {
 	for _, shape := range [][]int{{224, 224, 3}, {512, 512, 3}, {1024, 1024}, {2, 4000}} {
-		s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: shape,
-			Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+		s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: shape,
+			Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
 		s.Complete()
 		a := DefaultArchitecture(s)
 		spec, err := a.Spec(s.Input(), 1)

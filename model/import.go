@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/model/internal/boosters"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/importer"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/onnxfile"
@@ -21,10 +21,10 @@ const MaxONNX = onnxfile.MaxBytes
 // ONNXSource holds what an ONNX file does not say about its model.
 type ONNXSource struct {
 	// Schema describes the rows that the graph reads. Without it the model is a network alone.
-	Schema *data.Schema
+	Schema *schemas.Schema
 	// Rows of the schema give the model's statistics: the stand-ins for missing values that the
 	// model has no answer to, and the synthetic rows of self-tests and students.
-	Rows []data.Row
+	Rows []schemas.Row
 	// Positive is the graph's class that means true for a boolean label. Default: a word such as yes
 	// or 1, or else the second class.
 	Positive string
@@ -106,12 +106,12 @@ func (from ONNXSource) model(g *onnxfile.Graph) (*Model, error) {
 			from.Unmatched(u.Column, u.Model, u.Schema)
 		}
 	}
-	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), data.WithGaps(t, r.Gaps)
+	m.Name, m.Schema, m.Statistics = t.Schema().Name, t.Schema(), schemas.WithGaps(t, r.Gaps)
 	return m, m.check()
 }
 
 // statistics returns those of the rows, for the inputs that the graph reads.
-func (from ONNXSource) statistics(g *onnxfile.Graph) (*data.Statistics, error) {
+func (from ONNXSource) statistics(g *onnxfile.Graph) (*schemas.Statistics, error) {
 	if err := from.Schema.Validate(); err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (from ONNXSource) statistics(g *onnxfile.Graph) (*data.Statistics, error) {
 	if err != nil {
 		return nil, err
 	}
-	return data.NewStatistics(view, data.Collect(view, from.Rows))
+	return schemas.NewStatistics(view, schemas.Collect(view, from.Rows))
 }
 
 // imported returns the importer's result as a network alone.

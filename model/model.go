@@ -19,7 +19,7 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/config/setting"
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/flat"
 )
 
@@ -30,11 +30,11 @@ type Model struct {
 	Name string // name under which it is released, UTF-8
 	// float32 or student with Params; int8, pruned-int8 or student-int8 with Quantised
 	Variant    string
-	Network    *Network         // architecture, whose input is the schema's features
-	Schema     *data.Schema     // describes the rows that it predicts for
-	Statistics *data.Statistics // for the same schema, to standardise features
-	Params     []float32        // finite values, as many as the network's Size
-	Quantised  []Int8Tensor     // one for each of the network's Tensors
+	Network    *Network            // architecture, whose input is the schema's features
+	Schema     *schemas.Schema     // describes the rows that it predicts for
+	Statistics *schemas.Statistics // for the same schema, to standardise features
+	Params     []float32           // finite values, as many as the network's Size
+	Quantised  []Int8Tensor        // one for each of the network's Tensors
 	// what a node does with values that the schema does not know: UnseenRefuse, or empty to answer
 	// anyway
 	Unseen string
@@ -67,7 +67,7 @@ func (m *Model) Predictor() *Predictor { return m.format().predictor() }
 func (m *Model) Native() (*Model, error) { return m.format().native() }
 
 // Evaluate measures a classifier on rows of its schema. Package task measures any model.
-func (m *Model) Evaluate(rows []data.Row) Evaluation {
+func (m *Model) Evaluate(rows []schemas.Row) Evaluation {
 	x, y := m.Statistics.Matrix(rows)
 	return EvaluateClasses(m.Predictor(), m.Network.Outputs(), x, y)
 }
@@ -162,8 +162,8 @@ func (m *Model) checkShape() error {
 }
 
 // outputsFor is the number of outputs that the network needs for a schema's label.
-func (n *Network) outputsFor(s *data.Schema) int {
-	if n.HasWindow() && s.LabelColumn().Kind == data.Numeric {
+func (n *Network) outputsFor(s *schemas.Schema) int {
+	if n.HasWindow() && s.LabelColumn().Kind == schemas.Numeric {
 		return WindowOutputs
 	}
 	return s.Classes()

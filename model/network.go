@@ -3,8 +3,8 @@ package model
 import (
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
@@ -125,7 +125,7 @@ func (n *Network) BadID(x []float32) (at, rows int) {
 
 // CheckColumns returns an error if the network does not read the schema's columns as what they are:
 // ids by embeddings with a row for each, and everything else as numbers.
-func (n *Network) CheckColumns(s *data.Schema) error {
+func (n *Network) CheckColumns(s *schemas.Schema) error {
 	if err := n.c.CheckTables(s); err != nil || n.c.Net == nil {
 		return err
 	}

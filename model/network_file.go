@@ -3,7 +3,7 @@ package model
 import (
 	"fmt"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // EncodeNetwork returns an architecture and its parameters as a safetensors file, always the same
@@ -20,8 +20,8 @@ func EncodeInt8Network(network *Network, tensors []Int8Tensor) ([]byte, error) {
 
 // EncodeTrained returns the file of a model that was trained in one place. schema and stats are nil
 // if the examples are not rows.
-func EncodeTrained(network *Network, params []float32, schema *data.Schema,
-	stats *data.Statistics) ([]byte, error) {
+func EncodeTrained(network *Network, params []float32, schema *schemas.Schema,
+	stats *schemas.Statistics) ([]byte, error) {
 	m := Model{Network: network, Params: params}
 	if schema != nil && network.Outputs() == network.outputsFor(schema) {
 		m.Name, m.Variant, m.Schema, m.Statistics = schema.Name, "float32", schema, stats

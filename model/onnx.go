@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // ONNX returns the model as an ONNX file that needs no other file. Its inputs are the schema's
@@ -32,7 +32,7 @@ type ONNXOptions struct {
 
 // ONNXWith is ONNX with options.
 func (m *Model) ONNXWith(o ONNXOptions) ([]byte, error) {
-	if err := data.WithoutEncoder(m.Schema, "an ONNX file"); err != nil {
+	if err := schemas.WithoutEncoder(m.Schema, "an ONNX file"); err != nil {
 		return nil, err
 	}
 	return m.format().onnx(o)

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/onnx"
 	"choir.example/model/internal/onnxfile"
 )
@@ -76,8 +76,8 @@ func (m Model) checkExport(g *onnxfile.Graph) (err error) {
 
 // optionsOf returns the options with which the model was exported as g.
 func (m Model) optionsOf(g *onnxfile.Graph) ONNXOptions {
-	floatForBoolean := func(c data.Column) bool {
-		return c.Kind == data.Boolean && slices.ContainsFunc(g.Inputs, func(in onnxfile.Value) bool {
+	floatForBoolean := func(c schemas.Column) bool {
+		return c.Kind == schemas.Boolean && slices.ContainsFunc(g.Inputs, func(in onnxfile.Value) bool {
 			return in.Name == c.Name && in.Type.IsFloat()
 		})
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"choir.example/internal/config/setting"
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/families"
 )
 
@@ -19,7 +19,7 @@ func (a Architecture) named() LayerSpec {
 }
 
 // withTrees replaces the name trees by their layer for a schema. It leaves what checkTrees refuses.
-func (a Architecture) withTrees(s *data.Schema) Architecture {
+func (a Architecture) withTrees(s *schemas.Schema) Architecture {
 	if a.Name != TreesName || a.Layers != nil || a.Hidden != nil || s == nil || s.Bins() == nil ||
 		families.CheckTrees(a.named()) != nil {
 		return a

@@ -3,19 +3,19 @@ package csource
 import (
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // answerMembers declares the outputs, with the names that a node gives them.
 func answerMembers(m *model.Model) string {
 	switch label := m.Schema.LabelColumn(); {
-	case label.Kind == data.Category:
+	case label.Kind == schemas.Category:
 		return fmt.Sprintf("  int label; /* the likeliest class, from 0; -1 if the model is unsure */\n"+
 			"  double probabilities[%d]; /* %s */\n", len(label.Categories), listed(label.Categories))
 	case m.Network.HasWindow():
 		return "  double value;\n  double window[2]; /* prediction interval */\n"
-	case label.Kind == data.Numeric:
+	case label.Kind == schemas.Numeric:
 		return "  double value;\n"
 	case m.Alert > 0:
 		return fmt.Sprintf("  double probability;\n"+
@@ -28,13 +28,13 @@ func answerMembers(m *model.Model) string {
 func (p *program) answer(m *model.Model, y vector) {
 	p.do("if ($any_nan(%s, %d)) return $not_finite;", y.name, y.len)
 	switch label := m.Schema.LabelColumn(); label.Kind {
-	case data.Category:
+	case schemas.Category:
 		p.do("answer->label = $softmax(answer->probabilities, %s, %d, %s);", y.name, y.len,
 			p.double(m.Unsure))
 		p.do("if (answer->probabilities[0] != answer->probabilities[0]) return $not_finite;")
 		fmt.Fprintf(&p.functions, "const char *$label(int label) {\n"+
 			"  return $word(%s, %d, label);\n}\n\n", p.words(label.Categories), y.len)
-	case data.Numeric:
+	case schemas.Numeric:
 		p.value(m, y)
 	default:
 		p.do("answer->probability = $sigmoid(%s[0]);", y.name)
@@ -47,7 +47,7 @@ func (p *program) answer(m *model.Model, y vector) {
 
 // value converts a number and its window to the label's unit.
 func (p *program) value(m *model.Model, y vector) {
-	label := data.TargetOf(m.Schema)
+	label := schemas.TargetOf(m.Schema)
 	shift, scale := m.Statistics.TargetScale()
 	inUnit := func(output string) string {
 		x := fmt.Sprintf("(double)%s * %s + %s", output, p.double(scale), p.double(shift))

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 	"choir.example/model/predict"
 )
 
@@ -89,14 +89,14 @@ func rawValue(m *model.Model, f field, rng *rand.Rand) (value any, c string) {
 			c += fmt.Sprintf(`\%03o`, b)
 		}
 		return text, `"` + c + `"`
-	case f.Kind == data.Boolean:
+	case f.Kind == schemas.Boolean:
 		return x == 1, fmt.Sprint(x)
 	case odd == 1:
 		x = f.Max*7 + 2
 	case odd == 2:
 		x = f.Min - 1e3
-	case odd < 6 && data.PiecesOf(m.Statistics, f.index) != nil: // exactly at an edge
-		p := data.PiecesOf(m.Statistics, f.index)
+	case odd < 6 && schemas.PiecesOf(m.Statistics, f.index) != nil: // exactly at an edge
+		p := schemas.PiecesOf(m.Statistics, f.index)
 		x = p.Origin + float64(p.Edges[rng.IntN(len(p.Edges))])
 	}
 	return x, fmt.Sprintf("%x", x)
@@ -146,12 +146,12 @@ func checksum(text string) (sum float64) {
 func reporter(m *model.Model) string {
 	outputs := "put(a.probability);"
 	switch {
-	case m.Schema.LabelColumn().Kind == data.Category:
+	case m.Schema.LabelColumn().Kind == schemas.Category:
 		outputs = fmt.Sprintf("put(a.label); put(checksum($label(a.label)));\n"+
 			"for (int i = 0; i < %d; i++) put(a.probabilities[i]);", m.Schema.Classes())
 	case m.Network.HasWindow():
 		outputs = "put(a.value); put(a.window[0]); put(a.window[1]);"
-	case m.Schema.LabelColumn().Kind == data.Numeric:
+	case m.Schema.LabelColumn().Kind == schemas.Numeric:
 		outputs = "put(a.value);"
 	case m.Alert > 0:
 		outputs += "put(a.alert);"

@@ -15,8 +15,8 @@ import (
 	"fmt"
 	"regexp"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 )
 
@@ -43,7 +43,7 @@ func Generate(m *model.Model, prefix string) (Files, error) {
 }
 
 func generate(m *model.Model, prefix string) (Files, error) {
-	if err := data.WithoutEncoder(m.Schema, "a C file"); err != nil {
+	if err := schemas.WithoutEncoder(m.Schema, "a C file"); err != nil {
 		return Files{}, fmt.Errorf("%w; ONNX and web pages take such a student, but C takes no texts", err)
 	}
 	m, err := m.Native()
@@ -77,17 +77,17 @@ func unsupported(format string, args ...any) error {
 		"export to ONNX, or predict with a node", args...)
 }
 
-func checkTable(s *data.Schema) error {
+func checkTable(s *schemas.Schema) error {
 	switch {
 	case s == nil:
 		return unsupported("the model has no schema")
 	case s.Image != nil:
 		return unsupported("the model reads images")
-	case s.LabelColumn().Kind == data.ID:
+	case s.LabelColumn().Kind == schemas.ID:
 		return unsupported("the model is a recommender")
 	}
 	for _, f := range fieldsOf(s) {
-		if f.Kind == data.Text || f.Kind == data.Sequence {
+		if f.Kind == schemas.Text || f.Kind == schemas.Sequence {
 			return unsupported("column %.60q is a %s", f.Name, f.Kind)
 		}
 	}

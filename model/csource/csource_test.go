@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 func TestTextIsReproducible(t *testing.T) {
@@ -39,7 +39,7 @@ func TestModelsUseEachRoutine(t *testing.T) {
 
 func TestRefusalsNameTheCure(t *testing.T) {
 	good := newModel(schemaOf(boolean, plainColumns), "", perceptron)
-	with := func(s *data.Schema) *model.Model {
+	with := func(s *schemas.Schema) *model.Model {
 		m := *good
 		m.Schema = s
 		return &m
@@ -51,9 +51,9 @@ func TestRefusalsNameTheCure(t *testing.T) {
 	for want, m := range map[string]*model.Model{
 		"no schema":     with(nil),
 		"reads images":  with(image),
-		"a recommender": with(schemaOf(data.Column{Name: "y", Kind: data.ID}, plainColumns)),
-		"is a text":     with(schemaOf(boolean, []data.Column{{Name: "t", Kind: data.Text}})),
-		"is a sequence": with(schemaOf(boolean, []data.Column{{Name: "t", Kind: data.Sequence}})),
+		"a recommender": with(schemaOf(schemas.Column{Name: "y", Kind: schemas.ID}, plainColumns)),
+		"is a text":     with(schemaOf(boolean, []schemas.Column{{Name: "t", Kind: schemas.Text}})),
+		"is a sequence": with(schemaOf(boolean, []schemas.Column{{Name: "t", Kind: schemas.Sequence}})),
 		"embedding-bag": newModel(schemaOf(boolean, idColumns[:1]), "", bag),
 		"personal":      {External: &model.External{Personal: []string{"head"}}},
 	} {
@@ -67,7 +67,7 @@ func TestRefusalsNameTheCure(t *testing.T) {
 			t.Errorf("prefix %q is accepted", prefix)
 		}
 	}
-	narrow := schemaOf(boolean, []data.Column{{Name: "x", Kind: data.Numeric, Max: 1e-320}})
+	narrow := schemaOf(boolean, []schemas.Column{{Name: "x", Kind: schemas.Numeric, Max: 1e-320}})
 	if _, err := Generate(newModel(narrow, "", perceptron), ""); err == nil {
 		t.Error("an infinite scale is accepted")
 	}

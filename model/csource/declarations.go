@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 const header = `/* Model %s (%s), written by choir model export. Do not edit.
@@ -62,7 +62,7 @@ func declarations(m *model.Model, fields []field, stack int) string {
 		fmt.Fprintf(&members, "  %s%s; /* %s: %s */\n", ctype, f.member, quoted(f.Name), values)
 	}
 	more := ""
-	if m.Schema.LabelColumn().Kind == data.Category {
+	if m.Schema.LabelColumn().Kind == schemas.Category {
 		more = labelDeclaration
 	}
 	return fmt.Sprintf(header, quoted(m.Name), m.Variant, stack, &members, answerMembers(m), more)
@@ -75,9 +75,9 @@ func (f field) representation() (ctype, missing, values string) {
 		return "const char *", "0", "any id; NULL if missing"
 	case f.isText():
 		return "const char *", "0", listed(f.Categories) + "; NULL if missing"
-	case f.Kind == data.Boolean:
+	case f.Kind == schemas.Boolean:
 		return "int ", "-1", "0 or 1; -1 if missing"
-	case f.Kind == data.ID:
+	case f.Kind == schemas.ID:
 		return "long ", "-1", fmt.Sprintf("%.0f to %.0f; -1 if missing", f.Min, f.Max)
 	}
 	return "double ", "$nan()", fmt.Sprintf("%v to %v; NaN if missing", f.Min, f.Max)

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // features begins predict: it reads the struct as Schema.ReadInputs does, and computes features as
@@ -19,11 +19,11 @@ func (p *program) features(m *model.Model, fields []field) vector {
 	for _, f := range fields {
 		_, missing, _ := f.representation()
 		fmt.Fprintf(&p.functions, "  in->%s = %s;\n", f.member, missing)
-		to, width := fmt.Sprintf("%s + %d", x.name, at), data.WidthOf(m.Schema, f.Column)
+		to, width := fmt.Sprintf("%s + %d", x.name, at), schemas.WidthOf(m.Schema, f.Column)
 		switch f.Kind {
-		case data.Numeric:
+		case schemas.Numeric:
 			p.number(m.Statistics, f, to, x.zero[at:][:width])
-		case data.ID:
+		case schemas.ID:
 			p.do("$index(%s, %s, 0);", to, p.id(f))
 		default:
 			p.choice(m.Statistics, f, to)
@@ -50,21 +50,21 @@ func (f field) read(routine, more string) string {
 }
 
 // number writes the features of a numeric column, and marks those that are always zero.
-func (p *program) number(t *data.Statistics, f field, to string, zero []bool) {
+func (p *program) number(t *schemas.Statistics, f field, to string, zero []bool) {
 	value := f.read("number", ", "+p.doubles(f.Min, f.Max))
-	pieces := data.PiecesOf(t, f.index)
+	pieces := schemas.PiecesOf(t, f.index)
 	if pieces != nil && pieces.Origin != 0 {
 		value += " - " + p.double(pieces.Origin)
 	}
 	switch t.Schema().Inputs() {
-	case data.InputsStandard:
+	case schemas.InputsStandard:
 		if f.LongTail {
 			value = "$log1p(" + value + ")"
 		}
 		p.do("$standard(%s, %s, %s);", to, value, p.doubles(t.Standardisation(f.index)))
-	case data.InputsBins:
+	case schemas.InputsBins:
 		p.do("$bin(%s, %s, %s, %d);", to, value, p.floats(pieces.Edges), len(pieces.Edges))
-	case data.InputsPiecewise:
+	case schemas.InputsPiecewise:
 		ramps, flag := len(pieces.Slopes), len(zero)-1
 		for i := ramps; i < len(zero); i++ {
 			zero[i] = i < flag || pieces.Missing == 0
@@ -80,25 +80,25 @@ func (p *program) number(t *data.Statistics, f field, to string, zero []bool) {
 }
 
 // standIn returns the raw input for a missing value.
-func (p *program) standIn(t *data.Statistics, f field) string {
-	if v := data.MissingOf(t, f.index); !math.IsNaN(float64(v)) {
+func (p *program) standIn(t *schemas.Statistics, f field) string {
+	if v := schemas.MissingOf(t, f.index); !math.IsNaN(float64(v)) {
 		return p.float(v)
 	}
 	return "(float)$nan()"
 }
 
 // choice writes the features of a boolean or a category.
-func (p *program) choice(t *data.Statistics, f field, to string) {
+func (p *program) choice(t *schemas.Statistics, f field, to string) {
 	index := f.read("boolean", "")
-	if f.Kind == data.Category {
+	if f.Kind == schemas.Category {
 		index = p.listed(f)
 	}
 	switch s := t.Schema(); {
-	case data.IsRaw(s):
+	case schemas.IsRaw(s):
 		p.do("$index(%s, %s, %s);", to, index, p.standIn(t, f))
-	case s.Inputs() == data.InputsBins:
+	case s.Inputs() == schemas.InputsBins:
 		p.do("$index(%s, %s + 1, 0);", to, index)
-	case s.Inputs() == data.InputsStandard && f.Kind == data.Boolean:
+	case s.Inputs() == schemas.InputsStandard && f.Kind == schemas.Boolean:
 		p.do("$index(%s, %s, 0);", to, index)
 	default:
 		p.do("$one_hot(%s, %s);", to, index)

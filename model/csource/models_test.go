@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/nn"
 )
@@ -24,30 +24,30 @@ func must[T any](v T, err error) T {
 }
 
 var (
-	boolean = data.Column{Name: "y", Kind: data.Boolean}
-	classes = data.Column{Name: "y", Kind: data.Category, Categories: []string{"a", "b", "größer"}}
-	number  = data.Column{Name: "y", Kind: data.Numeric, Min: -5, Max: 20}
-	amount  = data.Column{Name: "y", Kind: data.Numeric, Max: 1e5, LongTail: true}
+	boolean = schemas.Column{Name: "y", Kind: schemas.Boolean}
+	classes = schemas.Column{Name: "y", Kind: schemas.Category, Categories: []string{"a", "b", "größer"}}
+	number  = schemas.Column{Name: "y", Kind: schemas.Numeric, Min: -5, Max: 20}
+	amount  = schemas.Column{Name: "y", Kind: schemas.Numeric, Max: 1e5, LongTail: true}
 
-	plainColumns = []data.Column{
-		{Name: "pages", Kind: data.Numeric, Min: -3, Max: 50, Required: true},
-		{Name: "price", Kind: data.Numeric, Max: 1e6, LongTail: true},
-		{Name: "stamp", Kind: data.Numeric, Min: 1.7e9, Max: 1.7e9 + 9}, // too fine for float32
-		{Name: "at", Kind: data.Time},
-		{Name: "new", Kind: data.Boolean},
-		{Name: "city", Kind: data.Category, Categories: strings.Fields("Ulm U Ulmen Köln a b c d e f")},
-		{Name: "tag", Kind: data.Category, Categories: []string{"x", "y"}, Open: true},
+	plainColumns = []schemas.Column{
+		{Name: "pages", Kind: schemas.Numeric, Min: -3, Max: 50, Required: true},
+		{Name: "price", Kind: schemas.Numeric, Max: 1e6, LongTail: true},
+		{Name: "stamp", Kind: schemas.Numeric, Min: 1.7e9, Max: 1.7e9 + 9}, // too fine for float32
+		{Name: "at", Kind: schemas.Time},
+		{Name: "new", Kind: schemas.Boolean},
+		{Name: "city", Kind: schemas.Category, Categories: strings.Fields("Ulm U Ulmen Köln a b c d e f")},
+		{Name: "tag", Kind: schemas.Category, Categories: []string{"x", "y"}, Open: true},
 	}
-	idColumns = []data.Column{
-		{Name: "shop", Kind: data.ID, Min: 1, Max: 30},
-		{Name: "till", Kind: data.ID, Max: 5, Required: true},
-		{Name: "user", Kind: data.ID, Min: 1, Max: 97, Hashed: true},
-		{Name: "sku", Kind: data.ID, Min: 1, Max: 3, Categories: []string{"s1", "s2", "s3"}},
+	idColumns = []schemas.Column{
+		{Name: "shop", Kind: schemas.ID, Min: 1, Max: 30},
+		{Name: "till", Kind: schemas.ID, Max: 5, Required: true},
+		{Name: "user", Kind: schemas.ID, Min: 1, Max: 97, Hashed: true},
+		{Name: "sku", Kind: schemas.ID, Min: 1, Max: 3, Categories: []string{"s1", "s2", "s3"}},
 	}
 )
 
-func schemaOf(label data.Column, columns ...[]data.Column) *data.Schema {
-	s := &data.Schema{Name: "shop", Unit: "visit", Label: label.Name, Columns: []data.Column{label}}
+func schemaOf(label schemas.Column, columns ...[]schemas.Column) *schemas.Schema {
+	s := &schemas.Schema{Name: "shop", Unit: "visit", Label: label.Name, Columns: []schemas.Column{label}}
 	for _, some := range columns {
 		s.Columns = append(s.Columns, some...)
 	}
@@ -55,24 +55,24 @@ func schemaOf(label data.Column, columns ...[]data.Column) *data.Schema {
 }
 
 // draw returns a value of a column as a row holds it.
-func draw(c *data.Column, rng *rand.Rand) float64 {
+func draw(c *schemas.Column, rng *rand.Rand) float64 {
 	switch u := rng.Float64(); {
-	case c.Kind == data.Category:
+	case c.Kind == schemas.Category:
 		return float64(rng.IntN(len(c.Categories)))
-	case c.Kind == data.Boolean:
+	case c.Kind == schemas.Boolean:
 		return math.Round(u)
 	case c.LongTail:
 		return max(math.Expm1(u*math.Log1p(c.Max)), c.Min)
-	case c.Kind == data.ID || c.Min > 1e9: // an id or a time
+	case c.Kind == schemas.ID || c.Min > 1e9: // an id or a time
 		return math.Round(c.Min + u*(c.Max-c.Min))
 	default:
 		return c.Min + u*(c.Max-c.Min)
 	}
 }
 
-func rowsOf(s *data.Schema, rng *rand.Rand) (rows []data.Row) {
+func rowsOf(s *schemas.Schema, rng *rand.Rand) (rows []schemas.Row) {
 	for range 300 {
-		var row data.Row
+		var row schemas.Row
 		for i := range s.Columns {
 			c := &s.Columns[i]
 			row = append(row, draw(c, rng))
@@ -86,11 +86,11 @@ func rowsOf(s *data.Schema, rng *rand.Rand) (rows []data.Row) {
 }
 
 // newModel returns a network with random parameters, or trees that have grown on random rows.
-func newModel(s *data.Schema, inputs string, a model.Architecture) *model.Model {
+func newModel(s *schemas.Schema, inputs string, a model.Architecture) *model.Model {
 	rng := rand.New(rand.NewPCG(1, 2))
 	s = must(s.WithInputs(inputs))
 	rows, outputs := rowsOf(s, rng), s.Classes()
-	t := must(data.NewStatistics(s, data.Collect(s, rows)))
+	t := must(schemas.NewStatistics(s, schemas.Collect(s, rows)))
 	network := must(must(a.For(s).Spec(s.Input(), outputs, s.Tables()...)).Compile())
 	m := &model.Model{Name: s.Name, Variant: model.VariantFloat32, Network: network, Schema: s,
 		Statistics: t, Params: network.Initial(1)}
@@ -164,7 +164,7 @@ func imported(t *testing.T, name string) *model.Model {
 	if len(sample.Classes) == 0 {
 		sample.Classes = []string{"0", "1", "2"}
 	}
-	label := data.Column{Name: "y", Kind: data.Category, Categories: sample.Classes}
+	label := schemas.Column{Name: "y", Kind: schemas.Category, Categories: sample.Classes}
 	if strings.HasSuffix(name, "number") {
 		label = number
 	} else if strings.HasSuffix(name, "two") {
@@ -173,9 +173,9 @@ func imported(t *testing.T, name string) *model.Model {
 	s := schemaOf(label)
 	for i := range 4 {
 		s.Columns = append(s.Columns,
-			data.Column{Name: fmt.Sprint("x", i), Kind: data.Numeric, Min: -5, Max: 5})
+			schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Min: -5, Max: 5})
 	}
-	s.Columns[4] = data.Column{Name: "x3", Kind: data.Category,
+	s.Columns[4] = schemas.Column{Name: "x3", Kind: schemas.Category,
 		Categories: strings.Fields("ulm bonn jena kiel")}
 	m, err := model.ImportONNX(must(os.ReadFile(path+".onnx")),
 		model.ONNXSource{Schema: s, Rows: rowsOf(s, rand.New(rand.NewPCG(1, 2)))})
@@ -187,21 +187,21 @@ func imported(t *testing.T, name string) *model.Model {
 
 // models returns models of all views, families, labels and variants.
 func models(t *testing.T) map[string]*model.Model {
-	plain := func(label data.Column) *data.Schema { return schemaOf(label, plainColumns) }
-	mixed := func(label data.Column) *data.Schema { return schemaOf(label, idColumns, plainColumns) }
+	plain := func(label schemas.Column) *schemas.Schema { return schemaOf(label, plainColumns) }
+	mixed := func(label schemas.Column) *schemas.Schema { return schemaOf(label, idColumns, plainColumns) }
 	small := schemaOf(number, plainColumns[:1], plainColumns[3:]) // raw inputs are not scaled
 	all := map[string]*model.Model{
-		"standard":      newModel(plain(boolean), data.InputsStandard, perceptron),
-		"piecewise":     newModel(plain(classes), data.InputsPiecewise, perceptron),
-		"window":        newModel(plain(amount), data.InputsPiecewise, withWindow(perceptron)),
-		"layers":        newModel(plain(classes), data.InputsStandard, allLayers()),
-		"wide":          newModel(mixed(boolean), data.InputsPiecewise, wideDeep),
-		"refusing":      newModel(mixed(number), data.InputsStandard, wideDeep),
-		"raw":           newModel(small, data.InputsRaw, perceptron),
-		"trees":         newModel(mixed(boolean), data.InputsBins, boosted),
-		"trees_classes": newModel(plain(classes), data.InputsBins, boosted),
-		"trees_window":  newModel(plain(number), data.InputsBins, withWindow(boosted)),
-		"trees_none":    newModel(plain(number), data.InputsBins, model.Architecture{Name: "trees"}),
+		"standard":      newModel(plain(boolean), schemas.InputsStandard, perceptron),
+		"piecewise":     newModel(plain(classes), schemas.InputsPiecewise, perceptron),
+		"window":        newModel(plain(amount), schemas.InputsPiecewise, withWindow(perceptron)),
+		"layers":        newModel(plain(classes), schemas.InputsStandard, allLayers()),
+		"wide":          newModel(mixed(boolean), schemas.InputsPiecewise, wideDeep),
+		"refusing":      newModel(mixed(number), schemas.InputsStandard, wideDeep),
+		"raw":           newModel(small, schemas.InputsRaw, perceptron),
+		"trees":         newModel(mixed(boolean), schemas.InputsBins, boosted),
+		"trees_classes": newModel(plain(classes), schemas.InputsBins, boosted),
+		"trees_window":  newModel(plain(number), schemas.InputsBins, withWindow(boosted)),
+		"trees_none":    newModel(plain(number), schemas.InputsBins, model.Architecture{Name: "trees"}),
 		"hostile":       hostileModel(hostileNames),
 	}
 	all["standard"].Alert, all["piecewise"].Unsure = .5, .42
@@ -233,15 +233,15 @@ var hostileNames = []string{"*/ int broken; /*", `"; #error`, `line\`, "trigraph
 
 // hostileModel has the names as columns, as categories and as classes, and the first as its own.
 func hostileModel(names []string) *model.Model {
-	return newModel(hostileSchema(names), data.InputsStandard,
+	return newModel(hostileSchema(names), schemas.InputsStandard,
 		model.Architecture{Name: "mlp", Hidden: []int{3}})
 }
 
-func hostileSchema(names []string) *data.Schema {
-	s := schemaOf(data.Column{Name: "the label", Kind: data.Category, Categories: names},
-		[]data.Column{{Name: "the category", Kind: data.Category, Categories: names}})
+func hostileSchema(names []string) *schemas.Schema {
+	s := schemaOf(schemas.Column{Name: "the label", Kind: schemas.Category, Categories: names},
+		[]schemas.Column{{Name: "the category", Kind: schemas.Category, Categories: names}})
 	for _, name := range names {
-		s.Columns = append(s.Columns, data.Column{Name: name, Kind: data.Numeric, Max: 1})
+		s.Columns = append(s.Columns, schemas.Column{Name: name, Kind: schemas.Numeric, Max: 1})
 	}
 	s.Name = names[0]
 	return s

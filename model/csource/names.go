@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A schema may come from anybody. Its names enter the C text in three ways only: by identifier, by
@@ -49,14 +49,14 @@ func named(text, prefix string) []byte {
 
 // field is a column that the model reads, as a member of the C struct.
 type field struct {
-	*data.Column
+	*schemas.Column
 	index  int // among the schema's columns
 	member string
 }
 
 // fieldsOf names the members. A column whose name needs no change keeps it, and any other gets a
 // number if its name is taken.
-func fieldsOf(s *data.Schema) (fields []field) {
+func fieldsOf(s *schemas.Schema) (fields []field) {
 	taken := map[string]bool{}
 	for i := range s.Columns {
 		if c := &s.Columns[i]; c.Name != s.Label && c.Feature() {

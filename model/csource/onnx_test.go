@@ -14,22 +14,22 @@ import (
 	"testing"
 	"unicode"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 	"choir.example/model/predict"
 )
 
 // The models that test the C export test the ONNX export too, as Python feeds it.
 
 var (
-	question = data.Column{Name: "question", Kind: data.Text, Length: 40, Buckets: 500, Words: 3,
+	question = schemas.Column{Name: "question", Kind: schemas.Text, Length: 40, Buckets: 500, Words: 3,
 		Characters: 5, Seed: 1<<63 + 7}
 	questions = []string{"Where's my PARCEL?", " it’s 20% off: £5+tax ", "我的包裹在哪里？ カード", "???",
 		"cafe\u0301 İSTANBUL ΟΔΟΣ 👍🏽", "'a''b' x\ufffdy\x1cz\x1f"}
-	histories = []data.Column{{Name: "seen", Kind: data.Sequence, Length: 3, Max: 9},
-		{Name: "bought", Kind: data.Sequence, Length: 2, Max: 3, Of: "sku", By: "shop"}}
+	histories = []schemas.Column{{Name: "seen", Kind: schemas.Sequence, Length: 3, Max: 9},
+		{Name: "bought", Kind: schemas.Sequence, Length: 2, Max: 3, Of: "sku", By: "shop"}}
 )
 
 // runPython runs a script beside the package choir, with JSON as its input and its output.
@@ -48,23 +48,23 @@ func runPython(t *testing.T, needs, script string, in, out any) {
 }
 
 // askedValue returns what a caller may say of a column: often nothing, or something unknown.
-func askedValue(c *data.Column, rng *rand.Rand) any {
+func askedValue(c *schemas.Column, rng *rand.Rand) any {
 	either := func(values ...any) any { return values[rng.IntN(len(values))] }
 	switch {
-	case c.Kind == data.Time || c.Min > 1e9 || !c.Required && rng.IntN(5) == 0:
+	case c.Kind == schemas.Time || c.Min > 1e9 || !c.Required && rng.IntN(5) == 0:
 		return nil
-	case c.Kind == data.Text:
+	case c.Kind == schemas.Text:
 		return questions[rng.IntN(len(questions))]
-	case c.Kind == data.Sequence && c.Of != "":
+	case c.Kind == schemas.Sequence && c.Of != "":
 		return either([]any{"s1", "s2", "new"}, []any{"s3"}, "s2 s3 s1")
-	case c.Kind == data.Sequence:
+	case c.Kind == schemas.Sequence:
 		return either([]any{4, 2, 77, 9}, []any{5}, "1 2")
 	case c.Hashed:
 		return either("u1", " Jose\u0301", 77, "77.0", int64(1<<62+1))
 	case len(c.Categories) > 0:
 		known := c.Categories[rng.IntN(len(c.Categories))]
 		return either(known, known, " "+known, "unknown", "Ko\u0308ln")
-	case c.Kind == data.Boolean:
+	case c.Kind == schemas.Boolean:
 		return either(true, false, "true", 0)
 	case c.Min != 0 && rng.IntN(5) == 0:
 		return c.Max + 5
@@ -78,14 +78,14 @@ func TestPythonFeedsExports(t *testing.T) {
 	all := models(t)
 	delete(all, "hostile")  // protobuf cannot hold its names
 	delete(all, "refusing") // a graph refuses nothing
-	s := schemaOf(classes, idColumns, plainColumns, histories, []data.Column{question})
+	s := schemaOf(classes, idColumns, plainColumns, histories, []schemas.Column{question})
 	all["texts"] = modelOfTexts(s)
-	filled := newModel(schemaOf(boolean, plainColumns), data.InputsRaw, perceptron)
+	filled := newModel(schemaOf(boolean, plainColumns), schemas.InputsRaw, perceptron)
 	all["raw"] = filled
 	for _, c := range filled.Schema.Columns[1:] {
-		if c.Kind == data.Numeric || c.Kind == data.Boolean {
+		if c.Kind == schemas.Numeric || c.Kind == schemas.Boolean {
 			own := *filled
-			own.Statistics = data.WithGaps(filled.Statistics, map[string]float32{c.Name: 1})
+			own.Statistics = schemas.WithGaps(filled.Statistics, map[string]float32{c.Name: 1})
 			all[fmt.Sprint("a gap in ", c.Kind)] = &own
 		}
 	}
@@ -97,7 +97,7 @@ func TestPythonFeedsExports(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m, r := all[name], run{File: filepath.Join(t.TempDir(), "model.onnx")}
 		// These need no option, because they read a missing boolean as false.
-		option := m.Schema.Inputs() != data.InputsStandard && name != "raw" && name != "a gap in numeric"
+		option := m.Schema.Inputs() != schemas.InputsStandard && name != "raw" && name != "a gap in numeric"
 		file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: option}))
 		if err := os.WriteFile(r.File, file, 0o600); err != nil {
 			t.Fatal(err)
@@ -143,16 +143,16 @@ json.dump({name: answers(**run) for name, run in json.load(sys.stdin).items()}, 
 }
 
 // modelOfTexts returns a network with random parameters that reads every kind of column.
-func modelOfTexts(s *data.Schema) *model.Model {
-	s = must(s.WithInputs(data.InputsPiecewise))
-	row := make(data.Row, s.Values())
+func modelOfTexts(s *schemas.Schema) *model.Model {
+	s = must(s.WithInputs(schemas.InputsPiecewise))
+	row := make(schemas.Row, s.Values())
 	for i := range s.Columns {
 		from, _ := s.Place(s.Columns[i].Name)
 		row[from] = s.Columns[i].Min
 	}
 	network := must(must(wideDeep.For(s).Spec(s.Input(), s.Classes(), s.Tables()...)).Compile())
 	m := &model.Model{Name: s.Name, Variant: model.VariantFloat32, Network: network, Schema: s,
-		Statistics: must(data.NewStatistics(s, data.Collect(s, []data.Row{row}))),
+		Statistics: must(schemas.NewStatistics(s, schemas.Collect(s, []schemas.Row{row}))),
 		Params:     network.Initial(1)}
 	rng := rand.New(rand.NewPCG(5, 6))
 	for i := range m.Params {
@@ -177,7 +177,7 @@ json.dump({tidy(text): text_ids(text, column) for text in texts}, sys.stdout)
 	if len(got) < 1000 {
 		t.Fatalf("only %d texts", len(got))
 	}
-	tokeniser := data.Tokeniser{Buckets: question.Buckets, Words: question.Words,
+	tokeniser := schemas.Tokeniser{Buckets: question.Buckets, Words: question.Words,
 		Characters: question.Characters, Seed: question.Seed}
 	want := make([]float32, question.Length)
 	for text, ids := range got {
@@ -198,7 +198,7 @@ func unassigned(r rune) bool {
 }
 
 func TestExportWithMissingBooleansComesBack(t *testing.T) {
-	m := newModel(schemaOf(boolean, plainColumns), data.InputsPiecewise, perceptron)
+	m := newModel(schemaOf(boolean, plainColumns), schemas.InputsPiecewise, perceptron)
 	file := must(m.ONNXWith(model.ONNXOptions{MissingBooleans: true}))
 	if bytes.Equal(file, must(m.ONNX())) {
 		t.Error("the option changes nothing")

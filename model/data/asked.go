@@ -10,9 +10,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/written"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // asking is the state of a file whose rows are questions to a model; see written.Asker.
@@ -31,9 +31,9 @@ func (c CSV) forAsking(file *written.File, release *Schema) (CSV, *Schema) {
 	s.Columns = slices.Clone(s.Columns)
 	a := &asking{File: file, unread: make([]bool, len(s.Columns)), history: -1,
 		words: make([]map[string]string, len(s.Columns)), percent: make([]bool, len(s.Columns))}
-	if core.NewHoldings(&s, nil) != nil {
+	if schemas.NewHoldings(&s, nil) != nil {
 		a.history = slices.IndexFunc(s.Columns,
-			func(c Column) bool { return core.Gathered(&c) && c.Of == s.Label })
+			func(c Column) bool { return schemas.Gathered(&c) && c.Of == s.Label })
 	}
 	for k := range s.Columns {
 		col := &s.Columns[k]
@@ -41,7 +41,7 @@ func (c CSV) forAsking(file *written.File, release *Schema) (CSV, *Schema) {
 		needed := col.Feature() || col.Kind == Time && (hasParts(&s) || a.history >= 0) ||
 			a.history >= 0 && col.Name == s.Columns[a.history].By
 		a.unread[k] = !needed || col.Name == s.Label
-		if s.Grow && core.Folds(&s, col) {
+		if s.Grow && schemas.Folds(&s, col) {
 			a.words[k] = spellings(col.Categories)
 		}
 	}
@@ -54,7 +54,7 @@ func (c CSV) forAsking(file *written.File, release *Schema) (CSV, *Schema) {
 func spellings(words []string) map[string]string {
 	all := map[string]string{}
 	for _, word := range slices.Backward(words) {
-		all[core.Folded(word)] = word
+		all[schemas.Folded(word)] = word
 	}
 	for _, word := range words {
 		all[word] = word
@@ -66,7 +66,7 @@ func spellings(words []string) map[string]string {
 func (a *asking) skips(k int) bool { return a != nil && a.unread[k] }
 
 // takes reports whether a file may have a column that an import derives. a may be nil.
-func (a *asking) takes(c *Column) bool { return a != nil && core.Gathered(c) }
+func (a *asking) takes(c *Column) bool { return a != nil && schemas.Gathered(c) }
 
 // clear makes the unread values of a row missing.
 func (a *asking) clear(row Row, places []int) {
@@ -82,15 +82,15 @@ func (a *asking) text(s *Schema, k int, text string, into []float64) error {
 	if words := a.words[k]; words != nil && text != "" {
 		word, listed := words[text]
 		if !listed {
-			word = words[core.Folded(text)]
+			word = words[schemas.Folded(text)]
 		}
 		text = cmp.Or(word, text)
 	}
 	c := &s.Columns[k]
-	if core.Gathered(c) {
+	if schemas.Gathered(c) {
 		return a.value(s, k, text, into)
 	}
-	err := core.FromText(c, text, into)
+	err := schemas.FromText(c, text, into)
 	if err != nil && utf8.ValidString(text) { // in another encoding, it may be a known word
 		return a.value(s, k, text, into)
 	}
@@ -103,7 +103,7 @@ func (a *asking) value(s *Schema, k int, v any, into []float64) error {
 	if a.Unknown != nil {
 		unseen = func(column string, _ int, why, taken string) { a.Unknown(column, why, taken) }
 	}
-	return core.FromInput(s, k, v, into, unseen)
+	return schemas.FromInput(s, k, v, into, unseen)
 }
 
 // mostFraction is the end of the widest range that a draft gives to fractions of 1.
@@ -118,11 +118,11 @@ func (a *asking) checkPercent(c *Column, k int, text string, x float64) error {
 	switch marked := strings.HasSuffix(strings.TrimSpace(text), "%"); {
 	case marked && !a.percent[k] && c.Max <= mostFraction && x >= c.Max:
 		return fmt.Errorf("%s is in %%, but the model knows values up to %v; write 10%% as 0.1",
-			core.Quoted(text), c.Max)
+			schemas.Quoted(text), c.Max)
 	case marked:
 		a.percent[k] = true
 	case a.percent[k] && x > 0 && x <= 1:
-		return fmt.Errorf("%s has no %%, unlike earlier values; write 0.1 as 10%%", core.Quoted(text))
+		return fmt.Errorf("%s has no %%, unlike earlier values; write 0.1 as 10%%", schemas.Quoted(text))
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (f *csvFile) describeTyped() {
 	for _, c := range rows.columns {
 		if c.Unreadable != "" {
 			f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf(
-				"column %s holds %s, and is left empty", core.Quoted(c.Name), c.Unreadable))
+				"column %s holds %s, and is left empty", schemas.Quoted(c.Name), c.Unreadable))
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // The shops of a chain each export a file, and need one schema. Each file is first read alone,
@@ -284,7 +284,7 @@ func (c *chain) check(e *export, s *Schema) (Skipped, error) {
 		how.Growth = NewGrowth(s)
 		table = how.Growth.schema
 	}
-	keys, lines := core.NewKeys(table), map[[16]byte]int{}
+	keys, lines := schemas.NewKeys(table), map[[16]byte]int{}
 	return c.format.Read(e.file, e.name, s, how, func(line int, row Row) error {
 		if keys == nil {
 			return nil

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	core "choir.example/model/internal/data"
 )
 
 // shared is a column in the files of a chain.
@@ -40,7 +40,7 @@ var joints = strings.NewReplacer(" ", "", "_", "", "-", "")
 
 // sameName reports whether two names differ only as Order ID and order_id do.
 func sameName(a, b string) bool {
-	return strings.EqualFold(joints.Replace(core.Composed(a)), joints.Replace(core.Composed(b)))
+	return strings.EqualFold(joints.Replace(schemas.Composed(a)), joints.Replace(schemas.Composed(b)))
 }
 
 // match finds each column in all files. Equal names go before those that are only alike.
@@ -71,7 +71,7 @@ func (c *chain) match() {
 // nameAsCaller takes the names from the first file that writes the label as the caller does.
 func (c *chain) nameAsCaller() {
 	at := slices.IndexFunc(c.shops, func(e *export) bool {
-		_, has := e.byName[core.Composed(c.want.Label)]
+		_, has := e.byName[schemas.Composed(c.want.Label)]
 		return has && c.want.Label != ""
 	})
 	for _, s := range c.shared {
@@ -162,10 +162,10 @@ func (s speller) play(o *observed, positive string) func() string {
 		case text == "":
 		case isMissingWord(text):
 		case s.label && positive != "":
-			return strconv.FormatBool(text == core.Composed(positive))
+			return strconv.FormatBool(text == schemas.Composed(positive))
 		case s.booleans:
 			var x [1]float64
-			_ = core.FromText(&Column{Kind: Boolean}, text, x[:]) // all its words are booleans
+			_ = schemas.FromText(&Column{Kind: Boolean}, text, x[:]) // all its words are booleans
 			return strconv.FormatBool(x[0] == 1)
 		case numbers:
 			text, _ = o.fields.numbers[0].amount(text) // all its values are numbers
@@ -267,7 +267,7 @@ func (c *chain) checkCommon(label *shared) error {
 // in any case, and JSON is not.
 func (c *chain) nameSpellings(out *Draft) {
 	for _, s := range c.shared {
-		k := core.ColumnIndex(out.Schema, s.name)
+		k := schemas.ColumnIndex(out.Schema, s.name)
 		for _, name := range c.otherNames(s) {
 			if k >= 0 {
 				out.Schema.Columns[k].Aliases = append(out.Schema.Columns[k].Aliases, name)
@@ -295,7 +295,7 @@ const otherScale = 30
 // differences returns warnings about columns in which files differ more than shops do.
 func (c *chain) differences(schema *Schema) (warnings []string) {
 	for _, s := range c.shared {
-		k := core.ColumnIndex(schema, s.name)
+		k := schemas.ColumnIndex(schema, s.name)
 		if s.clash != "" {
 			warnings = append(warnings, s.clash)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // otherHeaders says how a file with other names for its columns can take part.
@@ -19,7 +19,7 @@ func (c *chain) twins(schema *Schema) (warnings []string) {
 	paired := map[*shared]bool{}
 	for i, a := range c.shared {
 		for _, b := range c.shared[i+1:] {
-			j, k := core.ColumnIndex(schema, a.name), core.ColumnIndex(schema, b.name)
+			j, k := schemas.ColumnIndex(schema, a.name), schemas.ColumnIndex(schema, b.name)
 			if j < 0 || k < 0 || paired[a] || paired[b] || !a.apart(b) ||
 				schema.Columns[j].Kind != schema.Columns[k].Kind {
 				continue

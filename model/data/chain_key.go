@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A wrong key shows on the second day. If rows can share it, an export is refused, or its rows
@@ -63,7 +63,7 @@ func (c *chain) keys(all *drafting, s *Schema) (keys [][]*shared) {
 	timed := slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
 	events := slices.ContainsFunc(all.columns, func(o *observed) bool { return o.header.Reference })
 	for _, one := range c.shared {
-		o, h, k := one.all, one.all.header, core.ColumnIndex(s, one.name)
+		o, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
 		if k >= 0 && s.Gathers() {
 			log = append(log, one)
 		}
@@ -201,8 +201,8 @@ func (c *chain) daily(when *shared) bool {
 		times := sortedNumbers(o.sampled(Time))
 		steps := map[int64]int{}
 		for i := 1; i < len(times); i++ {
-			before, _ := core.TimeOf(times[i-1])
-			now, _ := core.TimeOf(times[i])
+			before, _ := schemas.TimeOf(times[i-1])
+			now, _ := schemas.TimeOf(times[i])
 			steps[now.Unix()-before.Unix()]++
 		}
 		daily = daily && 3*max(steps[day], steps[7*day]) >= 2*(len(times)-1)
@@ -225,8 +225,8 @@ func (c *chain) regular(when *shared) bool {
 	c.each(when, func(_ *export, o *observed) {
 		times, steps, most := slices.Compact(sortedNumbers(o.sampled(Time))), map[int64]int{}, 0
 		for i := 1; i < len(times); i++ {
-			before, _ := core.TimeOf(times[i-1])
-			now, _ := core.TimeOf(times[i])
+			before, _ := schemas.TimeOf(times[i-1])
+			now, _ := schemas.TimeOf(times[i])
 			step := now.Unix() - before.Unix()
 			if step > 27*day {
 				step = (step + month/2) / month * month
@@ -307,7 +307,7 @@ func (c *chain) keyed(d *Draft, key []*shared) (*Schema, []Ignored) {
 	s, ignored := d.Schema, d.Ignored
 	for _, one := range slices.Backward(key) {
 		s, ignored = c.withoutIgnoring(s, ignored, one)
-		if k := core.ColumnIndex(s, one.name); k >= 0 {
+		if k := schemas.ColumnIndex(s, one.name); k >= 0 {
 			s.Columns[k] = one.all.asKey(s.Columns[k])
 			continue
 		}
@@ -332,7 +332,7 @@ func (o *observed) asKey(c Column) Column {
 		slices.SortFunc(words, byNumber)
 		c.Hashed, c.Categories, c.Min, c.Max = false, words, 1, float64(len(words))
 	}
-	if c.Kind == Category && 10*len(o.words) > 9*core.MaxCategories { // it would soon be full
+	if c.Kind == Category && 10*len(o.words) > 9*schemas.MaxCategories { // it would soon be full
 		c.Kind, c.Min, c.Max = ID, 1, float64(len(c.Categories))
 	}
 	return c

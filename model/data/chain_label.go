@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // label returns the column to predict, and gives each file its word for true.
@@ -64,7 +64,7 @@ func (c *chain) findLabel() (*shared, error) {
 // hasWord returns how a column writes a word, in any case; empty if it does not have it.
 func (o *observed) hasWord(word string) string {
 	for _, own := range o.answered() {
-		if strings.EqualFold(own, core.Composed(word)) {
+		if strings.EqualFold(own, schemas.Composed(word)) {
 			return own
 		}
 	}
@@ -111,7 +111,7 @@ func (c *chain) givePositive(label *shared, positive string) error {
 			func(word string) bool { return !slices.Contains(theirs, word) })
 		if e.how.Positive == "" && (theirs == nil || !o.saysYesOrNo() || !own && !isBoolean(positive)) {
 			return fmt.Errorf("%s: column %s: no row has the label %s, which was to count as true",
-				e.name, o.name, core.Quoted(positive))
+				e.name, o.name, schemas.Quoted(positive))
 		}
 	}
 	return nil

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model/internal/coltype"
-	core "choir.example/model/internal/data"
 )
 
 // The draft of a chain sets the owner column, because no customer can be erased without one. The
@@ -144,7 +144,7 @@ func (c *chain) explainOwner(all *drafting, d *Draft, owner *shared) {
 	var others []string
 	for _, o := range all.columns {
 		if o != owner.all && o.identifiesCustomers() && c.owner == "" {
-			others = append(others, core.Quoted(o.name))
+			others = append(others, schemas.Quoted(o.name))
 		}
 	}
 	if others != nil {

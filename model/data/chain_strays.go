@@ -9,9 +9,9 @@ import (
 	"strings"
 	"unicode"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model/internal/coltype"
-	core "choir.example/model/internal/data"
 )
 
 // One cell such as tbd must not cost a column of prices, nor one yse give the label a third class.
@@ -77,7 +77,7 @@ func (c *chain) straysOf(e *export, column *shared, o *observed, s *Schema) *str
 		}
 		slices.SortStableFunc(words, func(a, b string) int { return o.words[b] - o.words[a] })
 		if found == nil && label && len(words) > 2 && o.words[words[2]] < rare(e.rows) {
-			found = e.others(o, core.Quoted(words[0])+" or "+core.Quoted(words[1]),
+			found = e.others(o, schemas.Quoted(words[0])+" or "+schemas.Quoted(words[1]),
 				func(word string) bool { return word == words[0] || word == words[1] })
 		}
 	}
@@ -107,7 +107,7 @@ func (e *export) unreadable(o *observed, kind Kind, want string) *strays {
 		var x [1]float64
 		err := probe.fields.read(t.schema, 0, text, x[:])
 		other = other || code(text) && kind == Numeric ||
-			kind == Time && core.ParseNumber(text, &x[0]) == nil
+			kind == Time && schemas.ParseNumber(text, &x[0]) == nil
 		return !other && (err == nil || probe.doubtful(text, err))
 	})
 	if other {
@@ -248,7 +248,7 @@ func (e *export) describe(s *strays, words []string) string {
 	}
 	name, line := e.folder.place(e.name, e.lines[first])
 	text := fmt.Sprintf("%s:%d: column %s: %s is not %s", name, line, s.column,
-		core.Quoted(words[0]), s.want)
+		schemas.Quoted(words[0]), s.want)
 	if more > 0 {
 		text += ", like " + format.Count(more, "more cell")
 	}
@@ -258,7 +258,7 @@ func (e *export) describe(s *strays, words []string) string {
 // oddClasses warns of classes of the label that may be none: one with hardly any rows among a few
 // large ones, or one beside yes and no.
 func (c *chain) oddClasses(s *Schema) (warnings []string) {
-	label, k := c.column(s.Label), core.LabelIndex(s)
+	label, k := c.column(s.Label), schemas.LabelIndex(s)
 	if s.Columns[k].Kind != Category || !label.all.few() {
 		return nil
 	}
@@ -285,7 +285,7 @@ func (c *chain) oddClasses(s *Schema) (warnings []string) {
 				flagText([2]string{"missing", strings.TrimPrefix(e.how.Missing+","+word, ",")})
 		}
 		warnings = append(warnings, fmt.Sprintf("%s:%d: column %s: %s, in %s, is a class of its "+
-			"own; %s", name, line, label.in[at].name, core.Quoted(word), format.Count(n, "row"), cure))
+			"own; %s", name, line, label.in[at].name, schemas.Quoted(word), format.Count(n, "row"), cure))
 	}
 	return warnings
 }

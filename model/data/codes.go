@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Whole numbers may be codes, such as those of branches, whose order means nothing.
@@ -59,7 +59,7 @@ func (o *observed) listRange() {
 		o.column.Categories = append(o.column.Categories, strconv.Itoa(x))
 	}
 	for word := range o.words {
-		if !slices.Contains(o.column.Categories, core.WithoutPoint(word)) {
+		if !slices.Contains(o.column.Categories, schemas.WithoutPoint(word)) {
 			o.column.Open = true // for NA and the like
 		}
 	}

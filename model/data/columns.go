@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // The columns of a file are matched with those of a schema by their names and aliases.
@@ -15,7 +15,7 @@ import (
 // respell corrects the names in a header that differ from the schema's only in case.
 func respell(header []string, s *Schema) {
 	for i, name := range header {
-		if core.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
+		if schemas.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
 			continue
 		}
 		if own := spelt(name, s); own != "" && !slices.Contains(header, own) {
@@ -53,7 +53,7 @@ func (f *csvFile) match(header []string) (err error) {
 	has := make([]bool, len(s.Columns))
 	var unknown []string
 	for i, name := range header {
-		k := core.FieldIndex(s, name)
+		k := schemas.FieldIndex(s, name)
 		if f.image >= 0 && (i == f.image || k >= 0 && fillsPixel(s, k)) {
 			k = -1
 		}
@@ -81,10 +81,10 @@ func (f *csvFile) match(header []string) (err error) {
 
 func twice(first, second string) error {
 	if first == second {
-		return fmt.Errorf("column %s appears twice", core.Quoted(first))
+		return fmt.Errorf("column %s appears twice", schemas.Quoted(first))
 	}
 	return fmt.Errorf("columns %s and %s are two names of one column; export only one of them",
-		core.Quoted(first), core.Quoted(second))
+		schemas.Quoted(first), schemas.Quoted(second))
 }
 
 // judgeColumns returns an error unless a file that has some of the schema's columns, and unknown
@@ -196,7 +196,7 @@ func aliasCure(s *Schema, absent []int, unknown, header []string) string {
 		}
 		c := &s.Columns[absent[at]]
 		cures = append(cures, fmt.Sprintf("column %s is absent; if it is called %s now, give it "+
-			"aliases: %s in the schema", c.Name, core.Quoted(unknown[from]),
+			"aliases: %s in the schema", c.Name, schemas.Quoted(unknown[from]),
 			flowList(append(slices.Clip(c.Aliases), unknown[from]))))
 		absent, unknown = slices.Delete(absent, at, at+1), slices.Delete(unknown, from, from+1)
 	}
@@ -216,7 +216,7 @@ func neighbours(s *Schema, k int, header []string, name string) (n int) {
 	at := slices.Index(header, name)
 	for _, side := range []int{-1, 1} {
 		if i := at + side; at >= 0 && i >= 0 && i < len(header) && k+side >= 0 &&
-			core.FieldIndex(s, header[i]) == k+side {
+			schemas.FieldIndex(s, header[i]) == k+side {
 			n++
 		}
 	}

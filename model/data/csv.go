@@ -12,9 +12,9 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
 )
 
@@ -100,7 +100,7 @@ func (c CSV) Check() error {
 		{"encoding", c.Encoding, []string{EncodingUTF8, EncodingUTF16, EncodingWindows, EncodingGBK}},
 	} {
 		if f.value != "" && !slices.Contains(f.words, f.value) {
-			return setting.Errorf(f.key, " is %s, want %s", core.Quoted(f.value),
+			return setting.Errorf(f.key, " is %s, want %s", schemas.Quoted(f.value),
 				strings.Join(f.words, ", "))
 		}
 	}
@@ -198,7 +198,7 @@ func (c CSV) open(r io.Reader, name string, s *Schema) (*csvFile, error) {
 			return nil, err
 		}
 		for _, name := range t.header {
-			if core.FieldIndex(s, name) < 0 {
+			if schemas.FieldIndex(s, name) < 0 {
 				err = cmp.Or(checkName(name), err)
 			}
 		}
@@ -288,17 +288,17 @@ func (l *limitedReader) Read(b []byte) (int, error) {
 // the original values of a file, because of a text or a gathered sequence.
 func WriteCSV(w io.Writer, s *Schema, rows []Row) error {
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == Text || c.Kind == Key || c.Hashed || core.Gathered(c) {
+		if c := &s.Columns[i]; c.Kind == Text || c.Kind == Key || c.Hashed || schemas.Gathered(c) {
 			return fmt.Errorf("write CSV: column %s: its rows hold ids and not what they come from", c.Name)
 		}
 	}
 	for i, row := range rows {
-		if err := core.CheckRow(s, row); err != nil {
+		if err := schemas.CheckRow(s, row); err != nil {
 			return fmt.Errorf("write CSV: row %d: %w", i+1, err)
 		}
 	}
 	cw := csv.NewWriter(w)
-	fields, places := make([]string, len(s.Columns)), core.Places(s)
+	fields, places := make([]string, len(s.Columns)), schemas.Places(s)
 	for i := range s.Columns {
 		fields[i] = s.Columns[i].Name
 	}
@@ -307,7 +307,7 @@ func WriteCSV(w io.Writer, s *Schema, rows []Row) error {
 	}
 	for _, row := range rows {
 		for i := range s.Columns {
-			fields[i] = core.ToText(&s.Columns[i], row[places[i]:places[i+1]])
+			fields[i] = schemas.ToText(&s.Columns[i], row[places[i]:places[i+1]])
 		}
 		if err := cw.Write(fields); err != nil {
 			return fmt.Errorf("write CSV: %w", err)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 func zipped(t testing.TB, text string) []byte {
@@ -214,7 +214,7 @@ func FuzzCSV(f *testing.F) {
 			if line < 2 {
 				return fmt.Errorf("line %d", line)
 			}
-			return core.CheckRow(s, row)
+			return schemas.CheckRow(s, row)
 		})
 		if skipped.Rows > max(limit, 0) || len(skipped.First) > min(skipped.Rows, firstBad) {
 			t.Fatalf("%+v with a limit of %d", skipped, limit)

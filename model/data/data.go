@@ -12,137 +12,137 @@
 // a model's layers.
 package data
 
-import core "choir.example/model/internal/data"
+import "choir.example/internal/data/schemas"
 
-// Schemas, rows and statistics are defined in model/internal/data, so that a model can predict
+// Schemas, rows and statistics are defined in internal/data/schemas, so that a model can predict
 // without the readers of files.
 type (
 	// Schema describes the rows of one data set: its columns, and the label to predict.
-	Schema = core.Schema
+	Schema = schemas.Schema
 	// Column describes one column.
-	Column = core.Column
+	Column = schemas.Column
 	// Kind is the type of a column's values.
-	Kind = core.Kind
+	Kind = schemas.Kind
 	// Row is one example: the values of all columns, in the schema's order; NaN if one is missing.
-	Row = core.Row
+	Row = schemas.Row
 	// Values are the values that a caller of predictions gives for one column, one for each row.
-	Values = core.Values
+	Values = schemas.Values
 	// RowBuffer is reusable memory for rows. The zero value is ready.
-	RowBuffer = core.RowBuffer
+	RowBuffer = schemas.RowBuffer
 	// Unseen is called for a value that a column does not know, with what was used instead.
-	Unseen = core.Unseen
+	Unseen = schemas.Unseen
 	// Statistics holds federated sums, and standardises features by them.
-	Statistics = core.Statistics
+	Statistics = schemas.Statistics
 	// Seen is what statistics know of one column.
-	Seen = core.Seen
+	Seen = schemas.Seen
 	// Quantile is an edge of a bin or ramp, with the shares of the values at it and above it.
-	Quantile = core.Quantile
+	Quantile = schemas.Quantile
 	// Bin describes an input that is the number of a bin.
-	Bin = core.Bin
+	Bin = schemas.Bin
 	// Bounded are statistics that one row or user can move only so far, so that noise can hide it.
-	Bounded = core.Bounded
+	Bounded = schemas.Bounded
 	// BoundedPart names some of the sums, and the largest L2 norm of what a unit adds to them.
-	BoundedPart = core.BoundedPart
+	BoundedPart = schemas.BoundedPart
 	// Holdings knows which items each owner has, and since when.
-	Holdings = core.Holdings
+	Holdings = schemas.Holdings
 	// Terms converts rows from one schema to another. It is safe for concurrent use.
-	Terms = core.Terms
+	Terms = schemas.Terms
 	// Keys computes the keys that identify rows. It is safe for concurrent use.
-	Keys = core.Keys
+	Keys = schemas.Keys
 	// Tokeniser turns text into the ids of its hashed n-grams, without a vocabulary.
-	Tokeniser = core.Tokeniser
+	Tokeniser = schemas.Tokeniser
 )
 
 // Kinds of columns.
 const (
-	Numeric  = core.Numeric  // a number in [Min, Max]
-	Category = core.Category // one of Categories
-	Boolean  = core.Boolean  // true or false
-	ID       = core.ID       // a whole number in [Min, Max] that identifies something
-	Text     = core.Text     // words, stored as up to Length hashed n-grams
-	Sequence = core.Sequence // up to Length ids of earlier events, the newest last
-	Time     = core.Time     // time of the row; it orders sequences and is not a feature
-	Key      = core.Key      // hash of a text that identifies the row; it is not a feature
-	Image    = core.Image    // all pixels of an image, read from PNG or JPEG
+	Numeric  = schemas.Numeric  // a number in [Min, Max]
+	Category = schemas.Category // one of Categories
+	Boolean  = schemas.Boolean  // true or false
+	ID       = schemas.ID       // a whole number in [Min, Max] that identifies something
+	Text     = schemas.Text     // words, stored as up to Length hashed n-grams
+	Sequence = schemas.Sequence // up to Length ids of earlier events, the newest last
+	Time     = schemas.Time     // time of the row; it orders sequences and is not a feature
+	Key      = schemas.Key      // hash of a text that identifies the row; it is not a feature
+	Image    = schemas.Image    // all pixels of an image, read from PNG or JPEG
 )
 
 // Kinds of a model's inputs, for Schema.WithInputs.
 const (
-	InputsStandard  = core.InputsStandard  // a number is one standardised input
-	InputsPiecewise = core.InputsPiecewise // a number is ramps between its quantiles
-	InputsBins      = core.InputsBins      // a column is the number of a bin, for trees
-	InputsRaw       = core.InputsRaw       // a column is its value, for imported networks
-	InputsRawNaN    = core.InputsRawNaN    // the same with NaN if it is missing, for imported trees
+	InputsStandard  = schemas.InputsStandard  // a number is one standardised input
+	InputsPiecewise = schemas.InputsPiecewise // a number is ramps between its quantiles
+	InputsBins      = schemas.InputsBins      // a column is the number of a bin, for trees
+	InputsRaw       = schemas.InputsRaw       // a column is its value, for imported networks
+	InputsRawNaN    = schemas.InputsRawNaN    // the same with NaN if it is missing, for imported trees
 )
 
 // Parts of a time, for Column.Part.
 const (
-	PartHour    = core.PartHour
-	PartWeekday = core.PartWeekday
-	PartMonth   = core.PartMonth
+	PartHour    = schemas.PartHour
+	PartWeekday = schemas.PartWeekday
+	PartMonth   = schemas.PartMonth
 )
 
 // Values of CSV.Dates, for dates such as 03/04/2026.
 const (
-	DatesDayFirst   = core.DatesDayFirst
-	DatesMonthFirst = core.DatesMonthFirst
+	DatesDayFirst   = schemas.DatesDayFirst
+	DatesMonthFirst = schemas.DatesMonthFirst
 )
 
 // MaxFeatures is the largest length of a feature vector that is no image.
-const MaxFeatures = core.MaxFeatures
+const MaxFeatures = schemas.MaxFeatures
 
 // StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range
 // and counted in units of 2^-22.
-const StatGrid = core.StatGrid
+const StatGrid = schemas.StatGrid
 
 // ErrDates is wrapped by errors about dates in which day and month could be swapped.
-var ErrDates = core.ErrDates
+var ErrDates = schemas.ErrDates
 
 // ErrNewID is wrapped by errors about an id, such as an item, that the schema does not have yet.
-var ErrNewID = core.ErrNewID
+var ErrNewID = schemas.ErrNewID
 
 // ParseSchema reads a schema from JSON. Unknown keys, keys in the wrong case, duplicate keys, text
 // after the end, and everything that Validate rejects are errors.
-func ParseSchema(b []byte) (*Schema, error) { return core.ParseSchema(b) }
+func ParseSchema(b []byte) (*Schema, error) { return schemas.ParseSchema(b) }
 
 // PartCategories returns the categories that a column for a part must have, or nil if there is no
 // such part.
-func PartCategories(part string) []string { return core.PartCategories(part) }
+func PartCategories(part string) []string { return schemas.PartCategories(part) }
 
 // Collect sums over rows what standardisation needs, in StatLen's layout. Each row adds at most
 // 2^22 to an entry. The statistics of several nodes are the sums of their entries.
-func Collect(s *Schema, rows []Row) []int64 { return core.Collect(s, rows) }
+func Collect(s *Schema, rows []Row) []int64 { return schemas.Collect(s, rows) }
 
 // NewStatistics returns the statistics for sums in Collect's layout, which it copies. Sums that no
 // rows can have are an error.
 func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
-	return core.NewStatistics(s, sums)
+	return schemas.NewStatistics(s, sums)
 }
 
 // DecodeStatistics reads what Encode wrote for the same schema. The result's Schema has the inputs
 // that the encoding names.
 func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
-	return core.DecodeStatistics(s, b)
+	return schemas.DecodeStatistics(s, b)
 }
 
 // CollectBounded sums over units, each with the mean of its rows. users is nil if each row is a
 // unit.
 func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
-	return core.CollectBounded(s, rows, users)
+	return schemas.CollectBounded(s, rows, users)
 }
 
 // NoisedStatistics returns statistics near to noised Bounded sums over so many units. Noise gives
 // sums that no rows have, such as negative counts. The result has the same bits on every processor.
 func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
-	return core.NoisedStatistics(s, noised, units)
+	return schemas.NoisedStatistics(s, noised, units)
 }
 
 // NewHoldings returns the holdings in rows, which are in the order of their files. It returns nil
 // unless the schema has a time, and gathers a history of its label.
-func NewHoldings(s *Schema, rows []Row) *Holdings { return core.NewHoldings(s, rows) }
+func NewHoldings(s *Schema, rows []Row) *Holdings { return schemas.NewHoldings(s, rows) }
 
 // NewTerms returns the conversion from one schema to another.
-func NewTerms(from, to *Schema) *Terms { return core.NewTerms(from, to) }
+func NewTerms(from, to *Schema) *Terms { return schemas.NewTerms(from, to) }
 
 // NewKeys returns what computes the keys of a schema's rows, nil if the schema has no key.
-func NewKeys(s *Schema) *Keys { return core.NewKeys(s) }
+func NewKeys(s *Schema) *Keys { return schemas.NewKeys(s) }

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	core "choir.example/model/internal/data"
 )
 
 const (
@@ -34,7 +34,7 @@ func (o *observed) decide(rows int) {
 	switch {
 	case o.mixed != "":
 		o.ignored = o.mixed
-	case !core.Readable(o.name):
+	case !schemas.Readable(o.name):
 		o.ignored = "its name is empty or has blanks around it"
 	case o.values == 0, o.values == o.nothing:
 		o.ignored = "it has no value"
@@ -94,7 +94,7 @@ func (o *observed) isDay() bool {
 		aboutTheFile.MatchString(o.name) {
 		return false
 	}
-	t, _ := core.TimeOf(times[0])
+	t, _ := schemas.TimeOf(times[0])
 	return ofThisCentury(t) && (!strings.Contains(texts[0], ":") || midnight.MatchString(texts[0]))
 }
 
@@ -112,10 +112,10 @@ func (o *observed) stamps() bool {
 	if !o.fits(Numeric) || !o.bare || !h.Time && (h.Thing() || h.Person || h.Contact || h.ID) {
 		return false
 	}
-	_, unit := core.TimeOf(o.low)
+	_, unit := schemas.TimeOf(o.low)
 	return !slices.ContainsFunc(append(sortedNumbers(o.sampled(Numeric)), o.low, o.high),
 		func(x float64) bool {
-			t, u := core.TimeOf(x)
+			t, u := schemas.TimeOf(x)
 			return u != unit || !ofThisCentury(t)
 		})
 }
@@ -190,7 +190,7 @@ func (o *observed) decideWords(rows int) {
 // them.
 func (o *observed) text() bool {
 	words := float64(o.values+o.blanks+o.unspaced/2) / float64(o.values)
-	different := o.words == nil || len(o.words) > core.MaxCategories ||
+	different := o.words == nil || len(o.words) > schemas.MaxCategories ||
 		len(o.words)*shareOfWords > o.values
 	return o.long || different && words >= sentence ||
 		len(o.words) > fewWords && words >= 2*sentence && !o.header.Thing() ||
@@ -219,8 +219,8 @@ func (o *observed) texts() {
 
 func (o *observed) sequences() {
 	o.column.Kind = Sequence
-	o.column.Length, o.column.Max = int(min(roundUp(float64(o.length)), core.MaxLength)),
-		min(roundUp(o.topID), core.MaxID)
+	o.column.Length, o.column.Max = int(min(roundUp(float64(o.length)), schemas.MaxLength)),
+		min(roundUp(o.topID), schemas.MaxID)
 }
 
 // counts returns how often each word occurred. Among numbers, 77.0 is 77 and NA is no word.
@@ -231,7 +231,7 @@ func (o *observed) counts() map[string]int {
 	counts := map[string]int{}
 	for word, n := range o.words {
 		if !isMissingWord(word) {
-			counts[core.WithoutPoint(word)] += n
+			counts[schemas.WithoutPoint(word)] += n
 		}
 	}
 	return counts
@@ -252,7 +252,7 @@ func (o *observed) list(rows int) bool {
 		}
 	}
 	// Where every fourth value is personal, the others may be too.
-	if len(words) == 0 || len(words) > core.MaxCategories || 3*withheld > len(words) ||
+	if len(words) == 0 || len(words) > schemas.MaxCategories || 3*withheld > len(words) ||
 		float64(covered) < leastListed*float64(o.values-o.nothing) {
 		return false
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // usualWords reads a boolean label by the two words of earlier files, until the file shows that it
@@ -19,7 +19,7 @@ type usualWords struct {
 }
 
 func isBoolean(text string) bool {
-	return text != "" && core.FromText(&Column{Kind: Boolean}, text, make([]float64, 1)) == nil
+	return text != "" && schemas.FromText(&Column{Kind: Boolean}, text, make([]float64, 1)) == nil
 }
 
 // alike returns the remembered word that a label equals but for case, if both remembered words are
@@ -46,7 +46,7 @@ func (w *usualWords) foresee(text string) {
 	if w.yes == "" {
 		return
 	}
-	text = w.alike(core.Composed(text))
+	text = w.alike(schemas.Composed(text))
 	switch own := text == w.yes || text == w.no; {
 	case own && (!isBoolean(text) || w.mean(false, true)):
 		w.ordinary--
@@ -69,8 +69,8 @@ func (w *usualWords) read(text string) (string, error) {
 	case isBoolean(text) && w.mean(true, false):
 		return text, nil
 	}
-	err := errkind.Of(fmt.Errorf("%s is neither %s, which counts as true, nor %s", core.Quoted(text),
-		core.Quoted(w.yes), core.Quoted(w.no)), ErrLabelWords)
+	err := errkind.Of(fmt.Errorf("%s is neither %s, which counts as true, nor %s", schemas.Quoted(text),
+		schemas.Quoted(w.yes), schemas.Quoted(w.no)), ErrLabelWords)
 	if isBoolean(text) && (isBoolean(w.yes) || isBoolean(w.no)) { // such as 0 after 1 and 2
 		w.conflict = err
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // firstValues counts what the first numbers of a file show.
@@ -19,7 +19,7 @@ func (v *firstValues) seeNumber(text string) {
 	if !strings.ContainsAny(text, ".,") {
 		return
 	}
-	number, _ := core.CutUnit(text)
+	number, _ := schemas.CutUnit(text)
 	number = joinGroups(number)
 	if strings.Trim(number, "0123456789.,+-") != "" || !strings.ContainsAny(number, "0123456789") {
 		return
@@ -112,7 +112,7 @@ func (f *csvFile) recallForTexts(rows *typedRows) {
 		if k < 0 {
 			continue
 		}
-		if c := &f.schema.Columns[k]; c.Kind == Numeric || c.Kind == ID && !core.Named(c) {
+		if c := &f.schema.Columns[k]; c.Kind == Numeric || c.Kind == ID && !schemas.Named(c) {
 			numeric = append(numeric, i)
 		}
 	}
@@ -154,7 +154,7 @@ func (f *fields) confirmNumbers(text string) {
 		return
 	case comma == hasDecimalComma(s.form):
 	case s.guessed && s.form != NumbersPoint:
-		s.conflict = errkind.Of(fmt.Errorf("%s is not written as %s", core.Quoted(text), s.form),
+		s.conflict = errkind.Of(fmt.Errorf("%s is not written as %s", schemas.Quoted(text), s.form),
 			ErrThousands)
 	case !comma:
 		s.form = NumbersPoint

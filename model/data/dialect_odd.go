@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // A file that contradicts a table's memory is either a stray one or the first of a changed export,
@@ -115,7 +115,7 @@ func (o OddForms) label(word string) (value, ok bool) {
 		return word == o.Positive, word == o.Positive || word == o.Negative
 	}
 	var x [1]float64
-	err := core.FromText(&Column{Kind: Boolean}, word, x[:])
+	err := schemas.FromText(&Column{Kind: Boolean}, word, x[:])
 	return x[0] == 1, err == nil
 }
 

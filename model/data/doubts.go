@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	core "choir.example/model/internal/data"
 )
 
 // watch shows the values of a file to package doubt, by column.
@@ -39,9 +39,9 @@ func (w *watch) text(c *Column, k int, text string, x float64) error {
 		w.columns[k].ID(*w.line, strings.TrimSpace(text))
 	case c.Kind != Numeric, math.IsNaN(x):
 	case w.asIs:
-		w.columns[k].Amount(*w.line, text, core.CutUnit)
+		w.columns[k].Amount(*w.line, text, schemas.CutUnit)
 	default:
-		return w.review.Amount(c.Name, &w.columns[k], *w.line, text, core.CutUnit)
+		return w.review.Amount(c.Name, &w.columns[k], *w.line, text, schemas.CutUnit)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (d *drafting) review(out *Draft) error {
 	var all []validate.Doubt
 	for _, o := range d.columns {
 		found := withNew(o.raised, r.Judge(o.name, &o.watch, d.how.AsIs))
-		k := core.ColumnIndex(out.Schema, o.name)
+		k := schemas.ColumnIndex(out.Schema, o.name)
 		suggested := o.name == out.Owner || slices.Contains(out.Key, o.name)
 		for _, one := range found {
 			one.Column = o.name

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Draft is a schema that the rows of a file fit, with notes about what only a person can decide.
@@ -243,12 +243,12 @@ func (d *drafting) named(name string) (*observed, error) {
 	for _, o := range d.columns {
 		names = append(names, o.name)
 	}
-	at := slices.Index(names, core.Composed(name))
+	at := slices.Index(names, schemas.Composed(name))
 	if at < 0 {
 		at = slices.IndexFunc(names, func(own string) bool { return strings.EqualFold(own, name) })
 	}
 	if at < 0 {
-		return nil, fmt.Errorf("%s has no column %s among %.500s", d.name, core.Quoted(name),
+		return nil, fmt.Errorf("%s has no column %s among %.500s", d.name, schemas.Quoted(name),
 			strings.Join(names, ", "))
 	}
 	return d.columns[at], nil
@@ -264,8 +264,8 @@ func (d *drafting) unused(name string) string {
 
 // title returns the file's name without its extension, as a name for the schema.
 func (d *drafting) title() string {
-	title, _, _ := strings.Cut(core.Composed(d.name[strings.LastIndexAny(d.name, `/\`)+1:]), ".")
-	if title = strings.TrimSpace(title); !core.Readable(title) {
+	title, _, _ := strings.Cut(schemas.Composed(d.name[strings.LastIndexAny(d.name, `/\`)+1:]), ".")
+	if title = strings.TrimSpace(title); !schemas.Readable(title) {
 		return "rows"
 	}
 	return title
@@ -310,7 +310,7 @@ func (d *drafting) readTable(r io.Reader) error {
 	}
 	for _, name := range t.header {
 		if _, twice := d.byName[name]; twice && name != "" {
-			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.last, core.Quoted(name))
+			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.last, schemas.Quoted(name))
 		}
 		if err := checkName(name); err != nil {
 			return fmt.Errorf("%s:%d: %w", d.name, t.last, err)
@@ -357,7 +357,7 @@ func (d *drafting) readTable(r io.Reader) error {
 
 // errTooWide ends the errors about a file with more columns than a schema can have.
 var errTooWide = fmt.Errorf("a schema has at most %d columns; export fewer, or write a schema "+
-	"with grow: true that lists only those you need", core.MaxColumns)
+	"with grow: true that lists only those you need", schemas.MaxColumns)
 
 // checkWidth refuses a header with too many names, before a draft spends time and memory on them.
 func checkWidth(header []string) error {
@@ -367,7 +367,7 @@ func checkWidth(header []string) error {
 			named++
 		}
 	}
-	if named > core.MaxColumns {
+	if named > schemas.MaxColumns {
 		return fmt.Errorf("the file has %d columns, but %w", named, errTooWide)
 	}
 	return nil

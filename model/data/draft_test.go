@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	core "choir.example/model/internal/data"
 )
 
 // draftOf drafts a schema and reads the file with it. Every row must fit.
@@ -206,7 +206,7 @@ func TestDraftOfShop(t *testing.T) {
 		t.Errorf("%s: %v", s.Encode(), s.CheckBinary())
 	}
 	s = draftOf(t, purchases.String(), CSV{}).Schema
-	if item := s.Columns[core.LabelIndex(s)]; s.Label != "item" || item.Kind != ID ||
+	if item := s.Columns[schemas.LabelIndex(s)]; s.Label != "item" || item.Kind != ID ||
 		len(item.Categories) < 200 || !slices.Equal(s.Ignore, []string{"paid"}) ||
 		!s.Gathers() {
 		t.Errorf("%s", s.Encode())

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // No file has a sound row, so a draft that read on would end with another error.
 func TestADraftRefusesTooManyColumnsFromTheHeader(t *testing.T) {
 	each := func(pattern, between string) string {
-		names := make([]string, core.MaxColumns+1)
+		names := make([]string, schemas.MaxColumns+1)
 		for i := range names {
 			names[i] = fmt.Sprintf(pattern, i)
 		}

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
-	core "choir.example/model/internal/data"
 )
 
 // objectColumns is the assumed number of columns in JSON objects, which determines the memory for
@@ -56,13 +56,13 @@ func (d *drafting) object(text []byte) error {
 		if err != nil || !ok {
 			return jsonError(j, err, "a key is not a string")
 		}
-		name = core.Composed(name)
+		name = schemas.Composed(name)
 		if _, twice := values[name]; twice {
-			return fmt.Errorf("key %s is given twice", core.Quoted(name))
+			return fmt.Errorf("key %s is given twice", schemas.Quoted(name))
 		}
 		v, err := jsonvalue.Next(j, text)
 		if err != nil {
-			return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(j, err, ""))
+			return fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(j, err, ""))
 		}
 		names, values[name] = append(names, name), v
 	}
@@ -74,7 +74,7 @@ func (d *drafting) object(text []byte) error {
 	}
 	for _, name := range names {
 		if err := d.member(name, values[name]); err != nil {
-			return fmt.Errorf("key %s: %w", core.Quoted(name), err)
+			return fmt.Errorf("key %s: %w", schemas.Quoted(name), err)
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func (d *drafting) object(text []byte) error {
 func (d *drafting) member(name string, v any) error {
 	at, known := d.byName[name]
 	if !known {
-		if len(d.columns) == core.MaxColumns {
+		if len(d.columns) == schemas.MaxColumns {
 			return fmt.Errorf("it is one too many: %w", errTooWide)
 		}
 		d.add(name, objectColumns)

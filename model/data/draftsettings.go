@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // An import reads a file once, so it refuses a value with two readings. A draft has seen all
@@ -23,7 +23,7 @@ func (s *spelling) seeNumber(text string) {
 	if !strings.ContainsAny(text, ".,") {
 		return
 	}
-	text, _ = core.CutUnit(text)
+	text, _ = schemas.CutUnit(text)
 	text = joinGroups(text)
 	commas, points := strings.Count(text, ","), strings.Count(text, ".")
 	s.commas, s.points = s.commas+min(commas, 1), s.points+min(points, 1)
@@ -36,7 +36,7 @@ func (s *spelling) seeNumber(text string) {
 }
 
 func (s *spelling) seeDate(text string) {
-	switch order, _ := core.DateOrder(text); order {
+	switch order, _ := schemas.DateOrder(text); order {
 	case DatesDayFirst:
 		s.dayFirst++
 	case DatesMonthFirst:

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	core "choir.example/model/internal/data"
 )
 
 // madeTable returns a CSV file whose rows a function makes, with a seeded source of chance.
@@ -50,7 +50,7 @@ func draftFor(t *testing.T, text string, want DraftOptions) *Draft {
 
 // drafted returns a column of the schema; the zero one if it is ignored.
 func (d *Draft) drafted(name string) Column {
-	if i := core.ColumnIndex(d.Schema, name); i >= 0 {
+	if i := schemas.ColumnIndex(d.Schema, name); i >= 0 {
 		return d.Schema.Columns[i]
 	}
 	return Column{}

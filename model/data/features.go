@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Shares of the label's variance that one column explains.
@@ -23,7 +23,7 @@ func (d *drafting) features(label *observed, out *Draft) {
 	if label.column.Kind == ID {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: jobs predict one of more than %d "+
 			"values only from a history; add columns for the customer and the time, or group the values",
-			label.name, core.MaxCategories))
+			label.name, schemas.MaxCategories))
 	}
 	target, when := newTarget(label), d.time()
 	others := slices.DeleteFunc(slices.Clone(d.columns),
@@ -74,7 +74,7 @@ func (o *observed) phrases() bool {
 func (o *observed) listNodes(rows int) {
 	const mostShops, rowsPerShop = 100, 10
 	shops := len(o.words)
-	plain := core.Readable(o.name) && o.mixed == "" && !o.lists && !o.booleans && !o.rounded
+	plain := schemas.Readable(o.name) && o.mixed == "" && !o.lists && !o.booleans && !o.rounded
 	few := shops > 1 && shops <= min(mostShops, rows/rowsPerShop)
 	if !o.aboutPeople() && plain && few && o.list(rows) {
 		o.ignored, o.column.Open = "", true // for shops that join later

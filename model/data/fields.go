@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // fields reads the fields of a file into rows, according to its CSV settings.
@@ -37,7 +37,7 @@ func newFields(how CSV, s *Schema) fields {
 	if form == "" && how.DecimalComma {
 		form = NumbersComma
 	}
-	f := fields{how: how, yes: core.Composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
+	f := fields{how: how, yes: schemas.Composed(how.Positive), numbers: make([]numbers, len(s.Columns)),
 		ids: make([]map[string]float64, len(s.Columns)), floatIDs: make([]string, len(s.Columns))}
 	if f.growth = how.Growth; f.growth == nil && s.Grow {
 		f.growth = NewGrowth(s)
@@ -65,12 +65,12 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		text = ""
 	}
 	if f.how.texts != nil {
-		(*f.how.texts)[k] = core.Composed(text)
+		(*f.how.texts)[k] = schemas.Composed(text)
 	}
 	var err error
 	if c.Kind == Numeric && !f.doubting && !f.signs.disputed && !hasDecimalComma(f.numbers[k].form) {
 		if x, ok := shortNumber(text); ok {
-			if into[0], err = core.InRange(c, x); err != nil {
+			if into[0], err = schemas.InRange(c, x); err != nil {
 				return f.value(s, k, x, into)
 			}
 			return nil
@@ -84,7 +84,7 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 		return f.numberCure(c, written, err)
 	}
 	// Stored rows hold the hash of 77.0, so reading it as 77 would cut them off from their owner.
-	if c.Hashed && f.floatIDs[k] == "" && core.WrittenAsFloat(text) {
+	if c.Hashed && f.floatIDs[k] == "" && schemas.WrittenAsFloat(text) {
 		f.floatIDs[k] = strings.Clone(text)
 	}
 	if id, known := f.id(s, k, text); known {
@@ -97,7 +97,7 @@ func (f *fields) read(s *Schema, k int, text string, into []float64) error {
 	} else if s.Grow && text != "" && f.growth.lists(k) {
 		into[0], err = f.growth.word(k, text)
 		err = f.settle(s, k, text, into, err)
-	} else if err = core.FromText(c, text, into); err != nil {
+	} else if err = schemas.FromText(c, text, into); err != nil {
 		err = f.value(s, k, text, into)
 	}
 	if c.Open && text != "" && !isMissingWord(text) {
@@ -124,7 +124,7 @@ func (f *fields) value(s *Schema, k int, v any, into []float64) error {
 	}
 	if !s.Grow {
 		c := &s.Columns[k]
-		return f.growth.refusal(k, v, recounted(c, v, core.FromJSON(c, v, into)))
+		return f.growth.refusal(k, v, recounted(c, v, schemas.FromJSON(c, v, into)))
 	}
 	return f.settle(s, k, v, into, f.growth.read(k, v, into))
 }
@@ -135,18 +135,18 @@ func (f *fields) settle(s *Schema, k int, v any, into []float64, err error) erro
 		return err
 	}
 	f.growth.undo()
-	return core.FromJSON(&s.Columns[k], v, into)
+	return schemas.FromJSON(&s.Columns[k], v, into)
 }
 
 // numberCure adds the setting that would read a refused number, if its error names none.
 func (f *fields) numberCure(c *Column, text string, err error) error {
-	if c.Kind != Numeric && (c.Kind != ID || core.Named(c)) || text == "" ||
+	if c.Kind != Numeric && (c.Kind != ID || schemas.Named(c)) || text == "" ||
 		errors.Is(err, ErrThousands) || f.how.Numbers == "" && errors.Is(err, ErrDecimalComma) {
 		return err
 	}
 	reads := func(form string) bool {
 		number, err := (&numbers{form: form}).amount(text)
-		return err == nil && core.ParseNumber(number, new(float64)) == nil
+		return err == nil && schemas.ParseNumber(number, new(float64)) == nil
 	}
 	if reads(f.numbers[0].form) { // it is out of range, or in another unit
 		return err
@@ -159,7 +159,7 @@ func (f *fields) numberCure(c *Column, text string, err error) error {
 	case c.Kind == Numeric && !c.Required && !strings.Contains(text, ",") &&
 		!strings.ContainsFunc(text, unicode.IsDigit):
 		words := strings.TrimPrefix(f.how.Missing+","+text, ",") // the flag replaces remembered ones
-		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err, core.Quoted(words))
+		return fmt.Errorf("%w; --missing=%s reads it as a missing value", err, schemas.Quoted(words))
 	}
 	return err
 }
@@ -167,21 +167,21 @@ func (f *fields) numberCure(c *Column, text string, err error) error {
 // respelt returns a field as its column reads it, whatever the file's settings.
 func (f *fields) respelt(s *Schema, k int, text string) (string, error) {
 	switch c := &s.Columns[k]; {
-	case text == "", c.Kind != Text && c.Kind != Category && !core.Named(c) && !digit(text[0]) &&
+	case text == "", c.Kind != Text && c.Kind != Category && !schemas.Named(c) && !digit(text[0]) &&
 		isMissingWord(text):
 		return "", nil
 	case c.Kind == Numeric && !plainNumber(text):
 		return f.numbers[k].amount(text)
-	case c.Kind == Numeric, c.Kind == ID && !core.Named(c):
+	case c.Kind == Numeric, c.Kind == ID && !schemas.Named(c):
 		if f.doubting || f.numbers[k].form != "" || !plainNumber(text) {
 			return f.numbers[k].plain(text)
 		}
 	case c.Kind == Time:
 		return f.times.inZone(f.times.yearFirst(text)), nil
 	case c.Kind == Boolean && f.yes != "" && c.Name == s.Label:
-		return f.positive(core.Composed(text))
+		return f.positive(schemas.Composed(text))
 	case c.Kind == Boolean && f.words.yes != "" && c.Name == s.Label:
-		return f.words.read(core.Composed(text))
+		return f.words.read(schemas.Composed(text))
 	case c.Kind != Category && !utf8.ValidString(text):
 		return "", ErrEncoding
 	}
@@ -215,8 +215,8 @@ func (f *fields) positive(text string) (string, error) {
 	case f.no == "":
 		f.no = text
 	case text != f.no:
-		return "", fmt.Errorf("%s is neither %s, which counts as true, nor %s", core.Quoted(text),
-			core.Quoted(f.yes), core.Quoted(f.no))
+		return "", fmt.Errorf("%s is neither %s, which counts as true, nor %s", schemas.Quoted(text),
+			schemas.Quoted(f.yes), schemas.Quoted(f.no))
 	}
 	return "false", nil
 }
@@ -256,7 +256,7 @@ func (f *fields) warnings(s *Schema) (all []string) {
 	for i, id := range f.floatIDs {
 		if id != "" {
 			all = append(all, fmt.Sprintf("column %s: %s is another id than the same number without a "+
-				"point; export ids as integers or texts", s.Columns[i].Name, core.Quoted(id)))
+				"point; export ids as integers or texts", s.Columns[i].Name, schemas.Quoted(id)))
 		}
 	}
 	for i, n := range f.open {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Rows that CSV.Filter does not select are skipped before their values are read. So they cannot be
@@ -50,4 +50,4 @@ func (f *reading) noteSkippedLabel(text string) {
 	f.fields.said = f.fields.said || fieldText(text) == f.fields.yes
 }
 
-func fieldText(field string) string { return core.Composed(strings.TrimSpace(field)) }
+func fieldText(field string) string { return schemas.Composed(strings.TrimSpace(field)) }

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // readForJob reads a file as a table would, and passes on its rows as a job gets them from that
@@ -17,7 +17,7 @@ func (f Format) readForJob(
 		return f.Read(r, name, table, how, each)
 	}
 	how.Growth = NewGrowth(table)
-	terms, left := core.Confining(job), 0
+	terms, left := schemas.Confining(job), 0
 	skipped, err := f.Read(r, name, table, how, func(line int, row Row) error {
 		confined := make(Row, len(row))
 		if !terms.Into(confined, row) && !how.Unlabelled { // a prediction answers all rows

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"choir.example/internal/data/placeholder"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	core "choir.example/model/internal/data"
 )
 
 // Grown says what a schema has taken, column by column, and what it could not take.
@@ -105,7 +105,7 @@ func (c GrownColumn) additions() string {
 func quotedList(names []string) string {
 	var all []string
 	for _, name := range names {
-		all = append(all, core.Quoted(name))
+		all = append(all, schemas.Quoted(name))
 	}
 	return strings.Join(all, ", ")
 }

@@ -14,9 +14,9 @@ import (
 	"unicode/utf8"
 
 	"choir.example/internal/data/placeholder"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // Growth is a copy of a schema that takes new categories, ids and ranges from the values that are
@@ -68,7 +68,7 @@ func NewGrowth(s *Schema) *Growth {
 	for k := range own.Columns {
 		own.Columns[k].Categories = slices.Clip(own.Columns[k].Categories)
 	}
-	return &Growth{from: s, schema: &own, places: core.Places(s),
+	return &Growth{from: s, schema: &own, places: schemas.Places(s),
 		words: make([]map[string]float64, len(s.Columns)), unknown: make([]int, len(s.Columns)),
 		nulls: make([]nullWords, len(s.Columns))}
 }
@@ -87,9 +87,9 @@ func (g *Growth) Absent() []int { return g.absent }
 
 // Set reads a value as JSON has it into a column of a row of Schema, which grows if need be.
 func (g *Growth) Set(row Row, column string, v any) error {
-	k := core.ColumnIndex(g.schema, column)
+	k := schemas.ColumnIndex(g.schema, column)
 	if k < 0 || len(row) != g.places[len(g.schema.Columns)] {
-		return fmt.Errorf("the row has no column %s of schema %s", core.Quoted(column), g.schema.Name)
+		return fmt.Errorf("the row has no column %s of schema %s", schemas.Quoted(column), g.schema.Name)
 	}
 	defer g.keep()
 	return g.read(k, v, row[g.places[k]:g.places[k+1]])
@@ -129,8 +129,8 @@ func (g *Growth) undo() {
 		}
 		for _, word := range c.Categories[len(s.was.Categories):] {
 			delete(g.words[s.k], word)
-			if core.Folds(g.schema, c) {
-				delete(g.words[s.k], core.Folded(word))
+			if schemas.Folds(g.schema, c) {
+				delete(g.words[s.k], schemas.Folded(word))
 			}
 			g.features = 0
 		}
@@ -159,7 +159,7 @@ func (g *Growth) read(k int, v any, into []float64) (err error) {
 		into[0], err = g.word(k, text)
 		return err
 	}
-	if err = core.FromJSON(&g.schema.Columns[k], v, into); err != nil && g.stretch(k, v, into) {
+	if err = schemas.FromJSON(&g.schema.Columns[k], v, into); err != nil && g.stretch(k, v, into) {
 		return nil
 	}
 	return err
@@ -190,13 +190,13 @@ func (g *Growth) index(k int) map[string]float64 {
 	}
 	c := &g.schema.Columns[k]
 	words := make(map[string]float64, len(c.Categories))
-	if core.Folds(g.schema, c) {
+	if schemas.Folds(g.schema, c) {
 		for i, word := range slices.Backward(c.Categories) { // the first of two spellings wins
-			words[core.Folded(word)] = float64(i)
+			words[schemas.Folded(word)] = float64(i)
 		}
 	}
 	for i, word := range c.Categories {
-		words[core.Composed(word)] = valueOf(c, i)
+		words[schemas.Composed(word)] = valueOf(c, i)
 	}
 	g.words[k] = words
 	return words
@@ -228,17 +228,17 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	}
 	if !utf8.ValidString(text) { // it may be a known word in Windows-1252, but is no new one
 		var into [1]float64
-		err := core.FromText(c, text, into[:])
+		err := schemas.FromText(c, text, into[:])
 		return into[0], recounted(c, text, err)
 	}
-	text = core.Composed(text)
+	text = schemas.Composed(text)
 	if x, known := words[text]; known {
 		return x, nil
 	}
-	text = core.WithoutPoint(text)
+	text = schemas.WithoutPoint(text)
 	x, known := words[text]
-	if !known && core.Folds(g.schema, c) {
-		x, known = words[core.Folded(text)]
+	if !known && schemas.Folds(g.schema, c) {
+		x, known = words[schemas.Folded(text)]
 	}
 	switch {
 	case known:
@@ -253,10 +253,10 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	case mayLack(g.schema, c):
 		return g.countUnknown(k), nil
 	case len(text) >= longestValue:
-		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", core.Quoted(text), len(text))
+		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", schemas.Quoted(text), len(text))
 	}
 	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
-		core.Quoted(text), len(placeholder.Without(c.Categories)))
+		schemas.Quoted(text), len(placeholder.Without(c.Categories)))
 }
 
 // recounted returns a column's error about a value without counting its placeholders as words.
@@ -266,7 +266,7 @@ func recounted(c *Column, v any, err error) error {
 	}
 	shown := *c
 	shown.Categories = placeholder.Without(c.Categories)
-	return cmp.Or(core.FromJSON(&shown, v, make([]float64, 1)), err)
+	return cmp.Or(schemas.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
 // checkNoOutcome returns an error if a label's unlisted word for a missing value may be a class. A
@@ -281,7 +281,7 @@ func checkNoOutcome(label *Column, word string) error {
 		}
 	}
 	return fmt.Errorf("%s may be a new class or no outcome; if it is a class, add it to the "+
-		"label's categories", core.Quoted(word))
+		"label's categories", schemas.Quoted(word))
 }
 
 // isNoNumber reports whether a class has letters, other than an exponent's, or no digit.
@@ -306,9 +306,9 @@ func (g *Growth) countUnknown(k int) (missing float64) {
 // room returns how many more words a column may list.
 func (g *Growth) room(c *Column) int {
 	if c.Kind == ID {
-		return core.MaxNames - len(c.Categories)
+		return schemas.MaxNames - len(c.Categories)
 	}
-	room := core.MaxCategories - len(c.Categories)
+	room := schemas.MaxCategories - len(c.Categories)
 	if c.Name == g.schema.Label || g.schema.Image != nil {
 		return room
 	}
@@ -322,9 +322,9 @@ func (g *Growth) room(c *Column) int {
 func (g *Growth) add(k int, word string) float64 {
 	c := g.change(k)
 	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
-	if core.Folds(g.schema, c) {
+	if schemas.Folds(g.schema, c) {
 		word = strings.Join(strings.Fields(word), " ")
-		g.words[k][core.Folded(word)] = x
+		g.words[k][schemas.Folded(word)] = x
 	}
 	c.Categories, g.words[k][word] = append(c.Categories, word), x
 	if c.Kind == ID {
@@ -350,13 +350,13 @@ func (g *Growth) raiseHistories(of *Column) {
 func (g *Growth) stretch(k int, v any, into []float64) bool {
 	c := g.schema.Columns[k]
 	switch {
-	case !g.schema.Grow, core.Named(&c), c.Of != "":
+	case !g.schema.Grow, schemas.Named(&c), c.Of != "":
 		return false
 	case g.schema.Image != nil && fillsPixel(g.schema, k):
 		return false
 	case c.Kind == Boolean: // a count that has only been 0 or 1 so far
-		count := Column{Kind: ID, Min: 2, Max: core.MaxID, Required: true}
-		if !mayLack(g.schema, &c) || core.FromJSON(&count, v, into) != nil {
+		count := Column{Kind: ID, Min: 2, Max: schemas.MaxID, Required: true}
+		if !mayLack(g.schema, &c) || schemas.FromJSON(&count, v, into) != nil {
 			return false
 		}
 		into[0] = g.countUnknown(k)
@@ -366,13 +366,13 @@ func (g *Growth) stretch(k int, v any, into []float64) bool {
 	case c.Kind == Numeric:
 		c.Min, c.Max = -math.MaxFloat32/4, math.MaxFloat32/4 // inputs are float32
 	case c.Kind == ID:
-		c.Min, c.Max = min(c.Min, 1), core.MaxID
+		c.Min, c.Max = min(c.Min, 1), schemas.MaxID
 	case c.Kind == Sequence:
-		c.Max = core.MaxID
+		c.Max = schemas.MaxID
 	default:
 		return false
 	}
-	if core.FromJSON(&c, v, into) != nil {
+	if schemas.FromJSON(&c, v, into) != nil {
 		return false
 	}
 	g.cover(k, into)
@@ -387,7 +387,7 @@ func (g *Growth) cover(k int, values []float64) {
 		case x > c.Max && c.Kind == Numeric:
 			_, g.change(k).Max = roomyRange(was.Min, x)
 		case x > c.Max:
-			g.change(k).Max = min(roundUp(x), core.MaxID)
+			g.change(k).Max = min(roundUp(x), schemas.MaxID)
 			g.raiseHistories(c)
 		case x < c.Min && c.Kind == Numeric:
 			g.change(k).Min, _ = roomyRange(x, was.Max)
@@ -445,8 +445,8 @@ func extends(c, was Column) bool {
 // adopt converts the values of column k in a row of another schema.
 func (g *Growth) adopt(from *Schema, k int, values []float64) (err error) {
 	c := &from.Columns[k]
-	if core.Gathered(c) {
-		k = core.ColumnIndex(from, c.Of)
+	if schemas.Gathered(c) {
+		k = schemas.ColumnIndex(from, c.Of)
 	}
 	if !g.lists(k) {
 		if c.Kind == Numeric || c.Kind == ID || c.Kind == Sequence {

@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"choir.example/internal/data/placeholder"
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // growing returns a schema with Grow, of some columns and the label y, which they may include.
 func growing(columns ...Column) *Schema {
 	s := &Schema{Name: "shop", Unit: "order", Label: "y", Grow: true, Columns: columns}
-	if core.ColumnIndex(s, "y") < 0 {
+	if schemas.ColumnIndex(s, "y") < 0 {
 		s.Columns = append(slices.Clip(s.Columns), Column{Name: "y", Kind: Boolean, Required: true})
 	}
 	s.Complete()
@@ -267,7 +267,7 @@ func BenchmarkGrowth(b *testing.B) {
 
 func TestAFullListCountsItsBlankedPlaces(t *testing.T) {
 	names := []string{"a", "b"}
-	for len(names) < core.MaxCategories {
+	for len(names) < schemas.MaxCategories {
 		names = append(names, placeholder.Word(len(names)))
 	}
 	schema := &Schema{Columns: []Column{{Name: "x", Kind: Category, Categories: names}}}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // ReadIDX reads images and their labels in MNIST's IDX format (http://yann.lecun.com/exdb/mnist),
@@ -61,7 +61,7 @@ func ReadIDX(
 // boolean label.
 func PixelSchema(name string, pixels int, label string) (*Schema, error) {
 	s := &Schema{Name: name, Label: label, Unit: "image"}
-	for k := range min(pixels, core.MaxPixels+1) {
+	for k := range min(pixels, schemas.MaxPixels+1) {
 		s.Columns = append(s.Columns,
 			Column{Name: "p" + strconv.Itoa(k), Kind: Numeric, Max: 255, Required: true})
 	}
@@ -71,15 +71,15 @@ func PixelSchema(name string, pixels int, label string) (*Schema, error) {
 
 // pixelColumns finds the column of each pixel.
 func pixelColumns(s *Schema, height, width int) ([]int, error) {
-	if height < 1 || width < 1 || height > core.MaxPixels || width > core.MaxPixels ||
-		height*width > core.MaxPixels {
+	if height < 1 || width < 1 || height > schemas.MaxPixels || width > schemas.MaxPixels ||
+		height*width > schemas.MaxPixels {
 		return nil, fmt.Errorf("read IDX: images of %d × %d pixels, want 1 to %d in all",
-			height, width, core.MaxPixels)
+			height, width, schemas.MaxPixels)
 	}
 	columns := make([]int, height*width)
 	for k := range columns {
 		name := "p" + strconv.Itoa(k)
-		columns[k] = core.ColumnIndex(s, name)
+		columns[k] = schemas.ColumnIndex(s, name)
 		if columns[k] < 0 || s.Columns[columns[k]].Kind != Numeric {
 			return nil, fmt.Errorf("read IDX: images of %d × %d pixels: schema %s has no numeric column %s",
 				height, width, s.Name, name)
@@ -98,7 +98,7 @@ func imageRow(s *Schema, columns []int, pixels []byte, label byte, positive int)
 	for k, c := range columns {
 		row[c] = float64(pixels[k])
 	}
-	switch at, c := core.LabelIndex(s), s.LabelColumn(); {
+	switch at, c := schemas.LabelIndex(s), s.LabelColumn(); {
 	case c.Kind != Boolean && positive > 0:
 		return nil, fmt.Errorf("label %s is a %s column; a positive label is for a boolean one",
 			c.Name, c.Kind)
@@ -109,7 +109,7 @@ func imageRow(s *Schema, columns []int, pixels []byte, label byte, positive int)
 	case positive == 0 && label > 1:
 		return nil, fmt.Errorf("label %d is neither 0 nor 1; say which label counts as true", label)
 	}
-	return row, core.CheckRow(s, row)
+	return row, schemas.CheckRow(s, row)
 }
 
 // idxFile is an IDX file after its header.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // idxImages returns a file of images of the given height and width.
@@ -141,7 +141,7 @@ func FuzzReadIDX(f *testing.F) {
 		err := ReadIDX(bytes.NewReader(images), bytes.NewReader(labels), s, positive,
 			func(_ int, row Row) error {
 				n++
-				return core.CheckRow(s, row)
+				return schemas.CheckRow(s, row)
 			})
 		if err == nil && !bytes.HasPrefix(images, []byte{0x1F, 0x8B}) && len(images) != 16+4*n {
 			t.Fatalf("%d images from %d bytes", n, len(images))

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/imagefile"
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // maxImageRow is the largest number of bytes in a row that may hold an image as base64.
@@ -44,7 +44,7 @@ func (f *reading) setImage(row Row, text string) error {
 		err = file.Fits(imagefile.SizeOf(f.schema.Image), how.room().Bytes())
 	}
 	if err == nil {
-		err = core.SetImage(f.schema, row, file)
+		err = schemas.SetImage(f.schema, row, file)
 	}
 	if err != nil && named {
 		err = fmt.Errorf("%.200q: %w", text, err)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // indexName matches what pandas and R call row numbers when they save them a second time, and
@@ -18,7 +18,7 @@ var indexName = regexp.MustCompile(`^(?:Unnamed: 0(?:\.\d+)?|\.\.\.1|__index_lev
 func (t *table) findIndexes(s *Schema) {
 	for i, name := range t.header {
 		if indexName.MatchString(name) &&
-			(s == nil || core.FieldIndex(s, name) < 0 && !slices.Contains(s.Ignore, name)) {
+			(s == nil || schemas.FieldIndex(s, name) < 0 && !slices.Contains(s.Ignore, name)) {
 			t.indexes = append(t.indexes, i)
 		}
 	}

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 func TestIDsInFilesAndRequests(t *testing.T) {
 	s := &Schema{Name: "orders", Unit: "order", Label: "item", Columns: []Column{
-		{Name: "customer", Kind: ID, Min: 1, Max: core.MaxID, Hashed: true},
+		{Name: "customer", Kind: ID, Min: 1, Max: schemas.MaxID, Hashed: true},
 		{Name: "item", Kind: ID, Min: 1, Max: 2, Categories: []string{"9007199254740993", "77"}},
 	}}
 	var rows []Row

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // ReadJSONL calls each for every line of a file with one JSON object in each line, with the line's
@@ -260,14 +260,14 @@ func (f *lineFile) member(d *json.Decoder, line []byte, row Row, given []bool) e
 	}
 	v, err := jsonvalue.Next(d, line)
 	if err != nil {
-		return fmt.Errorf("key %s: %w", core.Quoted(name), jsonError(d, err, ""))
+		return fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(d, err, ""))
 	}
 	return f.setMember(name, v, row, given)
 }
 
 // setMember writes the value of a key into the row.
 func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
-	name = core.Composed(name)
+	name = schemas.Composed(name)
 	k := f.column(name)
 	switch {
 	case name != "" && name == f.image:
@@ -280,10 +280,10 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 	case k < 0:
 		return f.unknownKey(name)
 	case given[k]:
-		return fmt.Errorf("key %s is given twice", core.Quoted(name))
+		return fmt.Errorf("key %s is given twice", schemas.Quoted(name))
 	case f.schema.Columns[k].Of != "" && !f.fields.how.asking.takes(&f.schema.Columns[k]):
 		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
-			core.Quoted(name), f.schema.Columns[k].Of)
+			schemas.Quoted(name), f.schema.Columns[k].Of)
 	}
 	given[k] = true
 	if x, ok := v.(float64); ok && f.asText(k, x) {
@@ -304,7 +304,7 @@ func (f *lineFile) setMember(name string, v any, row Row, given []bool) error {
 func (f *lineFile) column(key string) int {
 	k, known := f.columnOf[key]
 	if !known {
-		if k = core.FieldIndex(f.schema, key); k >= 0 {
+		if k = schemas.FieldIndex(f.schema, key); k >= 0 {
 			f.columnOf[key] = k
 		}
 	}
@@ -313,14 +313,14 @@ func (f *lineFile) column(key string) int {
 
 // unknownKey returns the error about a key in a schema without Grow.
 func (f *lineFile) unknownKey(name string) error {
-	err := errkind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", core.Quoted(name),
+	err := errkind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", schemas.Quoted(name),
 		f.schema.Name), ErrUnknownColumn)
 	if len(f.flat) == 0 {
 		return err
 	}
 	has := make([]bool, len(f.schema.Columns))
 	for _, m := range f.flat {
-		if k := core.FieldIndex(f.schema, m.name); k >= 0 {
+		if k := schemas.FieldIndex(f.schema, m.name); k >= 0 {
 			has[k] = true
 		}
 	}

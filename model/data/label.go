@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	core "choir.example/model/internal/data"
 )
 
 // ErrLabel is wrapped by errors about a file whose label must be named, or named otherwise.
@@ -21,12 +21,12 @@ func (d *drafting) label() (*observed, error) {
 	if o == nil && err == nil {
 		o = d.guess()
 	}
-	switch positive := core.Composed(d.how.Positive); {
+	switch positive := schemas.Composed(d.how.Positive); {
 	case err != nil:
 		return nil, err
 	case positive != "" && (o == nil || !o.answers(positive)):
 		return nil, fmt.Errorf("%s: no column has two words, one of them %s, which is to count as true",
-			d.name, core.Quoted(positive))
+			d.name, schemas.Quoted(positive))
 	case o == nil:
 		return nil, fmt.Errorf("%s: %w: none has numbers or classes",
 			d.name, ErrLabel)
@@ -47,7 +47,7 @@ func (d *drafting) label() (*observed, error) {
 func (d *drafting) guess() *observed {
 	if d.how.Positive != "" {
 		return d.last(func(o *observed) bool {
-			return o.answers(core.Composed(d.how.Positive)) && !o.numbers && !o.nodes
+			return o.answers(schemas.Composed(d.how.Positive)) && !o.numbers && !o.nodes
 		})
 	}
 	whole := func(kind Kind) func(*observed) bool {
@@ -187,7 +187,7 @@ func (o *observed) predicted(rows int, positive bool) error {
 // listClasses lists all words of a label, because predictions must name them.
 func (o *observed) listClasses(rows int) error {
 	if o.words == nil || o.unique && rows >= fewRows || o.rounded {
-		return fmt.Errorf("want numbers, or up to %d values that repeat", core.MaxNames)
+		return fmt.Errorf("want numbers, or up to %d values that repeat", schemas.MaxNames)
 	}
 	counts := o.counts()
 	words := slices.SortedFunc(maps.Keys(counts), byNumber)
@@ -206,7 +206,7 @@ func (o *observed) listClasses(rows int) error {
 	o.column.Kind, o.column.Categories = Category, words
 	o.noteMissingWords()
 	switch {
-	case len(words) > core.MaxCategories:
+	case len(words) > schemas.MaxCategories:
 		o.asItem()
 	case len(words) == 2:
 		o.note = fmt.Sprintf("with --positive %.40q here and at the import it is true or false",

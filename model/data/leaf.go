@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // maxLEAF is the largest size of a decompressed LEAF file: 1 GiB.
@@ -98,15 +98,15 @@ func (p *leafPart) set() (s Set, owners []int32, err error) {
 	for i, name := range p.Users {
 		u, ok := p.Data[name]
 		if !ok {
-			return s, nil, fmt.Errorf("user %s has no user_data", core.Quoted(name))
+			return s, nil, fmt.Errorf("user %s has no user_data", schemas.Quoted(name))
 		}
 		if len(u.X) != len(u.Y) || len(p.Samples) > i && p.Samples[i] != len(u.Y) {
-			return s, nil, fmt.Errorf("user %s: %d x and %d y, and num_samples %v", core.Quoted(name),
+			return s, nil, fmt.Errorf("user %s: %d x and %d y, and num_samples %v", schemas.Quoted(name),
 				len(u.X), len(u.Y), p.Samples[i:min(i+1, len(p.Samples))])
 		}
 		for k, x := range u.X {
 			if err := s.labelled(x, u.Y[k]); err != nil {
-				return s, nil, fmt.Errorf("user %s: example %d: %w", core.Quoted(name), k+1, err)
+				return s, nil, fmt.Errorf("user %s: example %d: %w", schemas.Quoted(name), k+1, err)
 			}
 			owners = append(owners, int32(i))
 		}
@@ -125,7 +125,7 @@ func (s *Set) labelled(x []float32, y float32) error {
 	switch {
 	case len(x) != s.Input[0] || len(x) == 0:
 		return fmt.Errorf("%d values, want %d", len(x), s.Input[0])
-	case !core.IsID(float64(y), 0):
+	case !schemas.IsID(float64(y), 0):
 		return fmt.Errorf("y is %v, want a class: a whole number from 0", y)
 	case y >= maxClasses:
 		return fmt.Errorf("y is %v, want fewer than %d classes", y, maxClasses)

@@ -3,8 +3,8 @@ package data
 import (
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/memory"
-	core "choir.example/model/internal/data"
 )
 
 // CheckMemory returns an error if the features of so many rows cannot fit into the process's
@@ -17,8 +17,8 @@ func CheckMemory(s *Schema, rows int) error {
 	}
 	widest, width := s.LabelColumn(), 0
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Name != s.Label && core.WidthOf(s, c) > width {
-			widest, width = c, core.WidthOf(s, c)
+		if c := &s.Columns[i]; c.Name != s.Label && schemas.WidthOf(s, c) > width {
+			widest, width = c, schemas.WidthOf(s, c)
 		}
 	}
 	cure := "ignore some columns"

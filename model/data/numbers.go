@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Ways to write numbers, for CSV.Numbers. Each one shows 1249.5.
@@ -83,7 +83,7 @@ func plainNumber(text string) bool {
 
 // amount is plain for a number that may have a currency or a per cent sign, which it drops.
 func (n *numbers) amount(text string) (string, error) {
-	number, unit := core.CutUnit(text)
+	number, unit := schemas.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
 	}
@@ -109,16 +109,16 @@ func (n *numbers) plain(text string) (string, error) {
 		return n.grouped(text)
 	case point == 1 && (n.form == NumbersComma):
 		return "", fmt.Errorf("%s has a point, but numbers are said to have a decimal comma",
-			core.Quoted(text))
+			schemas.Quoted(text))
 	case comma == 1 && (n.form == "" || n.form == NumbersPoint):
 		if n.form == "" && inGroups(text, ',') {
-			return "", fmt.Errorf("%s: is it %s or %s? %w", core.Quoted(text),
+			return "", fmt.Errorf("%s: is it %s or %s? %w", schemas.Quoted(text),
 				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1), ErrThousands)
 		}
-		if core.ParseNumber(strings.Replace(text, ",", ".", 1), new(float64)) != nil {
-			return "", fmt.Errorf("%s is not a number", core.Quoted(text))
+		if schemas.ParseNumber(strings.Replace(text, ",", ".", 1), new(float64)) != nil {
+			return "", fmt.Errorf("%s is not a number", schemas.Quoted(text))
 		}
-		return "", fmt.Errorf("%s is not a number; %w", core.Quoted(text), ErrDecimalComma)
+		return "", fmt.Errorf("%s is not a number; %w", schemas.Quoted(text), ErrDecimalComma)
 	}
 	n.seen++
 	if sign := rune(",."[point]); inGroups(text, sign) {
@@ -141,13 +141,13 @@ func (n *numbers) grouped(text string) (string, error) {
 	if said := n.form; said != "" &&
 		(said == NumbersGroupedByPoint || said == NumbersComma) != (between == ".") {
 		return "", fmt.Errorf("%s is not written as %s, as numbers are said to be",
-			core.Quoted(text), said)
+			schemas.Quoted(text), said)
 	}
 	decimal := map[string]string{",": ".", ".": ","}[between]
 	whole, part, _ := strings.Cut(text, decimal)
 	if !inGroups(whole, rune(between[0])) || strings.Contains(part, between) ||
 		strings.Contains(part, decimal) {
-		return "", fmt.Errorf("%s is not a number", core.Quoted(text))
+		return "", fmt.Errorf("%s is not a number", schemas.Quoted(text))
 	}
 	whole = strings.ReplaceAll(whole, between, "")
 	if part == "" {
@@ -193,5 +193,5 @@ func (n *numbers) doubt() string {
 		return ""
 	}
 	return fmt.Sprintf("all of its %d numbers with a decimal sign have three digits after it, "+
-		"as in %s", n.seen, core.Quoted(n.as))
+		"as in %s", n.seen, schemas.Quoted(n.as))
 }

@@ -10,9 +10,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/internal/coltype"
-	core "choir.example/model/internal/data"
 )
 
 // observed holds what is known about a column whose kind is not yet decided.
@@ -106,7 +106,7 @@ func newObserved(name string, how CSV, among int, s *sampler) *observed {
 		offsets: offsets{}}
 	for _, c := range []Column{
 		{Kind: Boolean}, {Kind: Numeric, Min: -most, Max: most}, {Kind: Time},
-		{Kind: Sequence, Length: 1, Max: core.MaxID},
+		{Kind: Sequence, Length: 1, Max: schemas.MaxID},
 	} {
 		o.trials = append(o.trials, trial{schema: &Schema{Columns: []Column{c}, Label: "-"}})
 	}
@@ -117,7 +117,7 @@ func newObserved(name string, how CSV, among int, s *sampler) *observed {
 // checkName returns an error if a schema could not contain the name.
 func checkName(name string) error {
 	if !utf8.ValidString(name) {
-		return fmt.Errorf("column %s: %w", core.Quoted(name), ErrEncoding)
+		return fmt.Errorf("column %s: %w", schemas.Quoted(name), ErrEncoding)
 	}
 	return nil
 }
@@ -129,9 +129,9 @@ func (o *observed) see(text string) error {
 		return nil
 	}
 	if !utf8.ValidString(text) {
-		return fmt.Errorf("%s: %w", core.Quoted(text), ErrEncoding)
+		return fmt.Errorf("%s: %w", schemas.Quoted(text), ErrEncoding)
 	}
-	text = core.Composed(text)
+	text = schemas.Composed(text)
 	if o.tape != nil {
 		o.tape.put(*o.row, text)
 	}
@@ -192,7 +192,7 @@ func (o *observed) remember(text string) {
 		o.words[strings.Clone(text)], o.unique = n+1, false
 		return
 	}
-	if o.room -= len(text) + wordCosts; o.room < 0 || o.long || len(o.words) == core.MaxNames {
+	if o.room -= len(text) + wordCosts; o.room < 0 || o.long || len(o.words) == schemas.MaxNames {
 		o.words = nil
 		return
 	}
@@ -202,7 +202,7 @@ func (o *observed) remember(text string) {
 // try reads a value as one kind, in the same way as an import.
 func (o *observed) try(t *trial, text string) {
 	c := &t.schema.Columns[0]
-	into := make([]float64, core.Length(c))
+	into := make([]float64, schemas.Length(c))
 	err := o.fields.read(t.schema, 0, text, into)
 	if c.Kind == Numeric {
 		o.spelling.seeNumber(text)
@@ -221,12 +221,12 @@ func (o *observed) try(t *trial, text string) {
 		t.out = code(text)
 		o.bare = o.bare && plainNumber(text)
 		o.number(into[0])
-		o.watch.Amount(*o.line, text, core.CutUnit)
+		o.watch.Amount(*o.line, text, schemas.CutUnit)
 		o.watch.Number(*o.line, into[0])
 	case c.Kind == Time:
 		var x float64
-		t.out = core.ParseNumber(text, &x) == nil
-		o.clock = o.clock || core.ClockOnly(text)
+		t.out = schemas.ParseNumber(text, &x) == nil
+		o.clock = o.clock || schemas.ClockOnly(text)
 		o.offsets.see(o.fields.times.yearFirst(text))
 	case c.Kind == Sequence:
 		o.sequence(text)
@@ -239,7 +239,7 @@ func code(text string) bool { return len(text) > 1 && text[0] == '0' && digit(te
 // doubtful reports whether an error is about a value with two possible readings, or with one that
 // must be confirmed.
 func (o *observed) doubtful(text string, err error) bool {
-	text, _ = core.CutUnit(text)
+	text, _ = schemas.CutUnit(text)
 	number := strings.Trim(joinGroups(text), "0123456789.,+-") == "" && o.fields.how.Numbers == ""
 	return errors.Is(err, ErrDates) || number &&
 		(errors.Is(err, ErrThousands) || errors.Is(err, ErrDecimalComma))
@@ -258,7 +258,7 @@ func (o *observed) sequence(text string) {
 	o.length = max(o.length, len(ids))
 	for _, id := range ids {
 		var x float64
-		if core.ParseNumber(id, &x) == nil {
+		if schemas.ParseNumber(id, &x) == nil {
 			o.topID = max(o.topID, x)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Options describe a file of rows in words, as configuration files and flags do. See CSV for their
@@ -40,7 +40,7 @@ func (o Options) How() (Format, CSV, error) {
 	format := Format(o.Format)
 	switch {
 	case format != "" && format != FormatCSV && format != FormatJSONL && format != FormatText:
-		return "", how, setting.Errorf("format", " is %s, want csv, jsonl or text", core.Quoted(o.Format))
+		return "", how, setting.Errorf("format", " is %s, want csv, jsonl or text", schemas.Quoted(o.Format))
 	case o.Separator != "" && format != "" && format != FormatCSV:
 		return "", how, setting.Errorf("separator", " is for csv, not for %s", format)
 	case o.SkipBad < 0:
@@ -48,7 +48,7 @@ func (o Options) How() (Format, CSV, error) {
 	case o.Separator == "tab" || o.Separator == `\t`:
 		how.Separator = '\t'
 	case o.Separator != "" && !strings.Contains(",;|\t", o.Separator):
-		return "", how, setting.Errorf("separator", " is %s, want , ; | or tab", core.Quoted(o.Separator))
+		return "", how, setting.Errorf("separator", " is %s, want , ; | or tab", schemas.Quoted(o.Separator))
 	case o.Separator != "":
 		how.Separator = rune(o.Separator[0])
 	}

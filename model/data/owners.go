@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // Column is ColumnOf with the zero CSV.
@@ -28,7 +28,7 @@ func (f Format) ColumnOf(
 	r io.Reader, name string, s *Schema, how CSV, column string,
 	each func(line int, text string) error,
 ) error {
-	if table := core.ForFiles(s); table != nil {
+	if table := schemas.ForFiles(s); table != nil {
 		s = table
 	}
 	f, r = f.detected(r)
@@ -49,8 +49,8 @@ func noColumns(column, name string, f Format) error {
 
 // namesOf returns the names that a column may have in a file. It need not be the schema's.
 func namesOf(s *Schema, column string) []string {
-	names := []string{column, core.Composed(column)}
-	if k := core.FieldIndex(s, column); k >= 0 {
+	names := []string{column, schemas.Composed(column)}
+	if k := schemas.FieldIndex(s, column); k >= 0 {
 		names = append(append(names, s.Columns[k].Name), s.Columns[k].Aliases...)
 	}
 	return names
@@ -96,7 +96,7 @@ func (f *csvFile) fieldOf(column string) (int, error) {
 	}
 	if at < 0 {
 		return 0, errkind.Of(fmt.Errorf("%s:%d: there is no column %s among %s", f.name, f.table.last,
-			core.Quoted(column), strings.Join(header, ", ")), rowfilter.ErrNoColumn)
+			schemas.Quoted(column), strings.Join(header, ", ")), rowfilter.ErrNoColumn)
 	}
 	return at, nil
 }
@@ -105,7 +105,7 @@ func (f *csvFile) fieldOf(column string) (int, error) {
 func memberText(object map[string]any, names []string) (text string) {
 	for _, key := range names {
 		if v := object[key]; v != nil {
-			text = core.Composed(fmt.Sprint(v))
+			text = schemas.Composed(fmt.Sprint(v))
 		}
 	}
 	return text

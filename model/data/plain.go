@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Plain converts a file of rows to CSV that every version of choir reads without settings, to pass
@@ -38,7 +38,7 @@ func (f Format) Plain(
 	} else if err := out.Write(names); err != nil {
 		return 0, Skipped{}, fmt.Errorf("write rows: %w", err)
 	}
-	places, texts := core.Places(inFile), make([]string, len(names))
+	places, texts := schemas.Places(inFile), make([]string, len(names))
 	how.texts = &texts
 	skipped, err := f.Read(r, name, inFile, how, func(_ int, row Row) error {
 		rows++
@@ -53,7 +53,7 @@ func (f Format) Plain(
 			if date != "" {
 				texts[i] = date
 			} else if c.Kind != Text && c.Kind != Key && !c.Hashed {
-				texts[i] = core.ToText(c, row[places[i]:places[i+1]])
+				texts[i] = schemas.ToText(c, row[places[i]:places[i+1]])
 			}
 		}
 		return write(texts)
@@ -69,13 +69,13 @@ func (f Format) Plain(
 // Seconds have no offset, which gives the hour under a schema without a zone. An import also needs
 // to know whether a time is local, because the table has its own zone.
 func plainDate(text string, s *Schema, forImport bool) string {
-	t, err := core.ReadTime(text, time.UTC)
+	t, err := schemas.ReadTime(text, time.UTC)
 	_, offset := t.Zone()
-	needed := forImport || hasParts(s) && (offset != 0 && s.Zone() == "" || core.ClockOnly(text))
+	needed := forImport || hasParts(s) && (offset != 0 && s.Zone() == "" || schemas.ClockOnly(text))
 	switch {
 	case err != nil || !needed:
 		return ""
-	case core.Zoneless(text):
+	case schemas.Zoneless(text):
 		return t.Format("2006-01-02T15:04:05.999999999")
 	}
 	return t.Format(time.RFC3339Nano)
@@ -97,7 +97,7 @@ func objectWriter(w io.Writer, names []string, g *Growth) func(texts []string) e
 
 // Check reads a file of rows as an import would, but keeps none, and grows no schema.
 func (f Format) Check(r io.Reader, name string, s *Schema, how CSV) (Skipped, error) {
-	s = fileSchema(cmp.Or(core.ForFiles(s), s))
+	s = fileSchema(cmp.Or(schemas.ForFiles(s), s))
 	how.Growth = NewGrowth(s)
 	return f.Read(r, name, s, how, func(int, Row) error { return nil })
 }

@@ -8,10 +8,10 @@ import (
 	"math"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/written"
 	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
-	core "choir.example/model/internal/data"
 )
 
 // Format is the format of a file of rows. For images and labels, which are two files, see ReadIDX.
@@ -48,7 +48,7 @@ func (f Format) Read(
 ) (_ Skipped, err error) {
 	if asker, ok := how.Bad.(written.Asker); ok {
 		how, s = how.forAsking(asker.Asked(), s)
-	} else if table := core.ForFiles(s); table != nil && how.Growth == nil {
+	} else if table := schemas.ForFiles(s); table != nil && how.Growth == nil {
 		return f.readForJob(r, name, s, table, how, each)
 	}
 	if how.Growth != nil {
@@ -125,7 +125,7 @@ type reading struct {
 }
 
 func newReading(name string, s *Schema, how CSV) reading {
-	return reading{name: name, schema: s, places: core.Places(s), label: core.LabelIndex(s),
+	return reading{name: name, schema: s, places: schemas.Places(s), label: schemas.LabelIndex(s),
 		most: how.SkipBad, fields: newFields(how, s), watch: newWatch(s, how)}
 }
 
@@ -142,7 +142,7 @@ func (f *reading) rows(
 		}
 		return nil
 	}
-	take, g := emit, core.NewGathering(f.schema)
+	take, g := emit, schemas.NewGathering(f.schema)
 	if f.fields.how.asking != nil {
 		g, f.most = nil, math.MaxInt
 	}
@@ -296,7 +296,7 @@ func (f *reading) fault(column string, err error) error {
 func (f *reading) answer(value float64, err error) error {
 	if err == nil {
 		f.answers[int(value)]++
-	} else if errors.Is(err, core.ErrNotBoolean) {
+	} else if errors.Is(err, schemas.ErrNotBoolean) {
 		err = errkind.Of(err, ErrLabelWords)
 		f.word = cmp.Or(f.word, err)
 	}
@@ -328,13 +328,13 @@ func (f *reading) setText(row Row, k int, text string) error {
 	}
 	text = f.fields.times.yearFirst(strings.TrimSpace(text))
 	if zoneless := f.fields.how.Zoneless; zoneless != nil {
-		*zoneless = (f.fields.how.Zone == "" || f.fields.times.recalled != "") && core.Zoneless(text)
+		*zoneless = (f.fields.how.Zone == "" || f.fields.times.recalled != "") && schemas.Zoneless(text)
 	}
 	if texts := f.fields.how.texts; texts != nil {
 		(*texts)[k] = f.fields.times.inZone(text)
 	}
 	f.fields.times.checkZone(text)
-	return core.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
+	return schemas.SetParts(f.schema, row, f.places, text, f.fields.times.zones)
 }
 
 // doubt checks the whole file after the last row. It returns an error if a column's numbers may all
@@ -344,7 +344,7 @@ func (f *reading) doubt() error {
 	how := f.fields.how
 	if how.Positive != "" && !f.fields.said {
 		return fmt.Errorf("%s: no row has the label %s, which was to count as true",
-			f.name, core.Quoted(how.Positive))
+			f.name, schemas.Quoted(how.Positive))
 	}
 	no, yes := f.answers[0], f.answers[1]
 	oneLabel := (no == 0) != (yes == 0)

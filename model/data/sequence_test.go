@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // eventsJSON is a schema that gathers two histories of bought items: for each user the last 3, for
@@ -398,7 +398,7 @@ func FuzzGather(f *testing.F) {
 		at, past, seen := math.Inf(-1), map[float64][]float64{}, map[int]bool{}
 		_, _ = format.Read(strings.NewReader(body), "f", s, CSV{SkipBad: 2},
 			func(line int, row Row) error {
-				if err := core.CheckRow(s, row); err != nil || seen[line] {
+				if err := schemas.CheckRow(s, row); err != nil || seen[line] {
 					t.Fatalf("line %d: %v: %v", line, row, err)
 				}
 				seen[line] = true

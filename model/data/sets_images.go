@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // FashionMNIST reads Fashion-MNIST (Xiao et al. 2017), or another data set in the same four files
@@ -54,8 +54,8 @@ func imageSet(dir, part string, classes int) (Set, error) {
 			return err
 		}
 		s.Input = []int{x.size[1], x.size[2], 1}
-		if x.size[0] < 1 || x.size[1] < 1 || x.size[2] < 1 || x.size[1] > core.MaxPixels ||
-			x.size[2] > core.MaxPixels || x.size[0] > maxImageValues/(x.size[1]*x.size[2]) {
+		if x.size[0] < 1 || x.size[1] < 1 || x.size[2] < 1 || x.size[1] > schemas.MaxPixels ||
+			x.size[2] > schemas.MaxPixels || x.size[0] > maxImageValues/(x.size[1]*x.size[2]) {
 			return fmt.Errorf("%d images of %d × %d pixels", x.size[0], x.size[1], x.size[2])
 		}
 		s.X, err = x.scaled(x.size[1]*x.size[2], 1./255)

@@ -9,7 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Histories holds the items of each user in the order of time, for recommenders that learn from
@@ -80,11 +80,11 @@ func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
 		}
 		var v [4]float64
 		for i, name := range columns {
-			err := core.ParseNumber(fields[at[i]], &v[i])
-			if err != nil || !core.IsID(v[i], 0) || v[i] == core.MaxID {
+			err := schemas.ParseNumber(fields[at[i]], &v[i])
+			if err != nil || !schemas.IsID(v[i], 0) || v[i] == schemas.MaxID {
 				line, _ := cr.FieldPos(at[i])
 				return nil, false, fmt.Errorf("line %d: column %s: %s is not a whole number from 0 to %d", line,
-					name, core.Quoted(fields[at[i]]), core.MaxID-1)
+					name, schemas.Quoted(fields[at[i]]), schemas.MaxID-1)
 			}
 		}
 		all = append(all, purchase{int32(v[0]) + 1, int32(v[1]) + 1, int32(v[3]), v[2]})

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // BANKING77 reads questions and their intents (Casanueva et al. 2020) from train.csv and test.csv
@@ -22,9 +22,9 @@ func BANKING77(
 	if err := tok.Validate(); err != nil {
 		return Set{}, Set{}, nil, fmt.Errorf("tokenise texts: %w", err)
 	}
-	if length < 1 || length > core.MaxLength {
+	if length < 1 || length > schemas.MaxLength {
 		return Set{}, Set{}, nil, fmt.Errorf("tokenise texts: length %d, want 1 to %d",
-			length, core.MaxLength)
+			length, schemas.MaxLength)
 	}
 	err = readEither(dir, "train.csv", func(_ string, r io.Reader) error {
 		texts, err := readTexts(r)
@@ -100,7 +100,7 @@ func textSet(texts []labelledText, categories []string, tok Tokeniser, length in
 		c, found := slices.BinarySearch(categories, t.category)
 		if !found {
 			return Set{}, fmt.Errorf("line %d: category %s is not among those that are learnt",
-				t.line, core.Quoted(t.category))
+				t.line, schemas.Quoted(t.category))
 		}
 		tok.IDs(t.text, s.X[i*length:(i+1)*length])
 		s.Y = append(s.Y, float32(c))
@@ -114,9 +114,9 @@ func textSet(texts []labelledText, categories []string, tok Tokeniser, length in
 // are for training, those in the last tenth for validation. Characters that fill no window at the
 // end of a part are left out.
 func TinyShakespeare(dir string, window int) (train, validation Set, alphabet []rune, err error) {
-	if window < 1 || window > core.MaxLength {
+	if window < 1 || window > schemas.MaxLength {
 		return Set{}, Set{}, nil, fmt.Errorf("windows of %d characters, want 1 to %d",
-			window, core.MaxLength)
+			window, schemas.MaxLength)
 	}
 	err = readText(dir, func(runes []rune) error {
 		alphabet = slices.Compact(slices.Sorted(slices.Values(runes)))
@@ -155,10 +155,10 @@ func readText(dir string, take func(runes []rune) error) error {
 func ShakespeareRoles(
 	dir string, window int,
 ) (train, test Set, owners []int32, roles []string, err error) {
-	if window < 1 || window > core.MaxLength {
+	if window < 1 || window > schemas.MaxLength {
 		return Set{}, Set{}, nil, nil,
 			fmt.Errorf("windows of %d characters, want 1 to %d",
-				window, core.MaxLength)
+				window, schemas.MaxLength)
 	}
 	err = readText(dir, func(runes []rune) error {
 		alphabet := slices.Compact(slices.Sorted(slices.Values(runes)))

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"choir.example/internal/data/placeholder"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/coltype"
-	core "choir.example/model/internal/data"
 )
 
 // ToShare returns a table's schema with only those words that people have set, or that a draft of
@@ -50,7 +50,7 @@ func ownerPlace(s *Schema) int {
 	if k < 0 {
 		return -1
 	}
-	return core.Places(s)[k]
+	return schemas.Places(s)[k]
 }
 
 // shrinkIDs gives a column of listed ids, and its histories, the range of its list.
@@ -58,7 +58,7 @@ func shrinkIDs(s *Schema, of *Column) {
 	was := of.Max
 	of.Max = float64(len(of.Categories))
 	for k := range s.Columns {
-		if c := &s.Columns[k]; core.Gathered(c) && c.Of == of.Name && c.Max == was {
+		if c := &s.Columns[k]; schemas.Gathered(c) && c.Of == of.Name && c.Max == was {
 			c.Max = of.Max
 		}
 	}
@@ -84,16 +84,16 @@ func newTally(table *Schema, k int, set *Schema) *tally {
 	if len(c.Categories) == 0 || c.Part != "" {
 		return nil
 	}
-	form := core.Composed
-	if core.Folds(table, c) {
-		form = core.Folded
+	form := schemas.Composed
+	if schemas.Folds(table, c) {
+		form = schemas.Folded
 	}
-	if i := core.ColumnIndex(set, c.Name); i >= 0 {
+	if i := schemas.ColumnIndex(set, c.Name); i >= 0 {
 		for _, word := range set.Columns[i].Categories {
 			known[form(word)] = true
 		}
 	}
-	t := &tally{column: k, place: core.Places(table)[k]}
+	t := &tally{column: k, place: schemas.Places(table)[k]}
 	if c.Kind == ID {
 		t.first = 1
 	}

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	core "choir.example/model/internal/data"
 )
 
 // shoppers is Shoppers for tests of other things. It unpacks the file once, and returns copies.
@@ -51,8 +51,8 @@ func TestShoppers(t *testing.T) {
 	if held[0] != 0 || slices.Min(held[1:]) == 0 {
 		t.Errorf("rows by region: %v", held)
 	}
-	if core.ColumnIndex(s, "Region") >= 0 || s.Features() != 10+10+8+13+20+3+1 {
-		t.Errorf("%d features; region is a column: %v", s.Features(), core.ColumnIndex(s, "Region") >= 0)
+	if schemas.ColumnIndex(s, "Region") >= 0 || s.Features() != 10+10+8+13+20+3+1 {
+		t.Errorf("%d features; region is a column: %v", s.Features(), schemas.ColumnIndex(s, "Region") >= 0)
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Parts are the disjoint parts of a data set.
@@ -55,7 +55,7 @@ func classes(s *Schema, rows []Row) [][]Row {
 		return [][]Row{slices.Clone(rows)}
 	}
 	out := make([][]Row, max(2, len(label.Categories)))
-	at := core.Places(s)[core.LabelIndex(s)]
+	at := schemas.Places(s)[schemas.LabelIndex(s)]
 	for _, r := range rows {
 		out[int(r[at])] = append(out[int(r[at])], r)
 	}

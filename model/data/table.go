@@ -14,9 +14,9 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/data/written"
-	core "choir.example/model/internal/data"
 )
 
 // table is a file as text: its header, and then its rows. It must be closed.
@@ -131,7 +131,7 @@ func (t *table) startRecords(r io.Reader, most int) {
 func (t *table) setHeader(header []string) {
 	t.spelt = slices.Clone(header)
 	for _, field := range header {
-		t.header = append(t.header, core.Composed(strings.TrimSpace(field)))
+		t.header = append(t.header, schemas.Composed(strings.TrimSpace(field)))
 	}
 	t.numbers = make([]int, len(t.header))
 }
@@ -272,12 +272,12 @@ func agreed(head []byte, try []rune) (best []rune, width int) {
 func likeHeader(fields []string, s *Schema) (n int) {
 	seen := map[string]bool{}
 	for i, name := range fields {
-		name = core.Composed(strings.TrimSpace(name))
+		name = schemas.Composed(strings.TrimSpace(name))
 		switch {
 		case s == nil && (name != "" || i == 0 && !blank(fields)):
 			n++
 		case s == nil, seen[name]:
-		case core.FieldIndex(s, name) >= 0, slices.Contains(s.Ignore, name):
+		case schemas.FieldIndex(s, name) >= 0, slices.Contains(s.Ignore, name):
 			n += 2
 		case spelt(name, s) != "":
 			n++
@@ -373,7 +373,7 @@ func (t *table) nameless(i int, text string) error {
 	uncounted := t.notes.uncounted > 0 && i >= t.notes.uncounted
 	if err != nil || uncounted || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
 		return fmt.Errorf("column %d has the value %s, and no name in the header; "+
-			"name it there, or export the file without it", i+1, core.Quoted(text))
+			"name it there, or export the file without it", i+1, schemas.Quoted(text))
 	}
 	t.numbers[i] = n + 1
 	return nil
@@ -405,7 +405,7 @@ func (t *table) wrong(err error) error {
 	switch {
 	case errors.Is(err, errLongRow) && t.last == 0:
 		return fmt.Errorf("%s:1: %w Or the header has too many columns: a schema has at most %d",
-			t.name, err, core.MaxColumns)
+			t.name, err, schemas.MaxColumns)
 	case errors.Is(err, errLongRow):
 		return fmt.Errorf("%s:%d: %w", t.name, t.last+1, err)
 	case !errors.As(err, &p):

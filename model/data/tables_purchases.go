@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Purchases are the built-in purchases of a web shop (Chen, Sain and Guo 2012). Each customer has
@@ -85,7 +85,7 @@ func (h *Histories) addSplit(c customer, validation, test int) {
 func (p *Purchases) Schema(length int) *Schema {
 	items := float64(len(p.Items))
 	return &Schema{Name: "purchases", Unit: "purchase", Label: "item", Columns: []Column{
-		{Name: "customer", Kind: ID, Min: 1, Max: core.MaxID, Owner: true, Required: true},
+		{Name: "customer", Kind: ID, Min: 1, Max: schemas.MaxID, Owner: true, Required: true},
 		{Name: "order", Kind: Time, Required: true},
 		{Name: "item", Kind: ID, Min: 1, Max: items, Required: true},
 		{Name: "history", Kind: Sequence, Max: items, Length: length, Of: "item", By: "customer"},

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	core "choir.example/model/internal/data"
 )
 
 // giveZone gives a draft's time column its zone. If none is known, it takes one that keeps the
@@ -48,10 +48,10 @@ type offsets map[int][2]time.Time
 
 // see takes a time. One that names no zone is left out.
 func (o offsets) see(text string) {
-	if core.Zoneless(text) {
+	if schemas.Zoneless(text) {
 		return
 	}
-	t, err := core.ReadTime(text, time.UTC)
+	t, err := schemas.ReadTime(text, time.UTC)
 	if err != nil {
 		return
 	}

@@ -6,26 +6,26 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 )
 
 // fileTimes applies a file's time zone, and notes what is suspicious about its times.
 type fileTimes struct {
 	zone   *time.Location // of dates that name none; nil for the column's
 	latest time.Time
-	unit   core.TimeUnit // of the last time
-	mixed  bool          // whether the unit has changed
-	order  string        // of day and month; empty while it is unknown
-	given  bool          // whether a setting names the order
+	unit   schemas.TimeUnit // of the last time
+	mixed  bool             // whether the unit has changed
+	order  string           // of day and month; empty while it is unknown
+	given  bool             // whether a setting names the order
 
 	usual    string // the order in earlier files, which holds until a date shows one
 	guessed  bool   // whether a date with two readings was read by it
 	conflict error
 	swaps    swapWatch
 
-	zones     core.Zones
+	zones     schemas.Zones
 	parts     bool   // whether the schema has parts of the time
 	noted     bool   // whether the file has noted the zone of the hours, so its offsets say nothing
 	recalled  string // the zone of earlier files, if it applies and is not that of the hours
@@ -38,10 +38,10 @@ func (f *fileTimes) learn(text string) {
 	if f.order != "" {
 		return
 	}
-	if order, certain := core.DateOrder(text); certain {
+	if order, certain := schemas.DateOrder(text); certain {
 		f.order = order
 		if f.guessed && order != f.usual {
-			f.conflict = errkind.Of(fmt.Errorf("%s is not %s", core.Quoted(text), f.usual), ErrDates)
+			f.conflict = errkind.Of(fmt.Errorf("%s is not %s", schemas.Quoted(text), f.usual), ErrDates)
 		}
 	}
 }
@@ -53,15 +53,15 @@ func (f *fileTimes) yearFirst(text string) string {
 		return text
 	}
 	if f.given {
-		return core.YearFirst(text, f.order)
+		return schemas.YearFirst(text, f.order)
 	}
 	f.learn(text)
 	order := cmp.Or(f.order, f.usual)
-	if own, _ := core.DateOrder(text); own != "" && own != order {
+	if own, _ := schemas.DateOrder(text); own != "" && own != order {
 		return text
 	}
-	turned := core.YearFirst(text, order)
-	if f.order == "" && turned != text && !core.SameEitherWay(text) {
+	turned := schemas.YearFirst(text, order)
+	if f.order == "" && turned != text && !schemas.SameEitherWay(text) {
 		f.guessed = true
 		f.swaps.see(text, f.usual)
 	}
@@ -78,7 +78,7 @@ func parseZone(name string) (*time.Location, error) {
 		zone, err = time.LoadLocation(name) // a file may be in a zone of this machine, such as Local
 	}
 	if err != nil {
-		return nil, setting.Errorf("zone", " is %s, %w", core.Quoted(name), timezone.ErrUnknown)
+		return nil, setting.Errorf("zone", " is %s, %w", schemas.Quoted(name), timezone.ErrUnknown)
 	}
 	return zone, nil
 }
@@ -86,7 +86,7 @@ func parseZone(name string) (*time.Location, error) {
 // inZone adds the zone to a date that names none.
 func (f *fileTimes) inZone(text string) string {
 	if f.zone != nil {
-		if t, err := core.ReadTime(text, f.zone); err == nil {
+		if t, err := schemas.ReadTime(text, f.zone); err == nil {
 			return t.Format(time.RFC3339Nano)
 		}
 	}
@@ -95,7 +95,7 @@ func (f *fileTimes) inZone(text string) string {
 
 // see notes the time of a row.
 func (f *fileTimes) see(x float64) {
-	t, unit := core.TimeOf(x)
+	t, unit := schemas.TimeOf(x)
 	if year := t.Year(); year < 1980 || year >= 2100 { // missing, or a counter
 		return
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	core "choir.example/model/internal/data"
 )
 
 // swapWatch notices a file whose dates show no order, and go on from the table's newest rows only
@@ -27,7 +27,7 @@ func (w *swapWatch) see(text, usual string) {
 		return
 	}
 	w.last = start
-	read, err := core.ReadTime(core.YearFirst(text, usual), time.UTC)
+	read, err := schemas.ReadTime(schemas.YearFirst(text, usual), time.UTC)
 	swapped := time.Date(read.Year(), time.Month(read.Day()), int(read.Month()), 0, 0, 0, 0, time.UTC)
 	if err == nil && read.Sub(newest).Abs() > weeks*day && swapped.Sub(newest).Abs() <= days*day {
 		monthly := !w.daily && (read.Day() == 1 || read.Day() == newest.Day())

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	core "choir.example/model/internal/data"
 )
 
 // zoneOfFile returns the zone that a file would give its time column: the setting's, or else the
@@ -32,7 +32,7 @@ func knownZone(name string) string {
 
 // settleZone chooses the zones of a file whose time column has noted one, or none.
 func (f *fileTimes) settleZone(how CSV, s *Schema, noted string) {
-	f.zones = core.Zones{Hours: s.Zone(), Written: knownZone(how.Zone)}
+	f.zones = schemas.Zones{Hours: s.Zone(), Written: knownZone(how.Zone)}
 	own := zoneOfFile(how, noted)
 	timed := slices.ContainsFunc(s.Columns, func(c Column) bool { return c.Kind == Time })
 	if how.SetsZone && timed && own != "" && (f.zones.Hours == "" || !timezone.IsUTC(own)) {
@@ -67,7 +67,7 @@ func (f *fileTimes) checkZone(text string) {
 	t, named := instant(text)
 	_, offset := t.Zone()
 	switch hours := f.zones.Hours; {
-	case f.recalled != "" && core.Zoneless(text):
+	case f.recalled != "" && schemas.Zoneless(text):
 		f.elsewhere = fmt.Sprintf("its times name no zone, and are read in %s, as an earlier --zone "+
 			"said, but the table's zone is %s; give --zone with the one that this file is in",
 			f.recalled, hours)
@@ -97,17 +97,17 @@ func movedHours(written, hours string) string {
 // instant returns a time that is one instant wherever it is read, in the zone that it names.
 func instant(text string) (t time.Time, ok bool) {
 	var x float64
-	if core.ParseNumber(text, &x) == nil {
-		t, unit := core.TimeOf(x)
+	if schemas.ParseNumber(text, &x) == nil {
+		t, unit := schemas.TimeOf(x)
 		return t, unit.SinceEpoch() && t.Year() >= 1980 // smaller numbers are counters
 	}
-	t, err := core.ReadTime(text, time.UTC)
-	return t, err == nil && !core.Zoneless(text)
+	t, err := schemas.ReadTime(text, time.UTC)
+	return t, err == nil && !schemas.Zoneless(text)
 }
 
 // localTime returns a drafted column's time on the clock of its file.
 func (d *drafting) localTime(when *observed, x float64) time.Time {
-	t, unit := core.TimeOf(x)
+	t, unit := schemas.TimeOf(x)
 	zone, _ := parseZone(zoneOfFile(d.how, when.zone))
 	if !unit.SinceEpoch() {
 		return t

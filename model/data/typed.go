@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
-	core "choir.example/model/internal/data"
 	"choir.example/model/internal/grid"
 	"choir.example/model/internal/parquet"
 	"choir.example/model/internal/xlsx"
@@ -144,15 +144,15 @@ func (c CSV) openParquet(t *table, file grid.File, s *Schema) error {
 	}
 	respell(t.header, s)
 	for i, name := range t.header {
-		switch column, k := &r.Columns[i], core.FieldIndex(s, name); {
+		switch column, k := &r.Columns[i], schemas.FieldIndex(s, name); {
 		case c.asking != nil && (k < 0 || c.asking.skips(k)):
 			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
-			column.Skip = !strings.EqualFold(name, core.Composed(c.wanted))
+			column.Skip = !strings.EqualFold(name, schemas.Composed(c.wanted))
 		case k < 0 && s.Grow: // a further column
 		case column.Unreadable != "":
 			return t.typed.wrong(fmt.Errorf("column %s holds %s; list it under ignore in the schema, "+
-				"or export the file without it", core.Quoted(name), column.Unreadable))
+				"or export the file without it", schemas.Quoted(name), column.Unreadable))
 		}
 	}
 	return t.typed.readAhead()

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	core "choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/parquet"
 )
 
@@ -54,7 +54,7 @@ func sameColumn(s *Schema) func(name string) string {
 		}
 	}
 	return func(name string) string {
-		name = strings.ToLower(core.Composed(strings.TrimSpace(name)))
+		name = strings.ToLower(schemas.Composed(strings.TrimSpace(name)))
 		return cmp.Or(aliases[name], name)
 	}
 }
@@ -96,7 +96,7 @@ func (f *csvFile) partColumns(fields []int) (absent []int, unknown []string) {
 	for i, k := range f.columns {
 		name := f.table.header[i]
 		switch {
-		case has[i] && k < 0 && i != f.image && name != "" && core.FieldIndex(s, name) < 0 &&
+		case has[i] && k < 0 && i != f.image && name != "" && schemas.FieldIndex(s, name) < 0 &&
 			!slices.Contains(s.Ignore, name):
 			unknown = append(unknown, name)
 		case !has[i] && k >= 0 && !(k == f.label && f.fields.how.Unlabelled):

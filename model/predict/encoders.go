@@ -6,14 +6,14 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/textencoder"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // openEncoder checks and opens the encoder of a column. The file is nil if the release lacks it.
-func openEncoder(c *data.Column, file []byte) (textEncoder, error) {
+func openEncoder(c *schemas.Column, file []byte) (textEncoder, error) {
 	if file == nil {
 		return nil, fmt.Errorf("column %s needs the encoder %s, which the file does not carry; take "+
 			"the file of choir model pull, or add it with choir model export FILE --to NEW.safetensors",

@@ -15,10 +15,10 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 	"choir.example/model/task"
 )
 
@@ -33,7 +33,7 @@ type Release struct {
 
 	model   *model.Model
 	answers *predictor.Release
-	nobody  *data.Holdings // empty; nil unless the model reads the histories of owners
+	nobody  *schemas.Holdings // empty; nil unless the model reads the histories of owners
 	texts   []encodedColumn
 }
 
@@ -55,7 +55,7 @@ func Load(file []byte) (*Release, error) {
 	if m, err = m.Native(); err != nil {
 		return nil, err
 	}
-	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: data.NewHoldings(m.Schema, nil),
+	r := &Release{Name: m.Name, Variant: m.Variant, model: m, nobody: schemas.NewHoldings(m.Schema, nil),
 		Labels: slices.Clone(m.Schema.LabelColumn().Categories), Image: m.Schema.ImageInput()}
 	if r.answers, err = predictor.New(m); err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ func (r *Release) Predict(values map[string]any, o Options) (Answer, error) {
 }
 
 // read converts values to a single row, in the order of their names.
-func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]data.Row, error) {
+func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]schemas.Row, error) {
 	if len(values) == 0 {
 		return nil, errors.New("inputs: none given")
 	}
@@ -151,13 +151,13 @@ func (r *Release) read(values map[string]any, w *predictor.Warnings) ([]data.Row
 			return nil, fmt.Errorf("input %s: %w", name, err)
 		}
 	}
-	rows, err := r.model.Schema.ReadInputs(1, func(yield func(string, *data.Values) bool) {
+	rows, err := r.model.Schema.ReadInputs(1, func(yield func(string, *schemas.Values) bool) {
 		for i, name := range names {
-			if !yield(name, &data.Values{Mixed: column[i : i+1]}) {
+			if !yield(name, &schemas.Values{Mixed: column[i : i+1]}) {
 				return
 			}
 		}
-	}, r.answers.Unseen(w), &data.RowBuffer{})
+	}, r.answers.Unseen(w), &schemas.RowBuffer{})
 	if err != nil || r.nobody == nil {
 		return rows, err
 	}

@@ -1,9 +1,9 @@
 package predict
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/internal/data"
 )
 
 // textEncoder makes the vector of a text, and reports whether it has read only its beginning.
@@ -19,7 +19,7 @@ type encodedColumn struct {
 }
 
 // encodedColumns opens the encoders of a schema. files has them by their digests.
-func encodedColumns(s *data.Schema, files map[string][]byte) (all []encodedColumn, err error) {
+func encodedColumns(s *schemas.Schema, files map[string][]byte) (all []encodedColumn, err error) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		if c.Encoder == "" {
@@ -36,7 +36,7 @@ func encodedColumns(s *data.Schema, files map[string][]byte) (all []encodedColum
 }
 
 // encode replaces the column's text in a row by its vector.
-func (c *encodedColumn) encode(row data.Row, w *predictor.Warnings) {
+func (c *encodedColumn) encode(row schemas.Row, w *predictor.Warnings) {
 	values := row[c.from:c.to]
 	if textvalue.FormOf(values) != textvalue.Text {
 		return

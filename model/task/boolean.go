@@ -3,14 +3,14 @@ package task
 import (
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // boolean is the task of a yes-or-no label. A model has one output, the logit of yes.
 type boolean struct{}
 
-func booleanOf(*data.Schema, *data.Statistics) (Task, error) { return boolean{}, nil }
+func booleanOf(*schemas.Schema, *schemas.Statistics) (Task, error) { return boolean{}, nil }
 
 // Measure counts scores in histograms, from which AUC and average precision follow.
 func (boolean) Measure(outputs, y []float32) model.Evaluation {

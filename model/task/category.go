@@ -7,8 +7,8 @@ import (
 	"math/big"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // category is the task of a label with several classes. A model has one logit for each.
@@ -16,7 +16,7 @@ type category struct {
 	labels []string // nil if only sums are judged
 }
 
-func categoryOf(s *data.Schema, _ *data.Statistics) (Task, error) {
+func categoryOf(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	label := s.LabelColumn()
 	if len(label.Categories) < 2 {
 		return nil, fmt.Errorf("label %s has one category, want at least two", label.Name)

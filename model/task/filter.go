@@ -1,6 +1,6 @@
 package task
 
-import "choir.example/model/internal/data"
+import "choir.example/internal/data/schemas"
 
 // Filter narrows the items that a recommender may offer, for all rows of a request. It has ids.
 type Filter struct {
@@ -30,12 +30,12 @@ func (f Filter) Apply(outputs []float32, width int) {
 }
 
 // Catalogue finds a recommender's items by name.
-type Catalogue = data.Catalogue
+type Catalogue = schemas.Catalogue
 
 // CatalogueOf indexes the items of a recommender's task. It returns nil for any other task.
 func CatalogueOf(t Task) *Catalogue {
 	if recommender, ok := t.(item); ok {
-		return data.NewCatalogue(recommender.label)
+		return schemas.NewCatalogue(recommender.label)
 	}
 	return nil
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 	"choir.example/model/kernel"
 )
 
@@ -17,10 +17,10 @@ import (
 // model has a score for each id up to the largest. Ranks and answers leave out the items that the
 // owner has, unless the model offers repeats.
 type item struct {
-	label    *data.Column // nil if only sums are judged
-	from, to int          // where the history lies among the features
-	k        int          // items in an answer
-	repeats  bool         // whether items that the owner has are offered again
+	label    *schemas.Column // nil if only sums are judged
+	from, to int             // where the history lies among the features
+	k        int             // items in an answer
+	repeats  bool            // whether items that the owner has are offered again
 }
 
 // most is how many items an answer usually has, and the lowest rank that counts.
@@ -31,13 +31,13 @@ var gains = [most]int64{1_000_000, 630_930, 500_000, 430_677, 386_853, 356_207, 
 	301_030, 289_065}
 
 // itemOf returns the task of a schema whose label is an id, or says what its history lacks.
-func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
+func itemOf(s *schemas.Schema, _ *schemas.Statistics) (Task, error) {
 	label, features := s.LabelColumn(), s.FeatureColumns()
-	from := slices.IndexFunc(features, func(c data.Column) bool { return c.Of == label.Name })
+	from := slices.IndexFunc(features, func(c schemas.Column) bool { return c.Of == label.Name })
 	switch {
 	case from < 0:
 		return itemOfWritten(label, features)
-	case !slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time }):
+	case !slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time }):
 		return nil, fmt.Errorf("label %s is predicted from the history %s, which needs an order; want a column of kind time",
 			label.Name, features[from].Name)
 	}
@@ -45,7 +45,7 @@ func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
 		switch by := c.Name == features[from].By; {
 		case by && !c.Owner:
 			return nil, fmt.Errorf("column %s says whose history it is, and must stay on the node; want owner: true", c.Name)
-		case (by || c.Kind == data.Time) && !c.Required:
+		case (by || c.Kind == schemas.Time) && !c.Required:
 			return nil, fmt.Errorf("history %s needs column %s in every row; want required: true",
 				features[from].Name, c.Name)
 		}
@@ -55,9 +55,9 @@ func itemOf(s *data.Schema, _ *data.Statistics) (Task, error) {
 
 // itemOfWritten returns the task of a schema whose rows hold their histories. The history is the
 // one sequence with the label's max.
-func itemOfWritten(label *data.Column, features []data.Column) (Task, error) {
-	isHistory := func(c data.Column) bool {
-		return c.Kind == data.Sequence && c.Of == "" && c.Max == label.Max
+func itemOfWritten(label *schemas.Column, features []schemas.Column) (Task, error) {
+	isHistory := func(c schemas.Column) bool {
+		return c.Kind == schemas.Sequence && c.Of == "" && c.Max == label.Max
 	}
 	from := slices.IndexFunc(features, isHistory)
 	gathered := "a column of kind sequence, with of: " + label.Name +

@@ -5,18 +5,20 @@ import (
 	"math"
 	"math/big"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // number is the task of a numeric label. A model's output is the label, standardised by the
 // federated statistics.
 type number struct {
-	stats  *data.Statistics // nil if only sums are judged
-	window bool             // whether the ends of a window follow each value
+	stats  *schemas.Statistics // nil if only sums are judged
+	window bool                // whether the ends of a window follow each value
 }
 
-func numberOf(_ *data.Schema, stats *data.Statistics) (Task, error) { return number{stats: stats}, nil }
+func numberOf(_ *schemas.Schema, stats *schemas.Statistics) (Task, error) {
+	return number{stats: stats}, nil
+}
 
 // width is the number of outputs for a row.
 func (n number) width() int {

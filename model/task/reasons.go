@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // ReasonsShown is how many columns Reasons names for a row.
@@ -16,21 +16,21 @@ const ReasonsShown = 3
 // for a boolean label, the named class for others. A column's weight is how much the answer's
 // logit, or the logarithm of its probability, falls when the column's value is missing. Rows with
 // fewer such columns have empty names at the end.
-func Reasons(p Predictor, s *data.Schema, outputs int, x []float32) Tensor {
+func Reasons(p Predictor, s *schemas.Schema, outputs int, x []float32) Tensor {
 	return reasons(p, s, outputs, x, forgotten(s))
 }
 
 // ReasonsOfModel is Reasons for a predictor of m. It also suits raw inputs, where zero is a value
 // like any other: a column is compared with its stand-in for a missing value.
 func ReasonsOfModel(p Predictor, m *model.Model, x []float32) Tensor {
-	if data.IsRaw(m.Schema) {
-		return reasons(p, m.Schema, m.Network.Outputs(), x, data.StandIns(m.Statistics))
+	if schemas.IsRaw(m.Schema) {
+		return reasons(p, m.Schema, m.Network.Outputs(), x, schemas.StandIns(m.Statistics))
 	}
 	return Reasons(p, m.Schema, m.Network.Outputs(), x)
 }
 
 // reasons compares each column with its part of the row blank.
-func reasons(p Predictor, s *data.Schema, outputs int, x, blank []float32) Tensor {
+func reasons(p Predictor, s *schemas.Schema, outputs int, x, blank []float32) Tensor {
 	width, classes := s.Features(), s.Classes() // a window may follow the classes
 	rows := len(x) / width
 	out, without := make([]float32, rows*outputs), make([]float32, rows*outputs)
@@ -80,7 +80,7 @@ func reasons(p Predictor, s *data.Schema, outputs int, x, blank []float32) Tenso
 
 // forgotten returns the inputs of a row without values. A missing value has a bin of its own, and
 // can be a reason. NaN has none, so a model of bins averages over all of them.
-func forgotten(s *data.Schema) []float32 {
+func forgotten(s *schemas.Schema) []float32 {
 	blank := make([]float32, s.Features())
 	for i, b := range s.Bins() {
 		if b.Count > 0 {

@@ -16,9 +16,9 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model"
-	"choir.example/model/internal/data"
 )
 
 // Task is what a model is asked. Coordinators decide by Check, Within and the figures, and replay
@@ -45,20 +45,20 @@ type kind struct {
 	sums Task // judges sums, whatever the label's values are
 	// of returns the task that also measures and answers, or says what the schema lacks. Only a
 	// numeric label needs the statistics.
-	of func(s *data.Schema, stats *data.Statistics) (Task, error)
+	of func(s *schemas.Schema, stats *schemas.Statistics) (Task, error)
 }
 
 // tasks is the table of tasks by the kind of the label.
-var tasks = map[data.Kind]kind{
-	data.Boolean:  {boolean{}, booleanOf},
-	data.Category: {category{}, categoryOf},
-	data.Numeric:  {number{}, numberOf},
-	data.ID:       {item{}, itemOf},
+var tasks = map[schemas.Kind]kind{
+	schemas.Boolean:  {boolean{}, booleanOf},
+	schemas.Category: {category{}, categoryOf},
+	schemas.Numeric:  {number{}, numberOf},
+	schemas.ID:       {item{}, itemOf},
 }
 
 // For returns the task of models of a schema, with the federated statistics that they learnt with.
 // The error names the column that no task takes, and what would do.
-func For(s *data.Schema, stats *data.Statistics) (Task, error) {
+func For(s *schemas.Schema, stats *schemas.Statistics) (Task, error) {
 	label := s.LabelColumn()
 	k, ok := tasks[label.Kind]
 	if !ok {
@@ -84,16 +84,16 @@ func OfModel(m *model.Model) (Task, error) {
 }
 
 // Of returns the task of a schema before there are statistics. It judges sums.
-func Of(s *data.Schema) (Task, error) { return For(s, nil) }
+func Of(s *schemas.Schema) (Task, error) { return For(s, nil) }
 
 // LabelKind returns the kind of the label in an encoded schema, empty if there is none. It reads
 // nothing else, because schemas in logs may be older or newer than this program.
-func LabelKind(schema []byte) data.Kind {
+func LabelKind(schema []byte) schemas.Kind {
 	var s struct {
 		Label   string
 		Columns []struct {
 			Name string
-			Kind data.Kind
+			Kind schemas.Kind
 		}
 	}
 	if len(schema) > 0 && json.Unmarshal(schema, &s) == nil {
@@ -108,7 +108,7 @@ func LabelKind(schema []byte) data.Kind {
 
 // ByKind returns the task that judges sums of models for a kind of label, whatever its values are.
 // For an unknown kind it is that of a boolean label.
-func ByKind(kind data.Kind) Task {
+func ByKind(kind schemas.Kind) Task {
 	if k, ok := tasks[kind]; ok {
 		return k.sums
 	}
@@ -191,7 +191,7 @@ func Evaluate(
 
 // EvaluateByBatch is Evaluate for rows, whose features it makes a few at a time.
 func EvaluateByBatch(
-	t Task, p Predictor, outputs int, stats *data.Statistics, rows []data.Row, has ...[]int32,
+	t Task, p Predictor, outputs int, stats *schemas.Statistics, rows []schemas.Row, has ...[]int32,
 ) (sum model.Evaluation) {
 	width := stats.Schema().Features()
 	batch := min(len(rows), family.ChunkRows(max(width, outputs)))
@@ -207,7 +207,7 @@ func EvaluateByBatch(
 }
 
 // EvaluateRows returns the sums of a model over rows of its schema. owned may be nil.
-func EvaluateRows(m *model.Model, rows []data.Row, owned *data.Holdings) (model.Evaluation, error) {
+func EvaluateRows(m *model.Model, rows []schemas.Row, owned *schemas.Holdings) (model.Evaluation, error) {
 	t, err := OfModel(m)
 	if err != nil {
 		return model.Evaluation{}, err

@@ -47,7 +47,7 @@ func wasmFiles(root, work string) ([]file, error) {
 	program := filepath.Join(work, "choir.wasm")
 	args := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program}
 	// Inlining adds 2 % to the download in these packages. The long loops are elsewhere.
-	for _, name := range []string{"model", "model/internal/data", "model/internal/families",
+	for _, name := range []string{"model", "internal/data/schemas", "model/internal/families",
 		"model/internal/nn", "internal/encoding/safetensors"} {
 		args = append(args, "-gcflags=choir.example/"+name+"=-l")
 	}

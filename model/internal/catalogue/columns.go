@@ -2,11 +2,11 @@ package catalogue
 
 import (
 	"choir.example/internal/config/setting"
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 // CheckNamed returns an error if a named architecture cannot read the schema's columns.
-func CheckNamed(name string, s *data.Schema) error {
+func CheckNamed(name string, s *schemas.Schema) error {
 	named, ok := architectures[name]
 	if !ok || name == WideDeep || named.reads(s) {
 		return nil // Spec reports an unknown name, and CheckColumns of a Network what layers cannot read
@@ -22,7 +22,7 @@ func CheckNamed(name string, s *data.Schema) error {
 
 // reads reports whether the architecture reads all columns: only plain ones, or as many of ids and
 // texts as it has tables.
-func (a architecture) reads(s *data.Schema) bool {
+func (a architecture) reads(s *schemas.Schema) bool {
 	ids, plain := s.IDColumn()
 	if len(a.ids) == 0 {
 		return ids < 0
@@ -31,10 +31,10 @@ func (a architecture) reads(s *data.Schema) bool {
 }
 
 // readerOf says which architecture reads a schema's columns.
-func readerOf(s *data.Schema) string {
+func readerOf(s *schemas.Schema) string {
 	ids, _ := s.IDColumn()
 	for _, name := range []string{"mlp", "next-item", "text", "recommend-mlp"} {
-		if name == "next-item" && s.Columns[max(ids, 0)].Kind != data.Sequence {
+		if name == "next-item" && s.Columns[max(ids, 0)].Kind != schemas.Sequence {
 			continue // it reads a history
 		}
 		if architectures[name].reads(s) {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/nn"
 )
 
@@ -30,13 +30,13 @@ func wideDeep(b *builder, outputs int) { b.wideDeep(nil, nil, outputs) }
 
 // WideDeepFor returns the architecture for rows of a schema, which may be nil. hidden is nil for
 // the usual layer.
-func WideDeepFor(s *data.Schema, input, hidden []int, outputs int) nn.Spec {
+func WideDeepFor(s *schemas.Schema, input, hidden []int, outputs int) nn.Spec {
 	b := &builder{spec: nn.Spec{Input: slices.Clone(input)}}
 	b.wideDeep(s, hidden, outputs)
 	return b.spec
 }
 
-func (b *builder) wideDeep(s *data.Schema, hidden []int, outputs int) {
+func (b *builder) wideDeep(s *schemas.Schema, hidden []int, outputs int) {
 	if hidden == nil {
 		hidden = []int{wideDeepHidden}
 	}
@@ -60,7 +60,7 @@ func (b *builder) wideDeep(s *data.Schema, hidden []int, outputs int) {
 		}
 		// The squared error curves more than cross entropy. SGD would overshoot along a linear path from
 		// many correlated numbers.
-		if s != nil && s.LabelColumn().Kind == data.Numeric {
+		if s != nil && s.LabelColumn().Kind == schemas.Numeric {
 			wide = tables
 		}
 		wide = slices.Concat(wide, from)
@@ -82,12 +82,12 @@ func (b *builder) join(name string, layers []string) []string {
 
 // readColumns adds the layers that read the input, of which columns has the column at each place.
 // It returns their names: those of embeddings, and that of the plain inputs if there are any.
-func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain []string) {
+func (b *builder) readColumns(columns []schemas.Column, classes int) (tables, plain []string) {
 	var ids []int
 	var spans [][]int
 	for at := 0; at < len(columns); at++ {
 		switch c, last := &columns[at], len(spans)-1; {
-		case c.Kind == data.ID:
+		case c.Kind == schemas.ID:
 			ids = append(ids, at)
 		case nn.HoldsIDs(c):
 			tables = append(tables, b.readBag(c, at, classes))
@@ -111,7 +111,7 @@ func (b *builder) readColumns(columns []data.Column, classes int) (tables, plain
 // readBag adds the embeddings of a text or sequence. An n-gram gets a small part of the gradient,
 // and a smaller one among many classes. The gain makes up for that, so that one learning rate suits
 // texts and numbers.
-func (b *builder) readBag(c *data.Column, at, classes int) string {
+func (b *builder) readBag(c *schemas.Column, at, classes int) string {
 	greatest, _ := nn.GreatestID(c)
 	l := nn.LayerSpec{Name: fmt.Sprint(c.Kind, len(b.spec.Layers)+1), Kind: "embedding-bag",
 		From: []string{"input"}, Spans: [][]int{{at, at + c.Length}}, Rows: []int{greatest + 1},
@@ -127,7 +127,7 @@ func (b *builder) readBag(c *data.Column, at, classes int) string {
 
 // readIDs adds the embeddings of the id columns at these places. They start as zeros and have no
 // gain, so an id says only as much as its rows have taught, and a rare one nearly nothing.
-func (b *builder) readIDs(columns []data.Column, at []int) string {
+func (b *builder) readIDs(columns []schemas.Column, at []int) string {
 	l := nn.LayerSpec{Name: fmt.Sprint("ids", len(b.spec.Layers)+1), Kind: "embedding",
 		From: []string{"input"}, Columns: at, Zeros: true}
 	rows := int64(0)

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
-	"choir.example/model/internal/data"
 )
 
 // Match returns the place of each of the column's categories among a model's keys; -1 for none.
@@ -44,7 +44,7 @@ func (c Column) Match(keys []string) []int {
 	return found
 }
 
-func tidy(text string) string { return data.Composed(strings.TrimSpace(text)) }
+func tidy(text string) string { return schemas.Composed(strings.TrimSpace(text)) }
 
 var (
 	wholeNumber = regexp.MustCompile(`^(?:\+|(-))?0*(\d+)(?:\.0*)?$`)

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 	"choir.example/model/kernel"
@@ -127,7 +127,7 @@ func (c *counts) Tally(round, period uint64) family.Tally {
 	return nil
 }
 
-func (c *counts) checkTables(s *data.Schema) error {
+func (c *counts) checkTables(s *schemas.Schema) error {
 	columns := s.FeatureColumns()
 	for _, col := range columns {
 		if col.Of != s.Label || col.Name != columns[0].Name {

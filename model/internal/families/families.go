@@ -14,10 +14,10 @@ import (
 
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
@@ -164,7 +164,7 @@ func CheckAlone(s nn.Spec) error {
 type (
 	// columnReader takes only some kinds of columns.
 	columnReader interface {
-		checkTables(s *data.Schema) error
+		checkTables(s *schemas.Schema) error
 	}
 	// structured has parameters that are indices, so that not all finite values are valid.
 	structured interface {
@@ -181,8 +181,8 @@ type (
 )
 
 // CheckTables returns an error if the model has no place for an id that the schema allows.
-func (c *Compiled) CheckTables(s *data.Schema) error {
-	if c.Spec.Repeats() && s.LabelColumn().Kind != data.ID {
+func (c *Compiled) CheckTables(s *schemas.Schema) error {
+	if c.Spec.Repeats() && s.LabelColumn().Kind != schemas.ID {
 		return fmt.Errorf("the last layer has repeats, and label %s is no id", s.Label)
 	}
 	if s.Inputs() == textvalue.Inputs && !c.Part.Has(capability.Trainer) {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/forest"
 	"choir.example/model/internal/nn"
@@ -20,7 +20,7 @@ import (
 const ForestKind = "forest"
 
 var forestPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an imported forest",
-	Offers: capability.Native, Protocol: protocol.V3, Inputs: data.InputsRawNaN,
+	Offers: capability.Native, Protocol: protocol.V3, Inputs: schemas.InputsRawNaN,
 	Instead: "grow new trees with architecture: {name: trees}"}
 
 // fixed is the family of such trees. No round changes them.
@@ -78,8 +78,8 @@ func (f fixed) checkParams(params []float32) error {
 	return err
 }
 
-func (fixed) checkTables(s *data.Schema) error {
-	if s.LabelColumn().Kind == data.ID {
+func (fixed) checkTables(s *schemas.Schema) error {
+	if s.LabelColumn().Kind == schemas.ID {
 		return fmt.Errorf("label %s is an id, and a forest does not recommend; make it a category",
 			s.Label)
 	}

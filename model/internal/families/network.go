@@ -3,9 +3,9 @@ package families
 import (
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnx"
@@ -40,9 +40,9 @@ func withLayers(p capability.Part, net *nn.Network) capability.Part {
 	return p
 }
 
-func (n network) Init(params []float32, seed uint64) { n.net.Init(params, seed) }
-func (network) Tally(_, _ uint64) family.Tally       { return nil }
-func (n network) checkTables(s *data.Schema) error   { return n.net.CheckTables(s) }
+func (n network) Init(params []float32, seed uint64)  { n.net.Init(params, seed) }
+func (network) Tally(_, _ uint64) family.Tally        { return nil }
+func (n network) checkTables(s *schemas.Schema) error { return n.net.CheckTables(s) }
 
 func (n network) Predictor(params []float32) family.Predictor {
 	return nn.NewPredictor(n.net, params)

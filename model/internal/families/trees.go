@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/protocol"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/losses"
 	"choir.example/model/internal/nn"
@@ -22,7 +22,7 @@ import (
 const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
-	Offers: capability.Native | capability.Learning, Protocol: protocol.V3, Inputs: data.InputsBins,
+	Offers: capability.Native | capability.Learning, Protocol: protocol.V3, Inputs: schemas.InputsBins,
 	Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 
@@ -38,14 +38,14 @@ const (
 )
 
 // TreesLayer completes the layer of trees for a schema whose inputs are bins, and returns its loss.
-func TreesLayer(l nn.LayerSpec, s *data.Schema) (_ nn.LayerSpec, loss string) {
+func TreesLayer(l nn.LayerSpec, s *schemas.Schema) (_ nn.LayerSpec, loss string) {
 	l.Name, l.Kind, l.Units = TreesKind, TreesKind, s.Classes()
 	l.Depth, l.Bins = cmp.Or(l.Depth, usualDepth), cmp.Or(l.Bins, usualBins)
 	l.Trees = cmp.Or(l.Trees, min(usualTrees, usualLeaves>>l.Depth/l.Units))
 	l.Rate = cmp.Or(l.Rate, usualRate)
 	l.Rows, l.Columns = binsOf(s)
 	switch {
-	case s.LabelColumn().Kind == data.Numeric:
+	case s.LabelColumn().Kind == schemas.Numeric:
 		return l, "squared"
 	case l.Units > 1:
 		return l, "softmax"
@@ -54,7 +54,7 @@ func TreesLayer(l nn.LayerSpec, s *data.Schema) (_ nn.LayerSpec, loss string) {
 }
 
 // binsOf returns the number of bins of each input, and the inputs that are categories.
-func binsOf(s *data.Schema) (counts, categories []int) {
+func binsOf(s *schemas.Schema) (counts, categories []int) {
 	for i, b := range s.Bins() {
 		counts = append(counts, b.Count)
 		if b.Count > 0 && !b.Ordered {
@@ -159,10 +159,10 @@ func treesInputs(l nn.LayerSpec) (inputs []trees.Input, err error) {
 	return inputs, err
 }
 
-func (b boosted) checkTables(s *data.Schema) error {
+func (b boosted) checkTables(s *schemas.Schema) error {
 	counts, categories := binsOf(s)
 	switch {
-	case s.LabelColumn().Kind == data.ID:
+	case s.LabelColumn().Kind == schemas.ID:
 		return fmt.Errorf("label %s is an id, and trees do not recommend; leave architecture out",
 			s.Label)
 	case !slices.Equal(counts, b.layer.Rows) || !slices.Equal(categories, b.layer.Columns):

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/boosters"
 	"choir.example/model/internal/classic"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/forest"
 	"choir.example/model/internal/onnxfile"
@@ -50,7 +50,7 @@ func (in Input) values() []classic.Column {
 }
 
 // ReadBooster returns the graph of a file of XGBoost or LightGBM. The schema may be nil.
-func ReadBooster(file []byte, s *data.Schema) (*onnxfile.Graph, error) {
+func ReadBooster(file []byte, s *schemas.Schema) (*onnxfile.Graph, error) {
 	if s == nil {
 		return boosters.Read(file, nil)
 	}
@@ -67,7 +67,7 @@ func ReadBooster(file []byte, s *data.Schema) (*onnxfile.Graph, error) {
 // boosterClasses names the two classes that a file of XGBoost or LightGBM leaves unnamed. They are
 // sorted, so a word such as 0 or no is the first.
 func boosterClasses(positive string) []string {
-	yes, err := data.ParseBoolean(positive)
+	yes, err := schemas.ParseBoolean(positive)
 	if positive == "" || err != nil || yes {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/nn"
 )
 
@@ -59,9 +59,9 @@ func (b *builder) withCodes(v value) (value, error) {
 }
 
 // spreadsOf returns the mean and deviation of each column's codes.
-func spreadsOf(columns []*Column) (all []data.Spread) {
+func spreadsOf(columns []*Column) (all []schemas.Spread) {
 	for _, c := range columns {
-		var s data.Spread
+		var s schemas.Spread
 		n := float64(len(c.Numbers))
 		for _, x := range c.Numbers {
 			s.Mean += float64(x) / n

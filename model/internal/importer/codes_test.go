@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
@@ -21,18 +21,18 @@ func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
 		s.op("Add", row, s.op("MatMul", "x", weights))
 		return s
 	}
-	statistics := func(store data.Column) *data.Statistics {
+	statistics := func(store schemas.Column) *schemas.Statistics {
 		store.Name = "store"
-		s, _ := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-			{Name: "price", Kind: data.Numeric, Max: 9}, store, {Name: "y", Kind: data.Boolean},
-		}}).WithInputs(data.InputsRaw)
-		all, err := data.NewStatistics(s, data.Collect(s, []data.Row{{1, 1, 0}, {5, 2, 1}}))
+		s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+			{Name: "price", Kind: schemas.Numeric, Max: 9}, store, {Name: "y", Kind: schemas.Boolean},
+		}}).WithInputs(schemas.InputsRaw)
+		all, err := schemas.NewStatistics(s, schemas.Collect(s, []schemas.Row{{1, 1, 0}, {5, 2, 1}}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return all
 	}
-	stores := statistics(data.Column{Kind: data.Category, Categories: []string{"7", "2", "5"}})
+	stores := statistics(schemas.Column{Kind: schemas.Category, Categories: []string{"7", "2", "5"}})
 	r, err := ForSchema(build(1).Graph, stores, "", "store")
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestCodesReachNetworksAsTheirNumbers(t *testing.T) {
 		t.Errorf("a code beyond the table: %v", err)
 	}
 	// A model may have learnt from choir's hashes. Commands warn of them, or compare its answers.
-	hashed := statistics(data.Column{Kind: data.ID, Hashed: true, Min: 1, Max: 8})
+	hashed := statistics(schemas.Column{Kind: schemas.ID, Hashed: true, Min: 1, Max: 8})
 	if _, err = ForSchema(build(0).Graph, hashed, ""); err != nil {
 		t.Errorf("hashed ids: %v", err)
 	}

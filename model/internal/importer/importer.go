@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/model/internal/classic"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
 )
@@ -38,12 +38,12 @@ type Result struct {
 	Params  []float32
 	Classes []string           // the graph's own labels, if it has any
 	Removed string             // "sigmoid", "softmax" or "logsoftmax" if the graph ended in it
-	Gaps    map[string]float32 // as for data.WithGaps
+	Gaps    map[string]float32 // as for schemas.WithGaps
 
 	Unmatched []modelimport.UnmatchedCategories
 
-	ending *interval                // of a network's outputs
-	codes  map[string][]data.Spread // of the layers that give categories' codes
+	ending *interval                   // of a network's outputs
+	codes  map[string][]schemas.Spread // of the layers that give categories' codes
 }
 
 // A builder runs through a graph once, and computes with values instead of numbers.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
@@ -36,7 +36,7 @@ func (o output) of(old []float32) (x float32) {
 }
 
 // withLabel gives a model the outputs and the loss that a label needs.
-func (r Result) withLabel(t *data.Statistics, positive string) (Result, error) {
+func (r Result) withLabel(t *schemas.Statistics, positive string) (Result, error) {
 	n, err := r.outputs()
 	if err != nil {
 		return r, err
@@ -44,9 +44,9 @@ func (r Result) withLabel(t *data.Statistics, positive string) (Result, error) {
 	var to []output
 	label, loss := t.Schema().LabelColumn(), lossFor(t.Schema().Classes())
 	switch label.Kind {
-	case data.Boolean:
+	case schemas.Boolean:
 		to, err = forBoolean(n, r.Classes, positive)
-	case data.Numeric:
+	case schemas.Numeric:
 		loss = "squared"
 		to, err = forNumber(n, r.Classes, t)
 	default:
@@ -102,7 +102,7 @@ func forBoolean(n int, classes []string, positive string) ([]output, error) {
 		o = output{1, 0, 1, 0}
 	}
 	if len(classes) == 2 {
-		yes, _ := data.ParseBoolean(classes[0])
+		yes, _ := schemas.ParseBoolean(classes[0])
 		if classes[0] == positive || yes && classes[1] != positive {
 			o.scale = -1
 		}
@@ -111,7 +111,7 @@ func forBoolean(n int, classes []string, positive string) ([]output, error) {
 }
 
 // forNumber returns the label as choir's models give it, standardised.
-func forNumber(n int, classes []string, t *data.Statistics) ([]output, error) {
+func forNumber(n int, classes []string, t *schemas.Statistics) ([]output, error) {
 	switch {
 	case classes != nil:
 		return nil, fmt.Errorf("it is numeric, and the graph tells the classes %s apart; "+
@@ -119,7 +119,7 @@ func forNumber(n int, classes []string, t *data.Statistics) ([]output, error) {
 	case n != 1:
 		return nil, fmt.Errorf("it is numeric, and the graph has %d outputs; want 1, "+
 			"or a label of kind category", n)
-	case data.TargetOf(t.Schema()).LongTail:
+	case schemas.TargetOf(t.Schema()).LongTail:
 		return nil, fmt.Errorf("a graph of images gives no logarithm; take longTail out of the schema")
 	}
 	shift, scale := t.TargetScale()
@@ -128,7 +128,7 @@ func forNumber(n int, classes []string, t *data.Statistics) ([]output, error) {
 
 // forClasses returns a logit for each category or id. The graph's own labels are matched by name.
 // Without them, or if they only count from 0, its outputs are in the schema's order.
-func forClasses(n int, classes []string, label *data.Column) ([]output, error) {
+func forClasses(n int, classes []string, label *schemas.Column) ([]output, error) {
 	from, names := firstOutputs(n), classNames(label)
 	if n == 1 && (len(classes) == 2 || len(names) == 2) { // the logit of the second class
 		from = []output{{-1, -1, 0, 0}, copyOf(0)}
@@ -142,9 +142,9 @@ func forClasses(n int, classes []string, label *data.Column) ([]output, error) {
 			listed(unknown), listed(names))
 	case len(from) == len(names):
 		return from, nil
-	case label.Kind == data.ID && label.Min > 0 && len(from) == len(names)-1:
+	case label.Kind == schemas.ID && label.Min > 0 && len(from) == len(names)-1:
 		return append([]output{absent}, from...), nil
-	case label.Kind == data.ID:
+	case label.Kind == schemas.ID:
 		return nil, fmt.Errorf("the graph has %d outputs; want %d, one for each id from 0 to max",
 			n, len(names))
 	}
@@ -153,9 +153,9 @@ func forClasses(n int, classes []string, label *data.Column) ([]output, error) {
 }
 
 // classNames returns what files call each class of a category or an id.
-func classNames(label *data.Column) []string {
+func classNames(label *schemas.Column) []string {
 	switch {
-	case label.Kind == data.Category:
+	case label.Kind == schemas.Category:
 		return label.Categories
 	case label.Categories != nil:
 		return append([]string{""}, label.Categories...)
@@ -171,11 +171,11 @@ func classNames(label *data.Column) []string {
 func byName(from []output, classes, names []string) (to []output, unknown []string) {
 	places := map[string]int{}
 	for i, name := range names {
-		places[data.Composed(name)] = i
+		places[schemas.Composed(name)] = i
 	}
 	to = slices.Repeat([]output{absent}, len(names))
 	for i, class := range classes[:min(len(classes), len(from))] {
-		if at, ok := places[data.Composed(class)]; ok {
+		if at, ok := places[schemas.Composed(class)]; ok {
 			to[at] = from[i]
 		} else {
 			unknown = append(unknown, class)

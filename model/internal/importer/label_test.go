@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/nn"
 )
@@ -21,12 +21,12 @@ func giving(n int, activation string, classes ...string) Result {
 	return r
 }
 
-func labelStatistics(t *testing.T, label data.Column) *data.Statistics {
+func labelStatistics(t *testing.T, label schemas.Column) *schemas.Statistics {
 	t.Helper()
 	label.Name = "y"
-	s, _ := (&data.Schema{Name: "s", Unit: "row", Label: "y",
-		Columns: []data.Column{{Name: "x", Kind: data.Numeric, Max: 1}, label}}).WithInputs(data.InputsRaw)
-	statistics, err := data.NewStatistics(s, data.Collect(s, []data.Row{{0, 0}, {1, 1}, {1, 1}}))
+	s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y",
+		Columns: []schemas.Column{{Name: "x", Kind: schemas.Numeric, Max: 1}, label}}).WithInputs(schemas.InputsRaw)
+	statistics, err := schemas.NewStatistics(s, schemas.Collect(s, []schemas.Row{{0, 0}, {1, 1}, {1, 1}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,15 +45,15 @@ func answerOf(t *testing.T, r Result) []float32 {
 }
 
 func TestOutputsFitTheLabel(t *testing.T) {
-	boolean := data.Column{Kind: data.Boolean}
-	category := func(names ...string) data.Column {
-		return data.Column{Kind: data.Category, Categories: names}
+	boolean := schemas.Column{Kind: schemas.Boolean}
+	category := func(names ...string) schemas.Column {
+		return schemas.Column{Kind: schemas.Category, Categories: names}
 	}
-	id := data.Column{Kind: data.ID, Min: 1, Max: 2}
-	named := data.Column{Kind: data.ID, Min: 1, Max: 2, Categories: []string{"tea", "milk"}}
+	id := schemas.Column{Kind: schemas.ID, Min: 1, Max: 2}
+	named := schemas.Column{Kind: schemas.ID, Min: 1, Max: 2, Categories: []string{"tea", "milk"}}
 	for i, c := range []struct {
 		graph    Result
-		label    data.Column
+		label    schemas.Column
 		positive string
 		want     []float32
 		refused  string
@@ -77,8 +77,8 @@ func TestOutputsFitTheLabel(t *testing.T) {
 		{giving(2, ""), id, "", []float32{-100, 1, 4}, ""},
 		{giving(2, "", "milk", "tea"), named, "", []float32{-100, 4, 1}, ""},
 		{giving(5, ""), id, "", nil, "want 3, one for each id"},
-		{giving(2, ""), data.Column{Kind: data.Numeric, Max: 9}, "", nil, "2 outputs; want 1"},
-		{giving(1, "", "a", "b"), data.Column{Kind: data.Numeric, Max: 9}, "", nil, "classes"},
+		{giving(2, ""), schemas.Column{Kind: schemas.Numeric, Max: 9}, "", nil, "2 outputs; want 1"},
+		{giving(1, "", "a", "b"), schemas.Column{Kind: schemas.Numeric, Max: 9}, "", nil, "classes"},
 	} {
 		r, err := c.graph.withLabel(labelStatistics(t, c.label), c.positive)
 		switch {
@@ -93,7 +93,7 @@ func TestOutputsFitTheLabel(t *testing.T) {
 
 func TestANumberKeepsItsUnit(t *testing.T) {
 	for _, tail := range []bool{false, true} {
-		statistics := labelStatistics(t, data.Column{Kind: data.Numeric, Max: 90, LongTail: tail})
+		statistics := labelStatistics(t, schemas.Column{Kind: schemas.Numeric, Max: 90, LongTail: tail})
 		graph := giving(1, "")
 		graph.Params[0] = 41
 		r, err := graph.withLabel(statistics, "")
@@ -101,7 +101,7 @@ func TestANumberKeepsItsUnit(t *testing.T) {
 			t.Fatal(err)
 		}
 		out := answerOf(t, r)[0]
-		_, y := statistics.Matrix([]data.Row{{1, 42}})
+		_, y := statistics.Matrix([]schemas.Row{{1, 42}})
 		if got := statistics.Value(out); math.Abs(got-42) > 1e-3 || math.Abs(float64(y[0]/out-1)) > 1e-5 {
 			t.Errorf("long tail %v: the answer is %v; output %v for target %v", tail, got, out, y[0])
 		}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/flat"
 	"choir.example/model/internal/nn"
 )
@@ -21,7 +21,7 @@ func (b *builder) network(last *layer) (Result, error) {
 	leaveOneToTrain(layers)
 	name(layers)
 	b.input.Name = "input"
-	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}, codes: map[string][]data.Spread{}}
+	r := Result{Spec: nn.Spec{Input: slices.Clone(b.in.Shape)}, codes: map[string][]schemas.Spread{}}
 	var tensors [][]float32
 	before := b.input
 	for _, l := range layers {

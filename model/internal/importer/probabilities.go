@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/nn"
 )
 
@@ -20,7 +20,7 @@ var (
 // withLogits makes logits of outputs that are probabilities: a second sigmoid would serve .013 as
 // .503. The range of the outputs proves that they are, and synthetic rows show whether several add
 // up to 1. Only a formula with an exponential or a quotient can give them without that proof.
-func (r Result) withLogits(t *data.Statistics) (Result, error) {
+func (r Result) withLogits(t *schemas.Statistics) (Result, error) {
 	if r.Removed != "" || r.ending == nil {
 		return r, nil
 	}
@@ -44,7 +44,7 @@ func (r Result) withLogits(t *data.Statistics) (Result, error) {
 	case err != nil:
 		return r, err
 	case n == 1 && proved || n > 1 && inUnit && sumToOne:
-		return r.withLogarithms(n, t.Schema().LabelColumn().Kind == data.Boolean), nil
+		return r.withLogarithms(n, t.Schema().LabelColumn().Kind == schemas.Boolean), nil
 	case !proved && !inUnit:
 		return r, nil
 	case n == 1:
@@ -54,7 +54,7 @@ func (r Result) withLogits(t *data.Statistics) (Result, error) {
 }
 
 // probe reports whether the finite outputs for synthetic rows lie from 0 to 1, and add up to 1.
-func (r Result) probe(t *data.Statistics) (inUnit, sumToOne bool, err error) {
+func (r Result) probe(t *schemas.Statistics) (inUnit, sumToOne bool, err error) {
 	const rows, tolerance = 32, 1e-4
 	r.Spec.Loss = "squared"
 	network, err := r.Spec.Compile()

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 )
 
 func sigmoid(x float64) float64 { return 1 / (1 + math.Exp(-x)) }
@@ -61,7 +61,7 @@ func TestProbabilitiesAreServedAsTheyAre(t *testing.T) {
 			return s.op("Sigmoid", s.op("MatMul", "x", filledWith(weight, 1, 1)))
 		}
 		c.end(s, probability(2), probability(3))
-		r, err := ForSchema(s.Graph, labelStatistics(t, data.Column{Kind: data.Boolean}), "")
+		r, err := ForSchema(s.Graph, labelStatistics(t, schemas.Column{Kind: schemas.Boolean}), "")
 		if want, _ := c.want.(error); !errors.Is(err, want) {
 			t.Errorf("%s: error %v, want %v", name, err, want)
 		} else if err == nil {
@@ -70,7 +70,7 @@ func TestProbabilitiesAreServedAsTheyAre(t *testing.T) {
 				t.Errorf("%s: %v, want %v", name, got, c.want)
 			}
 		}
-		number := labelStatistics(t, data.Column{Kind: data.Numeric, Max: 1})
+		number := labelStatistics(t, schemas.Column{Kind: schemas.Numeric, Max: 1})
 		if _, err := ForSchema(s.Graph, number, ""); errors.Is(err, errProbabilities) ||
 			errors.Is(err, errUnclear) {
 			t.Errorf("%s, as a number: %v", name, err)
@@ -83,7 +83,7 @@ func TestProbabilitiesOfClassesAreServedAsTheyAre(t *testing.T) {
 	p := s.op("Sigmoid", s.op("MatMul", "x", ones(1, 1)))
 	rest := s.op("Mul", s.op("Sub", ones(), p), filledWith(.5))
 	s.op("Concat", rest, p, rest, set{"axis": 1})
-	label := data.Column{Kind: data.Category, Categories: []string{"a", "b", "c"}}
+	label := schemas.Column{Kind: schemas.Category, Categories: []string{"a", "b", "c"}}
 	r, err := ForSchema(s.Graph, labelStatistics(t, label), "")
 	if err != nil {
 		t.Fatal(err)

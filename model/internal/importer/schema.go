@@ -9,37 +9,37 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/boosters"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/internal/onnxfile"
 )
 
 // View returns the schema with the inputs that a foreign graph reads.
-func View(g *onnxfile.Graph, s *data.Schema) (*data.Schema, error) {
+func View(g *onnxfile.Graph, s *schemas.Schema) (*schemas.Schema, error) {
 	trees := slices.ContainsFunc(g.Nodes,
 		func(n onnxfile.Node) bool { return strings.HasPrefix(n.Op, "TreeEnsemble") })
 	switch {
 	case trees:
 		return viewForTrees(s)
 	case s.Image != nil:
-		return s.WithInputs(data.InputsStandard)
+		return s.WithInputs(schemas.InputsStandard)
 	}
-	return s.WithInputs(data.InputsRaw)
+	return s.WithInputs(schemas.InputsRaw)
 }
 
-func viewForTrees(s *data.Schema) (*data.Schema, error) {
+func viewForTrees(s *schemas.Schema) (*schemas.Schema, error) {
 	if s.Image != nil {
 		return nil, errors.New("trees read columns, not images; take image out of the schema")
 	}
-	return s.WithInputs(data.InputsRawNaN)
+	return s.WithInputs(schemas.InputsRawNaN)
 }
 
 // ForSchema imports a graph that reads a schema's raw values and predicts its label. The statistics
 // are those of View. positive names the graph's class that means true, and may be empty. codes
 // name the columns whose categories reach the graph as the numbers that they spell.
 func ForSchema(
-	g *onnxfile.Graph, t *data.Statistics, positive string, codes ...string,
+	g *onnxfile.Graph, t *schemas.Statistics, positive string, codes ...string,
 ) (Result, error) {
 	s := t.Schema()
 	in := InputOf(s)
@@ -48,7 +48,7 @@ func ForSchema(
 			return Result{}, err
 		}
 	}
-	in.Numbers = s.LabelColumn().Kind == data.Numeric
+	in.Numbers = s.LabelColumn().Kind == schemas.Numeric
 	own := g.Producer == "choir" // its graphs of images read shares, as choir does
 	if own && s.Image != nil {
 		g = unrounded(g)
@@ -63,30 +63,30 @@ func ForSchema(
 	if err != nil {
 		return r, err
 	}
-	if g.Producer == boosters.Producer && s.LabelColumn().Kind == data.Boolean {
+	if g.Producer == boosters.Producer && s.LabelColumn().Kind == schemas.Boolean {
 		r.Classes = boosterClasses(positive)
 	}
-	if r, err = r.withLabel(t, positive); err != nil || s.Inputs() != data.InputsRaw {
+	if r, err = r.withLabel(t, positive); err != nil || s.Inputs() != schemas.InputsRaw {
 		return r, err
 	}
 	return r.standardised(t)
 }
 
 // InputOf says where the columns of a view lie among its features.
-func InputOf(s *data.Schema) Input {
+func InputOf(s *schemas.Schema) Input {
 	in, at := Input{Shape: s.Input()}, 0
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		if s.Image != nil || c.Name == s.Label || !c.Feature() {
 			continue
 		}
-		column := Column{Name: c.Name, At: at, Width: data.WidthOf(s, c),
-			Boolean: c.Kind == data.Boolean,
-			IDs:     c.Kind == data.ID || c.Kind == data.Text || c.Kind == data.Sequence}
-		if c.Kind == data.ID || c.Kind == data.Sequence {
+		column := Column{Name: c.Name, At: at, Width: schemas.WidthOf(s, c),
+			Boolean: c.Kind == schemas.Boolean,
+			IDs:     c.Kind == schemas.ID || c.Kind == schemas.Text || c.Kind == schemas.Sequence}
+		if c.Kind == schemas.ID || c.Kind == schemas.Sequence {
 			column.Largest = int(c.Max)
 		}
-		if c.Kind == data.Category && data.IsRaw(s) {
+		if c.Kind == schemas.Category && schemas.IsRaw(s) {
 			column.Categories = c.Categories
 		}
 		in.Columns, at = append(in.Columns, column), at+column.Width
@@ -112,7 +112,7 @@ func (in Input) readAsCodes(column string) error {
 }
 
 // withPixels makes a network that reads pixels in their own range read them as shares of it.
-func (r Result) withPixels(s *data.Schema) (Result, error) {
+func (r Result) withPixels(s *schemas.Schema) (Result, error) {
 	low, span, err := pixelRange(s)
 	if err != nil {
 		return r, err
@@ -129,11 +129,11 @@ func (r Result) withPixels(s *data.Schema) (Result, error) {
 }
 
 // pixelRange returns the range that all pixels have.
-func pixelRange(s *data.Schema) (low, span float32, err error) {
-	var first *data.Column
+func pixelRange(s *schemas.Schema) (low, span float32, err error) {
+	var first *schemas.Column
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if c.Kind != data.Numeric || c.Name == s.Label {
+		if c.Kind != schemas.Numeric || c.Name == s.Label {
 			continue
 		}
 		if first = cmp.Or(first, c); c.Min != first.Min || c.Max != first.Max {

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/nn"
 )
 
@@ -13,14 +13,14 @@ import (
 // sums of a layer that does. A frozen scale standardises them, and the dense layer's weights make up
 // for it. Raw values may differ in size by a factor of millions. No learning rate suits all their
 // weights, and int8 loses the small ones.
-func (r Result) standardised(t *data.Statistics) (Result, error) {
+func (r Result) standardised(t *schemas.Statistics) (Result, error) {
 	net, err := r.Spec.Compile()
 	if err != nil {
 		return r, err
 	}
 	out := r
 	out.Spec.Layers, out.Params = nil, nil
-	raw, params := map[string][]data.Spread{"input": data.Spreads(t)}, r.Params
+	raw, params := map[string][]schemas.Spread{"input": schemas.Spreads(t)}, r.Params
 	for i, info := range net.Layers() {
 		l, own := r.Spec.Layers[i], slices.Clone(params[:info.Parameters])
 		l.Name, params = info.Name, params[info.Parameters:]
@@ -41,11 +41,11 @@ func (r Result) standardised(t *data.Statistics) (Result, error) {
 	return out, nil
 }
 
-func isRaw(s data.Spread) bool { return s.Deviation > 0 }
+func isRaw(s schemas.Spread) bool { return s.Deviation > 0 }
 
 // passedOn returns the spread of each output of a layer that is a raw value, and zero for the
 // others. It is nil unless the output has one axis. raw has the same for the layers before.
-func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]data.Spread) (out []data.Spread) {
+func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]schemas.Spread) (out []schemas.Spread) {
 	if len(info.Output) != 1 {
 		return nil
 	}
@@ -66,7 +66,7 @@ func passedOn(l nn.LayerSpec, info nn.LayerInfo, raw map[string][]data.Spread) (
 		}
 	}
 	if len(out) != info.Output[0] {
-		return make([]data.Spread, info.Output[0])
+		return make([]schemas.Spread, info.Output[0])
 	}
 	return out
 }
@@ -79,9 +79,9 @@ func unbounded(activation string) bool {
 
 // largeSums estimates the size of a dense layer's outputs, as if its inputs were independent. It is
 // zero for outputs of an ordinary size.
-func largeSums(in []data.Spread, dense []float32) []data.Spread {
+func largeSums(in []schemas.Spread, dense []float32) []schemas.Spread {
 	const ordinary = 4
-	out := make([]data.Spread, len(dense)/(len(in)+1))
+	out := make([]schemas.Spread, len(dense)/(len(in)+1))
 	for u := range out {
 		mean, variance := 0.0, 0.0
 		for i, s := range in {
@@ -99,7 +99,7 @@ func largeSums(in []data.Spread, dense []float32) []data.Spread {
 
 // standardise returns the parameters of a scale that standardises some inputs, and changes those of
 // the dense layer behind it.
-func standardise(in []data.Spread, dense []float32) (scale []float32) {
+func standardise(in []schemas.Spread, dense []float32) (scale []float32) {
 	units := len(dense) / (len(in) + 1)
 	scale, shift := make([]float32, 2*len(in)), make([]float64, units)
 	for i, s := range in {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
-	"choir.example/model/internal/data"
 	"choir.example/model/internal/nn"
 	"choir.example/model/kernel"
 )
@@ -58,12 +58,12 @@ func checkRowsStayApart(t *testing.T, path string) {
 // Raw values differ in size by a million, and so do the hidden sums. Standardised, the network gives
 // the same answers, and a small change of all trained weights changes them little.
 func TestStandardisedIsTheSameFunction(t *testing.T) {
-	s, _ := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "share", Kind: data.Numeric, Max: .1}, {Name: "id", Kind: data.ID, Max: 3},
-		{Name: "price", Kind: data.Numeric, Max: 1e5, LongTail: true},
-		{Name: "member", Kind: data.Boolean}, {Name: "y", Kind: data.Boolean}}}).WithInputs(data.InputsRaw)
-	rows := []data.Row{{.01, 1, 300, 0, 0}, {.05, 2, 9e4, 1, 1}, {.09, 3, 7000, 1, 0}}
-	statistics, err := data.NewStatistics(s, data.Collect(s, rows))
+	s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "share", Kind: schemas.Numeric, Max: .1}, {Name: "id", Kind: schemas.ID, Max: 3},
+		{Name: "price", Kind: schemas.Numeric, Max: 1e5, LongTail: true},
+		{Name: "member", Kind: schemas.Boolean}, {Name: "y", Kind: schemas.Boolean}}}).WithInputs(schemas.InputsRaw)
+	rows := []schemas.Row{{.01, 1, 300, 0, 0}, {.05, 2, 9e4, 1, 1}, {.09, 3, 7000, 1, 0}}
+	statistics, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

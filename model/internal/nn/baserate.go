@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/losses"
 	"choir.example/model/kernel"
 )
@@ -25,7 +25,7 @@ func (n *Network) CheckBaseRate() error {
 // through every weight, and the few positives do not undo that (Lin et al. 2017, "Focal Loss for
 // Dense Object Detection", §3.3, set the bias alone). No class is weighted, so probabilities stay
 // calibrated.
-func (n *Network) StartAtBaseRate(params []float32, t *data.Statistics) {
+func (n *Network) StartAtBaseRate(params []float32, t *schemas.Statistics) {
 	last := n.last()
 	own := last.of(params)
 	weights, bias := own[:len(own)-last.width], own[len(own)-last.width:]

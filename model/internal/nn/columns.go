@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
-	"choir.example/model/internal/data"
 )
 
-func (n *Network) CheckColumns(s *data.Schema) error {
+func (n *Network) CheckColumns(s *schemas.Schema) error {
 	if err := n.CheckTables(s); err != nil || s.Image != nil { // pixels are no ids
 		return err
 	}
-	if data.IsRaw(s) && Protocol(n.spec.Layers) >= protocol.V4 { // an imported mask compares ids
+	if schemas.IsRaw(s) && Protocol(n.spec.Layers) >= protocol.V4 { // an imported mask compares ids
 		return nil
 	}
 	columns := s.FeatureColumns()
@@ -37,14 +37,14 @@ func (n *Network) CheckColumns(s *data.Schema) error {
 }
 
 // HoldsIDs reports whether a column's features are ids.
-func HoldsIDs(c *data.Column) bool {
-	return c.Kind == data.ID || c.Kind == data.Text && c.Encoder == "" || c.Kind == data.Sequence
+func HoldsIDs(c *schemas.Column) bool {
+	return c.Kind == schemas.ID || c.Kind == schemas.Text && c.Encoder == "" || c.Kind == schemas.Sequence
 }
 
 // CheckTables returns an error if an embedding has no row for an id that the schema allows, or if
 // it reads a column without ids.
-func (n *Network) CheckTables(s *data.Schema) (err error) {
-	var columns []data.Column
+func (n *Network) CheckTables(s *schemas.Schema) (err error) {
+	var columns []schemas.Column
 	for i := range n.nodes {
 		l := n.nodes[i].table
 		if l == nil {
@@ -70,13 +70,13 @@ func (n *Network) CheckTables(s *data.Schema) (err error) {
 }
 
 // GreatestID is the largest id among a column's features; ok is false if these are not ids.
-func GreatestID(c *data.Column) (greatest int, ok bool) {
+func GreatestID(c *schemas.Column) (greatest int, ok bool) {
 	switch c.Kind {
-	case data.ID, data.Sequence:
+	case schemas.ID, schemas.Sequence:
 		return int(c.Max), true
-	case data.Text:
+	case schemas.Text:
 		return c.Buckets, c.Encoder == ""
-	case data.Category, data.Boolean:
+	case schemas.Category, schemas.Boolean:
 		return 1, true
 	}
 	return 0, false

@@ -3,8 +3,8 @@ package onnx
 import (
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/internal/data"
 )
 
 // Export is a model on its way into a file.
@@ -34,13 +34,13 @@ func (e Export) Network(description string) ([]byte, error) {
 
 // Columns returns the file of a graph that reads a schema's columns, and answers in the label's
 // terms. description becomes the metadata property "choir".
-func (e Export) Columns(s *data.Schema, t *data.Statistics, description string) ([]byte, error) {
+func (e Export) Columns(s *schemas.Schema, t *schemas.Statistics, description string) ([]byte, error) {
 	g := &Graph{names: map[string]bool{}, Quantised: e.Quantised, Layer: "features"}
 	input := Value{Name: g.features(s, t, e.MissingBooleans), Shape: e.Input}
 	output, probability := g.unique("output"), g.unique("probability")
 	shape := e.add(g, input, output)
 	switch g.Layer = probability; {
-	case s.LabelColumn().Kind == data.Numeric:
+	case s.LabelColumn().Kind == schemas.Numeric:
 		g.value(s, t, e.Loss, output)
 	case e.Loss == "logistic":
 		g.output(probability, g.Unary("Sigmoid", g.Reshape(output)))

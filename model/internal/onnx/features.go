@@ -1,13 +1,13 @@
 package onnx
 
 import (
-	"choir.example/model/internal/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/internal/losses"
 )
 
 // value adds the output "value", the label in its own unit, and "window" if the model has one.
-func (g *Graph) value(s *data.Schema, t *data.Statistics, loss, output string) {
-	c, value, window := data.TargetOf(s), g.unique("value"), g.unique("window")
+func (g *Graph) value(s *schemas.Schema, t *schemas.Statistics, loss, output string) {
+	c, value, window := schemas.TargetOf(s), g.unique("value"), g.unique("window")
 	shift, scale := t.TargetScale()
 	x := g.Binary("Add", g.Binary("Mul", output, g.Scalar(float32(scale))), g.Scalar(float32(shift)))
 	if c.LongTail {
@@ -23,7 +23,7 @@ func (g *Graph) value(s *data.Schema, t *data.Statistics, loss, output string) {
 }
 
 // features adds inputs for the columns, and operators that turn them into a row of features.
-func (g *Graph) features(s *data.Schema, t *data.Statistics, missingBooleans bool) string {
+func (g *Graph) features(s *schemas.Schema, t *schemas.Statistics, missingBooleans bool) string {
 	for i := range s.Columns {
 		g.names[s.Columns[i].Name] = true
 	}
@@ -36,20 +36,20 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics, missingBooleans boo
 		}
 		kind, width, part := Float, 1, ""
 		switch c.Kind {
-		case data.Numeric:
+		case schemas.Numeric:
 			part = g.number(s, t, i)
-		case data.Category:
+		case schemas.Category:
 			kind, part = String, g.category(c)
 			if binned {
 				part = g.place(part, len(c.Categories))
-			} else if data.IsRaw(s) {
-				part = g.index(part, len(c.Categories), data.MissingOf(t, i))
+			} else if schemas.IsRaw(s) {
+				part = g.index(part, len(c.Categories), schemas.MissingOf(t, i))
 			}
-		case data.Boolean:
+		case schemas.Boolean:
 			if missingBooleans && !c.Required {
 				part = g.optionalBoolean(s, t, i)
 			} else {
-				kind, part = Bool, g.boolean(g.Float(c.Name), data.WidthOf(s, c), binned)
+				kind, part = Bool, g.boolean(g.Float(c.Name), schemas.WidthOf(s, c), binned)
 			}
 		default: // ids
 			kind, width, part = Int64, max(c.Length, 1), g.Float(g.known(c))
@@ -61,7 +61,7 @@ func (g *Graph) features(s *data.Schema, t *data.Statistics, missingBooleans boo
 }
 
 // numeric standardises a column of numbers. A missing number becomes the mean, which is 0.
-func (g *Graph) numeric(c *data.Column, t *data.Statistics, i int) string {
+func (g *Graph) numeric(c *schemas.Column, t *schemas.Statistics, i int) string {
 	shift, scale := t.Standardisation(i)
 	x := g.inRange(c)
 	if c.LongTail {
@@ -72,25 +72,25 @@ func (g *Graph) numeric(c *data.Column, t *data.Statistics, i int) string {
 }
 
 // inRange returns a column of numbers, each within the column's range.
-func (g *Graph) inRange(c *data.Column) string {
+func (g *Graph) inRange(c *schemas.Column) string {
 	return g.Binary("Min", g.Binary("Max", c.Name, g.Scalar(float32(c.Min))), g.Scalar(float32(c.Max)))
 }
 
 // known replaces the unknown ids of a column by 0, a missing id. In a sequence the known ids move
 // to the end.
-func (g *Graph) known(c *data.Column) string {
+func (g *Graph) known(c *schemas.Column) string {
 	low := int(c.Min)
 	switch {
-	case c.Kind == data.Sequence:
+	case c.Kind == schemas.Sequence:
 		low = 1
-	case c.Kind == data.Text || low == 0:
+	case c.Kind == schemas.Text || low == 0:
 		// hashed ids are all known; if ids begin with 0, 0 cannot stand for a missing one
 		return c.Name
 	}
 	known := g.Binary("And", g.Binary("Greater", c.Name, g.Ints(low-1)),
 		g.Binary("Less", c.Name, g.Ints(int(c.Max)+1)))
 	ids := g.Op("Where", []string{known, c.Name, g.Ints(0)})
-	if c.Kind != data.Sequence || c.Length == 1 {
+	if c.Kind != schemas.Sequence || c.Length == 1 {
 		return ids
 	}
 	places := make([]int, 2*c.Length)
@@ -107,7 +107,7 @@ func (g *Graph) known(c *data.Column) string {
 
 // category returns a one at the place of the text among the categories, and zeros for any other
 // text.
-func (g *Graph) category(c *data.Column) string {
+func (g *Graph) category(c *schemas.Column) string {
 	g.ml = true
 	hot := g.Inner("onehot")
 	g.Operators = append(g.Operators,

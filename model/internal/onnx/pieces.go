@@ -1,13 +1,13 @@
 package onnx
 
-import "choir.example/model/internal/data"
+import "choir.example/internal/data/schemas"
 
 // number returns the features of numeric column i.
-func (g *Graph) number(s *data.Schema, t *data.Statistics, i int) string {
-	c, p := &s.Columns[i], data.PiecesOf(t, i)
-	if data.IsRaw(s) {
+func (g *Graph) number(s *schemas.Schema, t *schemas.Statistics, i int) string {
+	c, p := &s.Columns[i], schemas.PiecesOf(t, i)
+	if schemas.IsRaw(s) {
 		return g.Op("Where",
-			[]string{g.Unary("IsNaN", c.Name), g.Scalar(data.MissingOf(t, i)), g.inRange(c)})
+			[]string{g.Unary("IsNaN", c.Name), g.Scalar(schemas.MissingOf(t, i)), g.inRange(c)})
 	}
 	if p == nil {
 		return g.numeric(c, t, i)
@@ -16,11 +16,11 @@ func (g *Graph) number(s *data.Schema, t *data.Statistics, i int) string {
 	if p.Origin != 0 {
 		x = g.Binary("Sub", x, g.Scalar(float32(p.Origin)))
 	}
-	if s.Inputs() != data.InputsPiecewise {
+	if s.Inputs() != schemas.InputsPiecewise {
 		return g.Op("Where", []string{missing, g.Scalar(0), g.bin(x, p)})
 	}
 	// Ramps that the column does not use have the slope 0, and so has the input for a missing value.
-	width, ramps := data.WidthOf(s, c), len(p.Slopes)
+	width, ramps := schemas.WidthOf(s, c), len(p.Slopes)
 	padded := func(what string, v []float32) string {
 		return g.Floats(what, []int{width}, append(v[:len(v):len(v)], make([]float32, width-len(v))...))
 	}
@@ -32,7 +32,7 @@ func (g *Graph) number(s *data.Schema, t *data.Statistics, i int) string {
 
 // bin returns the number of a value's bin: that of all edges, less those above it. The first bin
 // has no lower end.
-func (g *Graph) bin(x string, p *data.Pieces) string {
+func (g *Graph) bin(x string, p *schemas.Pieces) string {
 	n := len(p.Edges)
 	above := g.Float(g.Binary("Less", x, g.Floats("edges", []int{n}, p.Edges)))
 	count := g.Binary("ReduceSum", above, g.Ints(1))
@@ -56,13 +56,13 @@ func (g *Graph) index(hot string, n int, missing float32) string {
 
 // optionalBoolean returns the features of boolean column i, whose input is a float: 0 for false,
 // NaN for a missing value, and otherwise true.
-func (g *Graph) optionalBoolean(s *data.Schema, t *data.Statistics, i int) string {
+func (g *Graph) optionalBoolean(s *schemas.Schema, t *schemas.Statistics, i int) string {
 	c, instead := &s.Columns[i], float32(0)
-	if data.IsRaw(s) {
-		instead = data.MissingOf(t, i)
+	if schemas.IsRaw(s) {
+		instead = schemas.MissingOf(t, i)
 	}
 	x := g.Float(g.Binary("Greater", g.Unary("Abs", c.Name), g.Scalar(0)))
-	x = g.boolean(x, data.WidthOf(s, c), s.Bins() != nil)
+	x = g.boolean(x, schemas.WidthOf(s, c), s.Bins() != nil)
 	return g.Op("Where", []string{g.Unary("IsNaN", c.Name), g.Scalar(instead), x})
 }
 

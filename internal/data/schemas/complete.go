@@ -1,0 +1,51 @@
+package schemas
+
+// Complete fills in what people may leave out of a schema that they write: the range of ids that
+// are listed or hashed, the kind and categories of a part of a time, the kind of a key or an owner,
+// and the pixels of an image. It also normalises its words to Unicode's form C, as is done for the
+// words of files. It corrects nothing that was given; Validate checks that.
+func (s *Schema) Complete() {
+	for _, word := range []*string{&s.Name, &s.Unit, &s.Label} {
+		*word = Composed(*word)
+	}
+	composeAll(s.Ignore)
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		c.Name, c.Of, c.By = Composed(c.Name), Composed(c.Of), Composed(c.By)
+		composeAll(c.Categories)
+		composeAll(c.Aliases)
+		c.complete()
+	}
+	s.completeImage()
+}
+
+func composeAll(words []string) {
+	for i, word := range words {
+		words[i] = Composed(word)
+	}
+}
+
+func (c *Column) complete() {
+	c.completeIdentity()
+	c.completeKept()
+	if c.Hashed && c.Owner && c.Max == 0 {
+		c.Max = ownerHashes
+	}
+	if c.Part != "" {
+		if c.Kind == "" {
+			c.Kind = Category
+		}
+		if c.Categories == nil {
+			c.Categories = PartCategories(c.Part)
+		}
+	}
+	if !c.named() {
+		return
+	}
+	if c.Min == 0 {
+		c.Min = 1
+	}
+	if c.Max == 0 {
+		c.Max = float64(len(c.Categories))
+	}
+}

@@ -1,0 +1,68 @@
+package schemas
+
+import (
+	"cmp"
+	"strconv"
+
+	"choir.example/internal/data/imagefile"
+)
+
+// Groups returns the rows' groups for each column with few distinct values, by column name. A group
+// is 0 if the value is missing, and otherwise a number for each category, each id, or false and
+// true.
+func (s *Schema) Groups(rows []Row) map[string][]int32 {
+	all, places := map[string][]int32{}, s.places()
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Kind != Category && c.Kind != Boolean && c.Kind != ID {
+			continue
+		}
+		groups, owners := make([]int32, len(rows)), map[float64]int32{}
+		for k, r := range rows {
+			switch v := r[places[i]]; {
+			case v != v:
+			case c.wide():
+				groups[k] = cmp.Or(owners[v], int32(len(owners)+1))
+				owners[v] = groups[k]
+			default:
+				groups[k] = int32(v) + 1
+			}
+		}
+		all[c.Name] = groups
+	}
+	return all
+}
+
+// GroupName returns the value that a group of a column stands for, as files write it; empty if it
+// is missing.
+func (s *Schema) GroupName(column string, group int32) string {
+	k := s.field(column)
+	if k < 0 || group == 0 {
+		return ""
+	}
+	return s.Columns[k].text([]float64{float64(group - 1)})
+}
+
+// text returns a value as read accepts it.
+func (c *Column) text(values []float64) string {
+	switch c.Kind {
+	case Sequence:
+		return sequenceText(values)
+	case Image:
+		return imagefile.PackedText(values, imagefile.SizeOf(c.Shape))
+	}
+	x := values[0]
+	switch {
+	case x != x:
+		return ""
+	case c.Kind == Category:
+		return c.Categories[int(x)]
+	case len(c.Categories) > 0:
+		return c.Categories[int(x)-1]
+	case c.Kind == Boolean && x == 1:
+		return "TRUE"
+	case c.Kind == Boolean:
+		return "FALSE"
+	}
+	return strconv.FormatFloat(x, 'g', -1, 64)
+}

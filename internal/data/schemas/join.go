@@ -1,0 +1,83 @@
+package schemas
+
+import "slices"
+
+// Join returns the schema with all that a table has gained beyond it: words, ranges, keys and
+// columns. So a first draft stays good for a table that has grown from it. held is the table's
+// schema. older is held with the schema's Open and LongTail, on which no stored value depends. If
+// the two go together, joined covers older.
+func (s *Schema) Join(held *Schema) (joined, older *Schema) {
+	out, was := *s, *held
+	out.Columns, was.Columns = nil, slices.Clone(held.Columns)
+	places, renames := s.columnsByName(), s.mayRename(held)
+	for i := range was.Columns {
+		old := &was.Columns[i]
+		if k, has := places[old.Name]; has {
+			out.Columns = append(out.Columns, s.join(s.Columns[k], old))
+		} else if !renames {
+			out.Columns = append(out.Columns, *old)
+		}
+	}
+	for _, c := range s.Columns {
+		if held.column(c.Name) < 0 {
+			out.Columns = append(out.Columns, c)
+		}
+	}
+	for i := range out.Columns {
+		if c := &out.Columns[i]; c.gathered() && out.column(c.Of) >= 0 {
+			c.Max = max(c.Max, out.Columns[out.column(c.Of)].Max)
+		}
+	}
+	out.Ignore = slices.DeleteFunc(slices.Clone(s.Ignore), func(name string) bool {
+		i := out.field(name)
+		return i >= 0 && (out.Columns[i].Kind != Key || out.Columns[i].Name != name)
+	})
+	return &out, &was
+}
+
+// mayRename reports whether the schema has a new column, and says nothing of one that the table
+// reads. Keeping both might split one column in two.
+func (s *Schema) mayRename(held *Schema) bool {
+	beyond := func(s, other *Schema) bool {
+		return slices.ContainsFunc(s.Columns, func(c Column) bool {
+			return c.Of == "" && other.column(c.Name) < 0 && !slices.Contains(other.Ignore, c.Name)
+		})
+	}
+	return beyond(s, held) && beyond(held, s)
+}
+
+// join is Join for one of the schema's columns. It changes old.
+func (s *Schema) join(c Column, old *Column) Column {
+	if c.Kind != old.Kind || c.Hashed != old.Hashed || c.named() != old.named() {
+		return c
+	}
+	c.Key = c.Key || old.Key
+	switch {
+	case c.Hashed || c.Part != "":
+	case len(c.Categories) > 0:
+		c.Categories = append(slices.Clip(old.Categories), s.wordsBeyond(&c, old)...)
+		if c.Kind == ID {
+			c.Max = float64(len(c.Categories))
+		}
+	default:
+		c.Min, c.Max = min(c.Min, old.Min), max(c.Max, old.Max)
+	}
+	c.LongTail = c.LongTail && c.Min >= 0
+	old.Open, old.LongTail = c.Open, c.LongTail
+	return c
+}
+
+// wordsBeyond returns the column's words that the table's column lacks. A growing table keeps the
+// spelling in which a category came first, unless the column lists that as well.
+func (s *Schema) wordsBeyond(c, old *Column) []string {
+	known, listed, spelt := old.words(), c.words(), map[string]bool{}
+	for word := range known {
+		if _, has := listed[word]; !has && s.Grow && Folds(s, c) {
+			spelt[Folded(word)] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(c.Categories), func(word string) bool {
+		_, has := known[Composed(word)]
+		return has || len(spelt) > 0 && spelt[Folded(word)]
+	})
+}

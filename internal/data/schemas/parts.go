@@ -1,0 +1,91 @@
+package schemas
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Parts of a time, for Column.Part.
+const (
+	PartHour    = "hour"
+	PartWeekday = "weekday"
+	PartMonth   = "month"
+)
+
+func PartCategories(part string) []string {
+	numbers := func(from, to int) (all []string) {
+		for i := from; i <= to; i++ {
+			all = append(all, strconv.Itoa(i))
+		}
+		return all
+	}
+	switch part {
+	case PartHour:
+		return numbers(0, 23)
+	case PartWeekday:
+		return []string{"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}
+	case PartMonth:
+		return numbers(1, 12)
+	}
+	return nil
+}
+
+func (s *Schema) checkPart(c *Column) error {
+	if of := s.column(c.Of); of < 0 || s.Columns[of].Kind != Time {
+		return fmt.Errorf("of %q is not a time column", c.Of)
+	}
+	if want := PartCategories(c.Part); !slices.Equal(c.Categories, want) {
+		return fmt.Errorf("categories of part %s are from %s to %s", c.Part, want[0], want[len(want)-1])
+	}
+	return nil
+}
+
+// partOf returns the category index of a time's part.
+func (c *Column) partOf(t time.Time) float64 {
+	switch c.Part {
+	case PartHour:
+		return float64(t.Hour())
+	case PartWeekday:
+		return float64((t.Weekday() + 6) % 7)
+	}
+	return float64(t.Month() - 1)
+}
+
+// setParts writes the parts of a time into a row, as wallTime finds them.
+func (s *Schema) setParts(row Row, places []int, text string, zones Zones) error {
+	var t time.Time
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Part == "" {
+			continue
+		}
+		if t.IsZero() {
+			if dayNumber(text) {
+				return fmt.Errorf("column %s: %s is a day as spreadsheets number them, "+
+					"or a second of 1970; write dates as 2026-03-14", c.Of, Quoted(text))
+			}
+			t = zones.wallTime(text)
+		}
+		if c.Part != PartHour && ClockOnly(text) {
+			return fmt.Errorf("column %s: %s has no date, and so no %s", c.Of, Quoted(text), c.Part)
+		}
+		if !t.IsZero() {
+			row[places[i]] = c.partOf(t)
+		} else if _, err := c.missing(); err != nil {
+			return fmt.Errorf("column %s: %w", c.Name, err)
+		} else {
+			row[places[i]] = math.NaN()
+		}
+	}
+	return nil
+}
+
+// dayNumber reports whether a text may be a day since 1900, as in spreadsheets, between 1954 and
+// 2119. Read as seconds, all of these would be on the same day.
+func dayNumber(text string) bool {
+	var x float64
+	return isNumber(text, &x) && x >= 20_000 && x < 80_000
+}

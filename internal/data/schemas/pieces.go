@@ -1,0 +1,222 @@
+package schemas
+
+import (
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+)
+
+// Pieces cut a numeric column at its quantiles. They are all that a model keeps of the histogram.
+type Pieces struct {
+	Origin float64 // is subtracted from a value before it is compared with edges
+	// Edges rise. Bin k+1 begins at edge k, and bin 1 also has the values below it. Ramp k rises from
+	// edge k to edge k+1.
+	Edges []float32
+	// A ramp's input is (x − centre)·slope, for the nearest x between its edges.
+	Centres, Slopes []float32
+	// Missing is the input for a missing value beside ramps. It is 0 if no value was missing: no row
+	// would have trained its weights, and the ramps then stand for an average value.
+	Missing float32
+
+	// shares of the values at each edge, and between it and the next one, in turns
+	shares []float32
+	// for each edge, the inputs of all ramps there. Up to the next edge only one of them changes.
+	atEdges []float32
+}
+
+// binsOf returns at most n bins.
+func binsOf(atoms []atom, n int) *Pieces {
+	p := &Pieces{}
+	for _, group := range divide(atoms, n) {
+		p.Edges = append(p.Edges, group[0].at)
+	}
+	p.share(atoms)
+	return p
+}
+
+const (
+	// The outer ramps rise by 1 over all but this share of their values. So an outlier does not
+	// flatten them.
+	outerShare = 1.0 / 16
+	// They go on to this height, if there are values so far out: a label may grow with a long tail.
+	outerHeight = 4
+	// maxSlope keeps the slope between two tiny values finite.
+	maxSlope = 0x1p100
+)
+
+// rampsOf returns at most n ramps, each with the mean 0, that rise by height between quantiles.
+func rampsOf(atoms []atom, n int, height float64) *Pieces {
+	groups := divide(atoms, n)
+	if len(atoms) == n+1 { // the last value needs no group to be an edge
+		groups = divide(atoms, n+1)
+	}
+	edges := []float32{quantile(groups[0], outerShare)}
+	for _, group := range groups[1:] {
+		edges = append(edges, group[0].at)
+	}
+	if top := quantile(groups[len(groups)-1], 1-outerShare); top > edges[len(edges)-1] {
+		edges = append(edges, top)
+	}
+	p, last := &Pieces{Edges: slices.Clone(edges)}, len(edges)-1
+	if last > 1 {
+		p.Edges[0] = max(atoms[0].at, stretched(edges[1], edges[0]))
+		p.Edges[last] = min(atoms[len(atoms)-1].at, stretched(edges[last-1], edges[last]))
+	}
+	all := countOf(atoms)
+	for k := range last {
+		from, to, sum := p.Edges[k], p.Edges[k+1], 0.0
+		for _, a := range atoms {
+			sum += float64(a.count * float64(min(max(a.at, from), to)))
+		}
+		p.Centres = append(p.Centres, min(max(float32(sum/all), from), to))
+		p.Slopes = append(p.Slopes, float32(min(height/float64(edges[k+1]-edges[k]), maxSlope)))
+	}
+	p.share(atoms)
+	p.tabulate()
+	return p
+}
+
+// tabulate fills atEdges.
+func (p *Pieces) tabulate() {
+	for _, edge := range p.Edges {
+		for k := range p.Slopes {
+			p.atEdges = append(p.atEdges, p.ramp(k, edge))
+		}
+	}
+}
+
+// ramp returns the input of ramp k for a position.
+func (p *Pieces) ramp(k int, at float32) float32 {
+	return (min(max(at, p.Edges[k]), p.Edges[k+1]) - p.Centres[k]) * p.Slopes[k]
+}
+
+// stretched returns where an outer ramp has outerHeight.
+func stretched(inner, outer float32) float32 {
+	return position(float64(inner)+float64(outerHeight*(float64(outer)-float64(inner))), 0)
+}
+
+// rampHeight keeps the summed variance of all ramps bounded, so that one learning rate suits narrow
+// and wide tables. A column with 16 ramps of height 1 has a variance of about 3.
+func rampHeight(numbers, ramps int) float64 {
+	return min(1, math.Sqrt(16*maxRamps/float64(numbers*ramps)))
+}
+
+// share records how the values lie around the edges.
+func (p *Pieces) share(atoms []atom) {
+	counts := make([]float64, 2*len(p.Edges))
+	for _, a := range atoms {
+		k := p.bin(a.at)
+		if a.at > p.Edges[k] {
+			counts[2*k+1] += a.count
+		} else {
+			counts[2*k] += a.count
+		}
+	}
+	all := countOf(atoms)
+	for _, n := range counts {
+		p.shares = append(p.shares, float32(n/all))
+	}
+}
+
+// bin returns the index of the last edge that is at most x, or else 0.
+func (p *Pieces) bin(x float32) int {
+	k := 0
+	for n := len(p.Edges); n > 1; n -= n / 2 {
+		if p.Edges[k+n/2] <= x {
+			k += n / 2
+		}
+	}
+	return k
+}
+
+// writeRows is write for a column of at most chunkRows rows, whose values may be missing. It
+// searches for all of them at once and without a branch, which is several times as fast.
+func (p *Pieces) writeRows(v view, rows []Row, from int, x []float32, width int) {
+	var at [chunkRows]float32
+	var found [chunkRows]uint8
+	for i, row := range rows {
+		at[i] = position(row[from], p.Origin)
+	}
+	for n := len(p.Edges); n > 1; n -= n / 2 {
+		half, edges := uint8(n/2), p.Edges[n/2:]
+		for i, v := range at[:len(rows)] {
+			var step uint8
+			if edges[found[i]] <= v {
+				step = 1
+			}
+			found[i] += half & -step
+		}
+	}
+	ramps := len(p.Slopes)
+	for i, value := range at[:len(rows)] {
+		switch k, x := int(found[i]), x[i*width:]; {
+		case value != value:
+			if v.ramps > 0 {
+				x[v.ramps] = p.Missing
+			}
+		case v.bins > 0:
+			x[0] = float32(k + 1)
+		default:
+			copy(x, p.atEdges[k*ramps:][:ramps])
+			if k < ramps {
+				x[k] = p.ramp(k, value)
+			}
+		}
+	}
+}
+
+// write writes the inputs for a position into zeros.
+func (p *Pieces) write(v view, at float32, x []float32) {
+	if v.bins > 0 {
+		x[0] = float32(p.bin(at) + 1)
+		return
+	}
+	for k := range p.Slopes {
+		x[k] = p.ramp(k, at)
+	}
+}
+
+// draw returns a position by the shares. Between two edges it is uniform.
+func (p *Pieces) draw(rng *rand.Rand) float32 {
+	u := rng.Float32()
+	for i, share := range p.shares[:len(p.shares)-2] {
+		if u -= share; u >= 0 {
+			continue
+		}
+		from, to := p.Edges[i/2], p.Edges[i/2+1]
+		if i%2 == 0 {
+			return from
+		}
+		return from + float32(rng.Float32()*(to-from))
+	}
+	return p.Edges[len(p.Edges)-1]
+}
+
+// check returns an error unless decoded pieces fit the view, and give small inputs.
+func (p *Pieces) check(v view) error {
+	n, ramps := len(p.Edges), 0
+	if v.ramps > 0 {
+		ramps = n - 1
+	}
+	if n < 1 || n > max(v.bins, v.ramps+1) || len(p.shares) != 2*n || len(p.Centres) != ramps ||
+		len(p.Slopes) != ramps {
+		return errors.New("the numbers of its edges, ramps and shares do not fit")
+	}
+	for k, edge := range p.Edges {
+		if !(edge >= -farthest && edge <= farthest) || k > 0 && edge <= p.Edges[k-1] {
+			return errors.New("its edges do not rise")
+		}
+	}
+	for k, slope := range p.Slopes {
+		from, to := p.Edges[k], p.Edges[k+1]
+		if !(p.Centres[k] >= from && p.Centres[k] <= to && slope >= 0 &&
+			(to-from)*slope <= 2*outerHeight) {
+			return errors.New("a ramp is too steep, or not centred between its edges")
+		}
+	}
+	if slices.ContainsFunc(p.shares, func(share float32) bool { return !(share >= 0 && share <= 1) }) {
+		return errors.New("a share is not between 0 and 1")
+	}
+	return nil
+}

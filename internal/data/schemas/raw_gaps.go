@@ -1,0 +1,80 @@
+package schemas
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/encoding/canon"
+)
+
+// WithGaps returns statistics of raw inputs whose model has its own values for gaps, by the name of
+// the column: what its imputer fills in, or for a category the place after the last. Other columns
+// keep their stand-ins.
+func WithGaps(t *Statistics, gaps map[string]float32) *Statistics {
+	own := *t
+	own.columns = slices.Clone(t.columns)
+	for i := range t.schema.Columns {
+		c := &t.schema.Columns[i]
+		if gap, ok := gaps[c.Name]; ok && t.schema.takesGap(c, gap) {
+			own.columns[i].gap = &gap
+		}
+	}
+	return &own
+}
+
+func (s *Schema) takesGap(c *Column, gap float32) bool {
+	return s.view.raw == InputsRaw && s.isRaw(c) && c.Name != s.Label && gap-gap == 0 &&
+		(c.Kind != Category || gap == float32(len(c.Categories)))
+}
+
+// gapColumns returns the columns that have their own value for a gap.
+func (t *Statistics) gapColumns() (columns []int) {
+	for i := range t.columns {
+		if t.columns[i].gap != nil {
+			columns = append(columns, i)
+		}
+	}
+	return columns
+}
+
+// writeGaps names columns by their place among the model's inputs, because a model may get a schema
+// with other keys and owners.
+func (t *Statistics) writeGaps(w *canon.Writer) {
+	if t.gapColumns() == nil {
+		return
+	}
+	w.Uint(uint64(len(t.gapColumns())))
+	for at, i := range t.schema.rawColumns() {
+		if gap := t.columns[i].gap; gap != nil {
+			w.Uint(uint64(at))
+			w.Uint(uint64(math.Float32bits(*gap)))
+		}
+	}
+}
+
+func (t *Statistics) readGaps(r *canon.Reader) {
+	columns, next, n := t.schema.rawColumns(), uint64(0), r.Len(2)
+	if n == 0 {
+		r.Fail("version 3 without values for gaps")
+	}
+	for range n {
+		at, bits := r.Uint(), r.Uint()
+		gap := math.Float32frombits(uint32(bits))
+		if at < next || at >= uint64(len(columns)) || bits > math.MaxUint32 ||
+			!t.schema.takesGap(&t.schema.Columns[columns[at]], gap) {
+			r.Fail("a value for gaps does not fit its column")
+			return
+		}
+		t.columns[columns[at]].gap, next = &gap, at+1
+	}
+}
+
+// rawColumns returns the columns that are one raw input each.
+func (s *Schema) rawColumns() (columns []int) {
+	for i := range s.Columns {
+		if c := &s.Columns[i]; c.Name != s.Label && s.isRaw(c) {
+			columns = append(columns, i)
+		}
+	}
+	return columns
+}

@@ -1,0 +1,59 @@
+package schemas
+
+import (
+	"math"
+	"slices"
+)
+
+// Standardised turns rows of raw features into standard ones, and returns the statistics that
+// belong to them. It also converts labels or outputs y, since raw inputs do not take the logarithm
+// of a label with a long tail. With any other inputs it returns t, x and y.
+func (t *Statistics) Standardised(x, y []float32) (_ *Statistics, _, _ []float32, _ error) {
+	if !IsRaw(t.schema) {
+		return t, x, y, nil
+	}
+	s, err := t.schema.WithInputs(InputsStandard)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	standard, err := fromSums(s, t.sums)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	from, to := t.schema.Features(), s.Features()
+	out, places := make([]float32, len(x)/from*to), s.places()
+	row := make(Row, places[len(s.Columns)])
+	for r := range len(x) / from {
+		t.schema.rawRow(row, places, x[r*from:][:from])
+		standard.Features(row, out[r*to:][:to])
+	}
+	if label := s.LabelColumn(); label.Kind == Numeric && label.LongTail {
+		y = slices.Clone(y)
+		for i := range y {
+			row[s.labelPlace()] = t.Value(y[i])
+			standard.RowLabels([]Row{row}, y[i:i+1])
+		}
+	}
+	return standard, out, y, nil
+}
+
+// rawRow writes the values that raw features stand for into a row.
+func (s *Schema) rawRow(row Row, places []int, x []float32) {
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Name == s.Label || !c.Feature() {
+			continue
+		}
+		values := row[places[i]:places[i+1]]
+		for k := range values {
+			values[k] = float64(x[k])
+		}
+		switch v := values[0]; {
+		case c.Kind == Numeric:
+			values[0] = min(max(v, c.Min), c.Max) // float32 may round it beyond
+		case c.choices() > 0 && (v < 0 || v >= float64(c.choices()) || v != math.Trunc(v)):
+			values[0] = math.NaN() // the model's own value for a gap
+		}
+		x = x[len(values):]
+	}
+}

@@ -1,0 +1,246 @@
+package schemas
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// Row is one example: the values of all columns, in the schema's order. Most columns have one
+// value: a number or an id, the index of a category, 0 or 1 for a boolean, or seconds for a time;
+// NaN if it is missing. A text or sequence has Length values, which are ids. Unused places are 0:
+// after the ids of a text, and before those of a sequence. A key has two values, a hash of its
+// text. An image column has six pixels in each value, and a kept text six bytes. In a stored row the
+// label is never missing.
+type Row []float64
+
+// ParseNumber reads a number as Go writes it.
+func ParseNumber(text string, x *float64) (err error) {
+	*x, err = strconv.ParseFloat(text, 64)
+	return err
+}
+
+// Label is the row's label: 0 or 1, the index of a category, or an id.
+func (r Row) Label(s *Schema) float32 { return float32(r[s.labelPlace()]) }
+
+// LabelPlace is the index of the label in a row.
+func (s *Schema) LabelPlace() int { return s.labelPlace() }
+
+// labelPlace is the index of the label in a row.
+func (s *Schema) labelPlace() int {
+	at := 0
+	for i := range s.Columns {
+		if s.Columns[i].Name == s.Label {
+			break
+		}
+		at += s.Columns[i].values()
+	}
+	return at
+}
+
+// Check returns an error if a row does not fit the schema. The error may contain a value.
+func (s *Schema) Check(r Row) error {
+	if want := s.Values(); len(r) != want {
+		return fmt.Errorf("%d values, want %d", len(r), want)
+	}
+	at := 0
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		n := c.values()
+		if err := c.check(r[at:at+n], c.Name == s.Label); err != nil {
+			return fmt.Errorf("column %s: %w", c.Name, err)
+		}
+		at += n
+	}
+	return nil
+}
+
+func (c *Column) check(values []float64, label bool) error {
+	switch c.Kind {
+	case Text:
+		return c.checkText(values)
+	case Sequence:
+		return c.checkIDs(values, int(c.Max), false)
+	case Key:
+		return checkKeyValues(values)
+	case Image:
+		return c.checkPixels(values)
+	}
+	return c.checkValue(values[0], label)
+}
+
+// checkIDs returns an error for invalid ids and for gaps between them: the ids of a text come
+// first, those of a sequence last.
+func (c *Column) checkIDs(values []float64, top int, front bool) error {
+	used := 0
+	for _, x := range values {
+		if !IsID(x, 0) || int(x) > top || math.Signbit(x) {
+			return fmt.Errorf("%v is not an id from 1 to %d", x, top)
+		}
+		if x != 0 {
+			used++
+		}
+	}
+	ids := values[:used]
+	if !front {
+		ids = values[len(values)-used:]
+	}
+	if slices.Contains(ids, 0) {
+		return fmt.Errorf("a place among its ids is empty")
+	}
+	if used == 0 && c.Required {
+		return fmt.Errorf("the value is missing")
+	}
+	return nil
+}
+
+func (c *Column) checkValue(x float64, label bool) error {
+	if math.IsNaN(x) {
+		if c.Required || label {
+			return fmt.Errorf("the value is missing")
+		}
+		return nil
+	}
+	switch c.Kind {
+	case Numeric, ID:
+		_, err := c.number(x)
+		return err
+	case Time:
+		if math.IsInf(x, 0) {
+			return fmt.Errorf("%v is not a time", x)
+		}
+	case Category:
+		if x != math.Trunc(x) || x < 0 || x >= float64(len(c.Categories)) {
+			return fmt.Errorf("%v is not the index of a category", x)
+		}
+	case Boolean:
+		if x != 0 && x != 1 {
+			return fmt.Errorf("%v is neither 0 nor 1", x)
+		}
+	}
+	return nil
+}
+
+// missingBits is the only valid bit pattern of a missing value.
+var missingBits = math.Float64bits(math.NaN())
+
+// EncodeRow returns the row with eight bytes for each value. The row must fit the schema.
+func (s *Schema) EncodeRow(r Row) ([]byte, error) {
+	if err := s.Check(r); err != nil {
+		return nil, fmt.Errorf("encode row: %w", err)
+	}
+	b := make([]byte, 0, 8*len(r))
+	for _, x := range r {
+		bits := math.Float64bits(x)
+		if math.IsNaN(x) {
+			bits = missingBits
+		}
+		b = binary.LittleEndian.AppendUint64(b, bits)
+	}
+	return b, nil
+}
+
+// DecodeRow reads what EncodeRow wrote, and nothing else.
+func (s *Schema) DecodeRow(b []byte) (Row, error) {
+	n := s.Values()
+	if len(b) != 8*n {
+		return nil, fmt.Errorf("decode row: %d bytes, want %d", len(b), 8*n)
+	}
+	r := make(Row, n)
+	for i := range r {
+		bits := binary.LittleEndian.Uint64(b[8*i:])
+		r[i] = math.Float64frombits(bits)
+		if math.IsNaN(r[i]) && bits != missingBits {
+			return nil, fmt.Errorf("decode row: column %s: not a value", s.columnAt(i))
+		}
+	}
+	if err := s.Check(r); err != nil {
+		return nil, fmt.Errorf("decode row: %w", err)
+	}
+	return r, nil
+}
+
+// columnAt returns the name of the column at an index of a row.
+func (s *Schema) columnAt(place int) string {
+	i, found := slices.BinarySearch(s.places(), place)
+	if !found {
+		i--
+	}
+	return s.Columns[i].Name
+}
+
+// WithLabel returns a copy of the row with a label that became known later: a number, string or
+// boolean.
+func (s *Schema) WithLabel(r Row, v any) (Row, error) {
+	if v == nil {
+		return nil, fmt.Errorf("label %s: the value is missing", s.Label)
+	}
+	r = slices.Clone(r)
+	at := s.labelPlace()
+	if err := s.Columns[s.label()].fromInput(v, r[at:at+1]); err != nil {
+		return nil, fmt.Errorf("label %s: %w", s.Label, err)
+	}
+	if err := s.Check(r); err != nil {
+		return nil, fmt.Errorf("the row cannot be an example: %w", err)
+	}
+	return r, nil
+}
+
+// fromInput reads a value from a caller or a line of JSON into the column's values in a row.
+func (c *Column) fromInput(v any, into []float64) error {
+	switch x := v.(type) {
+	case nil:
+		return c.read("", into)
+	case string:
+		return c.read(x, into)
+	case []any:
+		return c.ids(x, into)
+	case bool:
+		if c.Kind != Boolean {
+			return fmt.Errorf("a boolean for a %s column", c.Kind)
+		}
+		into[0] = 0
+		if x {
+			into[0] = 1
+		}
+		return nil
+	case json.Number:
+		return c.fromDigits(x, into)
+	case float64:
+		return c.fromFloat(x, into)
+	}
+	return fmt.Errorf("neither number, string nor boolean")
+}
+
+// fromFloat reads a number into the column's values in a row.
+func (c *Column) fromFloat(x float64, into []float64) (err error) {
+	if c.Kind != Key {
+		into[0], err = c.fromNumber(x)
+		return err
+	}
+	name, err := nameOf(x)
+	if err != nil {
+		return err
+	}
+	return c.readKey(name, into)
+}
+
+func (c *Column) fromNumber(x float64) (float64, error) {
+	if c.named() || c.Kind == Category {
+		name, err := nameOf(x)
+		if err != nil {
+			return 0, err
+		}
+		return c.parse(name)
+	}
+	switch c.Kind {
+	case Numeric, ID:
+		return c.number(x)
+	case Text, Sequence, Image:
+		return 0, fmt.Errorf("a number for a %s column", c.Kind)
+	}
+	return x, c.checkValue(x, true)
+}

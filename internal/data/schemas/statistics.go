@@ -1,0 +1,572 @@
+package schemas
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"choir.example/internal/encoding/canon"
+)
+
+// StatGrid is the fixed-point unit of statistics: a value is scaled to [0, 1] by its column's range
+// and counted in units of 2^-22. Sums and sums of squares over 2^20 rows then stay below 2^43 and
+// add up exactly over any number of nodes.
+const StatGrid = 1 << 22
+
+// StatLen is the number of integers in a node's statistics. For each column except the label, in
+// order, these are: four for a numeric column (count, count at the minimum, sum, sum of squares),
+// one for each category, two for a boolean (count, ones), and none for ids and times, which are not
+// standardised. A text with an encoder has a count and a vector, which Collect leaves 0.
+// Last come those of the label if it is numeric or boolean, or else its count.
+// Piecewise inputs and bins add the counts of a category label's classes, and a histogram
+// of each number.
+func (s *Schema) StatLen() int { return s.standardLen() + s.classLen() + s.histogramsLen() }
+
+func (s *Schema) standardLen() int {
+	n := s.labelLen()
+	for i := range s.Columns {
+		if s.Columns[i].Name != s.Label {
+			n += s.Columns[i].statLen()
+		}
+	}
+	return n
+}
+
+func (c *Column) statLen() int {
+	switch c.Kind {
+	case Numeric:
+		return 4
+	case Category:
+		return len(c.Categories)
+	case Boolean:
+		return 2
+	case Text:
+		return min(c.Dim, 1) + c.Dim
+	}
+	return 0
+}
+
+// labelLen is the number of integers for the label.
+func (s *Schema) labelLen() int {
+	switch c := &s.Columns[s.label()]; c.Kind {
+	case Boolean, Numeric:
+		return c.statLen()
+	}
+	return 1
+}
+
+func Collect(s *Schema, rows []Row) []int64 {
+	sums, places := make([]int64, s.StatLen()), s.places()
+	label := s.LabelColumn()
+	place, counted := s.labelPlace(), label.Kind != Boolean && label.Kind != Numeric
+	for _, row := range rows {
+		at := 0
+		for i := range s.Columns {
+			c := &s.Columns[i]
+			n := c.statLen()
+			if c.Name == s.Label || n == 0 {
+				continue
+			}
+			if x := row[places[i]]; !math.IsNaN(x) {
+				c.collect(sums[at:at+n], x)
+			}
+			at += n
+		}
+		if counted {
+			sums[at]++
+		} else {
+			label.collect(sums[at:], row[place])
+		}
+	}
+	if s.view.cuts() {
+		s.collectView(sums[s.standardLen():], rows)
+	}
+	return sums
+}
+
+func (c *Column) collect(sums []int64, x float64) {
+	switch c.Kind {
+	case Numeric:
+		v := c.scale(x)
+		sums[0]++
+		if x == c.Min {
+			sums[1]++
+		}
+		sums[2] += int64(math.RoundToEven(v * StatGrid))
+		sums[3] += int64(math.RoundToEven(v * v * StatGrid))
+	case Category:
+		sums[int(x)]++
+	case Boolean:
+		sums[0]++
+		sums[1] += int64(x)
+	}
+}
+
+// Statistics holds federated sums and what follows from them: how each column is standardised, and
+// how synthetic rows are drawn.
+type Statistics struct {
+	schema      *Schema
+	sums        []int64 // without histograms
+	rows        int64
+	columns     []columnStats
+	labelShares []float64
+	target      columnStats // of a numeric label
+}
+
+type columnStats struct {
+	low, span float64   // numeric: start and width of the transformed range
+	mean, std float64   // numeric: of the scaled value
+	zeros     float64   // numeric: share of values at the minimum
+	midMean   float64   // numeric: mean and deviation of the values above the minimum
+	midStd    float64   //
+	shares    []float64 // category: share of each; boolean: share of true
+	pixel     bool      // numeric: not standardised, as a pixel of an image
+	values    int64     // number of rows in which the value is not missing
+	pieces    *Pieces   // numeric: nil for standard inputs
+	centre    []float32 // text with an encoder: the mean of its features; nil if they are not centred
+	gap       *float32  // raw inputs: what the model takes for a missing value; nil for the stand-in
+}
+
+// maxStatRows is the largest number of rows in statistics. Every sum then stays below 2^62.
+const maxStatRows = 1 << 40
+
+func NewStatistics(s *Schema, sums []int64) (*Statistics, error) {
+	if err := s.checkLen(sums, s.StatLen()); err != nil {
+		return nil, err
+	}
+	n := len(sums) - s.histogramsLen()
+	t, err := fromSums(s, sums[:n])
+	if err == nil {
+		err = t.cutAtQuantiles(sums[n:])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+func (s *Schema) checkLen(sums []int64, want int) error {
+	if len(sums) != want {
+		return fmt.Errorf("statistics of schema %s: %d sums, want %d", s.Name, len(sums), want)
+	}
+	return nil
+}
+
+// fromSums returns the statistics for the sums before the histograms. They have no pieces yet.
+func fromSums(s *Schema, sums []int64) (_ *Statistics, err error) {
+	t := &Statistics{schema: s, sums: slices.Clone(sums)}
+	sums, classes := sums[:s.standardLen()], sums[s.standardLen():]
+	label := sums[len(sums)-s.labelLen():]
+	rows, ones := label[0], int64(0)
+	if s.LabelColumn().Kind == Boolean {
+		ones = label[1]
+	}
+	if rows <= 0 || rows > maxStatRows {
+		return nil, fmt.Errorf("statistics of schema %s: %d rows, want 1 to %d",
+			s.Name, rows, int64(maxStatRows))
+	}
+	if ones < 0 || ones > rows {
+		return nil, fmt.Errorf("statistics of schema %s: %d of %d labels are positive",
+			s.Name, ones, rows)
+	}
+	switch t.rows = rows; s.LabelColumn().Kind {
+	case Boolean:
+		err = t.setClasses([]int64{rows - ones, ones})
+	case Category:
+		err = t.setClasses(classes)
+	case Numeric:
+		t.target, err = s.LabelColumn().standard(label, rows)
+		if IsRaw(s) && s.LabelColumn().LongTail {
+			t.target = t.target.withoutLogarithm(s.LabelColumn())
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("statistics of label %s: %w", s.Label, err)
+	}
+	at := 0
+	for i := range s.Columns {
+		c := &s.Columns[i]
+		if c.Name == s.Label {
+			t.columns = append(t.columns, columnStats{})
+			continue
+		}
+		cs, err := c.standard(sums[at:at+c.statLen()], rows)
+		if err != nil {
+			return nil, fmt.Errorf("statistics of column %s: %w", c.Name, err)
+		}
+		if c.Kind == Numeric && s.Image != nil {
+			cs.pixel, cs.mean, cs.std = true, 0, 1
+		}
+		t.columns = append(t.columns, cs)
+		at += c.statLen()
+	}
+	return t, nil
+}
+
+// standard returns a column's statistics, and how its numbers are standardised.
+func (c *Column) standard(sums []int64, rows int64) (columnStats, error) {
+	cs, err := c.statistics(sums, rows)
+	if c.Kind == Numeric {
+		cs.low = c.transform(c.Min)
+		cs.span = c.transform(c.Max) - cs.low
+	}
+	return cs, err
+}
+
+func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
+	if c.Dim > 0 {
+		return vectorStatistics(sums, rows)
+	}
+	for i, v := range sums {
+		if v < 0 || v > rows*StatGrid || (c.Kind != Numeric || i < 2) && v > rows {
+			return columnStats{}, fmt.Errorf("sum %d is %d over %d rows", i, v, rows)
+		}
+	}
+	switch c.Kind {
+	case ID, Text, Sequence, Time, Key, Image:
+		return columnStats{}, nil
+	case Numeric:
+		if err := checkNumeric(sums); err != nil {
+			return columnStats{}, err
+		}
+		return numericStatistics(sums), nil
+	case Category:
+		var total int64
+		for _, v := range sums {
+			total += v
+		}
+		if total > rows {
+			return columnStats{}, fmt.Errorf("%d categories over %d rows", total, rows)
+		}
+		cs := columnStats{shares: make([]float64, len(sums)), values: total}
+		for i, v := range sums {
+			cs.shares[i] = float64(v) / float64(max(total, 1))
+		}
+		return cs, nil
+	}
+	if sums[1] > sums[0] {
+		return columnStats{}, fmt.Errorf("%d of %d values are true", sums[1], sums[0])
+	}
+	return columnStats{values: sums[0],
+		shares: []float64{float64(sums[1]) / float64(max(sums[0], 1))}}, nil
+}
+
+// checkNumeric checks the sums against each other: values at the minimum add nothing, others at
+// most StatGrid, and v² ≤ v in [0, 1] even after rounding.
+func checkNumeric(sums []int64) error {
+	count, least, sum, squares := sums[0], sums[1], sums[2], sums[3]
+	switch {
+	case least > count:
+		return fmt.Errorf("%d of %d values are at the minimum", least, count)
+	case sum > (count-least)*StatGrid:
+		return fmt.Errorf("sum %d is too large for %d values above the minimum", sum, count-least)
+	case squares > sum:
+		return fmt.Errorf("sum of squares %d is above the sum %d", squares, sum)
+	}
+	return nil
+}
+
+// resolution is the smallest variance that the grid can represent. A value and its square are each
+// off by at most half a unit, so the variance is off by at most 1.5 units: 0.5 from the square and
+// 2·mean·0.5 ≤ 1 from the mean.
+const resolution = 1.5 / StatGrid
+
+// numericStatistics returns the mean and deviation that standardise a column. If the variance is
+// below the resolution, a constant column gets the deviation 1, so that it standardises to zero. A
+// column with a far too wide range gets the smallest deviation that is not rounding noise.
+func numericStatistics(sums []int64) columnStats {
+	n := float64(max(sums[0], 1))
+	above := float64(max(sums[0]-sums[1], 1))
+	sum, squares := float64(sums[2])/StatGrid, float64(sums[3])/StatGrid
+	cs := columnStats{mean: sum / n, zeros: float64(sums[1]) / n, midMean: sum / above,
+		values: sums[0]}
+	cs.std = math.Sqrt(max(squares/n-float64(cs.mean*cs.mean), resolution))
+	cs.midStd = math.Sqrt(max(squares/above-float64(cs.midMean*cs.midMean), 0))
+	if constant := sums[0] == 0 || sums[2]%sums[0] == 0 && sums[3]%sums[0] == 0; constant &&
+		cs.std*cs.std <= 2*resolution {
+		cs.std = 1
+	}
+	return cs
+}
+
+// Schema returns the schema that the statistics belong to.
+func (t *Statistics) Schema() *Schema { return t.schema }
+
+// Encode returns the canonical encoding: the sums. For other inputs than the standard ones it has
+// version 2, names them, and has the edges of bins or ramps in place of the histograms. Version 3
+// adds a model's own values for gaps.
+func (t *Statistics) Encode() []byte {
+	var w canon.Writer
+	switch {
+	case t.schema.view == view{}:
+		w.Uint(1)
+	case t.gapColumns() != nil:
+		w.Uint(3)
+		w.String(t.schema.Inputs())
+	default:
+		w.Uint(2)
+		w.String(t.schema.Inputs())
+	}
+	w.Uint(uint64(len(t.sums)))
+	for _, v := range t.sums {
+		w.Int(v)
+	}
+	t.writePieces(&w)
+	t.writeGaps(&w)
+	return w.Buf
+}
+
+// DecodeStatistics reads what Encode wrote for the same schema, with any inputs.
+func DecodeStatistics(s *Schema, b []byte) (*Statistics, error) {
+	r, inputs := canon.NewReader(b), ""
+	v := r.Uint()
+	switch {
+	case v == 2 || v == 3:
+		inputs = r.String()
+		if inputs == "" || inputs == InputsStandard {
+			r.Fail("version 2 with standard inputs")
+		}
+	case v != 1 && r.Err() == nil:
+		return nil, fmt.Errorf("decode statistics: version %d is not known", v)
+	}
+	s, err := s.WithInputs(inputs)
+	if err != nil {
+		return nil, fmt.Errorf("decode statistics: %v", err) // it is not about a key of a file
+	}
+	var sums []int64
+	for n := r.Len(1); len(sums) < n && r.Err() == nil; {
+		sums = append(sums, r.Int())
+	}
+	if r.Err() != nil {
+		return nil, fmt.Errorf("decode statistics: %w", r.Err())
+	}
+	if err := s.checkLen(sums, s.StatLen()-s.histogramsLen()); err != nil {
+		return nil, err
+	}
+	t, err := fromSums(s, sums)
+	if err != nil {
+		return nil, err
+	}
+	err = t.readPieces(r)
+	if v == 3 {
+		t.readGaps(r)
+	}
+	if err := cmp.Or(err, r.Close()); err != nil {
+		return nil, fmt.Errorf("decode statistics: %w", err)
+	}
+	return t, nil
+}
+
+// Features writes the row's features to x, of length Schema.Features: numeric columns are
+// standardised over the federation, categories are one-hot, booleans are 0 or 1, and ids are whole
+// numbers for an embedding. A missing number becomes the mean; a missing category, boolean or id
+// becomes 0. Times are left out. Schema.WithInputs chooses other features.
+func (t *Statistics) Features(row Row, x []float32) { t.RowFeatures([]Row{row}, x) }
+
+// RowFeatures writes the features of all rows to x, one row after the other. It works column by
+// column, which is several times as fast for many rows.
+func (t *Statistics) RowFeatures(rows []Row, x []float32) {
+	clear(x)
+	width := t.schema.Features()
+	for from := 0; from < len(rows); from += chunkRows {
+		t.chunkFeatures(rows[from:min(from+chunkRows, len(rows))], x[from*width:], width)
+	}
+}
+
+// chunkRows is how many rows stay in the processor's cache while their columns are read.
+const chunkRows = 128
+
+func (t *Statistics) chunkFeatures(rows []Row, x []float32, width int) {
+	at, from := 0, 0
+	for i := range t.schema.Columns {
+		c := &t.schema.Columns[i]
+		n := c.values()
+		if c.Name != t.schema.Label && c.Feature() {
+			switch {
+			case t.schema.passesText(c):
+				textFeatures(rows, from, x[at:], width)
+			case c.KeepsText():
+				t.columns[i].keptFeatures(c, rows, from, x[at:], width)
+			case t.schema.isRaw(c):
+				t.rawFeatures(i, rows, from, x[at:], width)
+			case t.schema.changes(c):
+				t.columns[i].viewFeatures(t.schema.view, rows, from, x[at:], width)
+			default:
+				t.columns[i].features(c, rows, from, n, x[at:], width)
+			}
+			at += t.schema.width(c)
+		}
+		from += n
+	}
+}
+
+// Standardisation returns how Features standardises numeric column i: (t(x) - shift)·scale, with
+// t(x) = log(1+x) if it has a long tail.
+func (t *Statistics) Standardisation(i int) (shift, scale float64) {
+	c, cs := &t.schema.Columns[i], t.columns[i]
+	low, width := c.transform(c.Min), c.transform(c.Max)-c.transform(c.Min)
+	return low + cs.mean*width, 1 / (width * cs.std)
+}
+
+// features writes a column's features to x, in which rows are width apart. from is the index of its
+// first value in a row.
+func (cs *columnStats) features(c *Column, rows []Row, from, n int, x []float32, width int) {
+	switch c.Kind {
+	case Image:
+		c.imageFeatures(rows, from, x, width)
+	case Text, Sequence:
+		for k, row := range rows {
+			for j, id := range row[from : from+n] {
+				x[k*width+j] = float32(id)
+			}
+		}
+	case Numeric:
+		if cs.pixel { // the same bits as in data sets of images
+			share := float32(1 / cs.span)
+			for k, row := range rows {
+				if v := row[from]; !math.IsNaN(v) {
+					x[k*width] = float32(v-cs.low) * share
+				}
+			}
+			return
+		}
+		for k, row := range rows {
+			if v := row[from]; !math.IsNaN(v) {
+				x[k*width] = float32(((c.transform(v)-cs.low)/cs.span - cs.mean) / cs.std)
+			}
+		}
+	case Category:
+		for k, row := range rows {
+			if v := row[from]; !math.IsNaN(v) {
+				x[k*width+int(v)] = 1
+			}
+		}
+	default:
+		for k, row := range rows {
+			if v := row[from]; !math.IsNaN(v) {
+				x[k*width] = float32(v)
+			}
+		}
+	}
+}
+
+// Matrix returns the features of all rows, one row after the other, and their labels. Numeric
+// labels are standardised like columns.
+func (t *Statistics) Matrix(rows []Row) (x, y []float32) {
+	n := t.schema.Features()
+	x, y = make([]float32, len(rows)*n), make([]float32, len(rows))
+	t.RowFeatures(rows, x)
+	t.RowLabels(rows, y)
+	return x, y
+}
+
+// RowLabels writes the label of each row to y, as Matrix returns them.
+func (t *Statistics) RowLabels(rows []Row, y []float32) {
+	label, place := TargetOf(t.schema), t.schema.labelPlace()
+	if label.Kind == Numeric {
+		clear(y)
+		t.target.features(label, rows, place, 1, y, 1)
+		return
+	}
+	for i, row := range rows {
+		y[i] = float32(row[place])
+	}
+}
+
+// TargetScale returns how Value scales a standardised label: y·scale + shift, before the inverse of
+// log(1+x) if it has a long tail and the inputs are not raw.
+func (t *Statistics) TargetScale() (shift, scale float64) {
+	cs := &t.target
+	return cs.low + float64(cs.mean*cs.span), cs.std * cs.span
+}
+
+// Value turns a standardised numeric label back into a number of the label's range.
+func (t *Statistics) Value(y float32) float64 {
+	c := TargetOf(t.schema)
+	shift, scale := t.TargetScale()
+	x := float64(float64(y)*scale) + shift
+	if c.LongTail {
+		x = math.Expm1(x)
+	}
+	return min(max(x, c.Min), c.Max)
+}
+
+// Synthetic draws n rows of features from the columns' marginal distributions, independently of
+// each other. A number is at its minimum with the observed share, and otherwise normal with the
+// mean and deviation of the other values, within its range. Categories and booleans follow their
+// shares. Ids, for which there are no sums, are uniform, each place of a text or sequence
+// separately. With piecewise inputs and bins, numbers follow their quantiles, and values
+// may be missing. Only the federated sums enter, and no private row.
+//
+// Cutting the normal distribution at the ends of the range changes the moments of a skewed column a
+// little: in the built-in data by a tenth of a deviation for the two rates, and by less for all
+// others. A Beta distribution with the exact moments did not improve students.
+func (t *Statistics) Synthetic(n int, seed uint64) []float32 {
+	rng := rand.New(rand.NewPCG(seed, 0x73796e7468))
+	width := t.schema.Features()
+	x := make([]float32, n*width)
+	for r := range n {
+		row := x[r*width : (r+1)*width]
+		at := 0
+		for i := range t.schema.Columns {
+			c := &t.schema.Columns[i]
+			switch {
+			case c.Name == t.schema.Label || !c.Feature():
+				continue
+			case t.schema.passesText(c):
+				drawText(rng, row[at:])
+			case t.schema.isRaw(c):
+				row[at] = t.rawDraw(i, rng)
+			case t.schema.changes(c):
+				t.columns[i].viewDraw(t, c, rng, row[at:])
+			default:
+				t.columns[i].draw(c, rng, row[at:at+c.width()])
+			}
+			at += t.schema.width(c)
+		}
+	}
+	return x
+}
+
+// drawScaled draws a number, scaled to [0, 1].
+func (cs *columnStats) drawScaled(rng *rand.Rand) float64 {
+	if rng.Float64() < cs.zeros {
+		return 0
+	}
+	return min(max(cs.midMean+rng.NormFloat64()*cs.midStd, 0), 1)
+}
+
+func (cs *columnStats) draw(c *Column, rng *rand.Rand, x []float32) {
+	switch c.Kind {
+	case Numeric:
+		x[0] = float32((cs.drawScaled(rng) - cs.mean) / cs.std)
+	case Category:
+		u := rng.Float64()
+		for i, share := range cs.shares {
+			if u -= share; u < 0 {
+				x[i] = 1
+				return
+			}
+		}
+	case Boolean:
+		if rng.Float64() < cs.shares[0] {
+			x[0] = 1
+		}
+	case Image:
+		for k := range x {
+			x[k] = rng.Float32()
+		}
+	case ID:
+		x[0] = float32(int(c.Min) + rng.IntN(int(c.Max-c.Min)+1))
+	case Text, Sequence:
+		if c.Encoder != "" {
+			drawVector(rng, x)
+			return
+		}
+		for k := range x {
+			x[k] = float32(1 + rng.IntN(max(c.Buckets, int(c.Max))))
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package schemas
+
+import (
+	"fmt"
+	"math"
+
+	"choir.example/internal/job/mechanism"
+	"choir.example/model/codec"
+)
+
+// Bounded are statistics that one unit, a row or all rows of a user, can move only so far. So noise
+// can hide the unit. They have the layout of Collect, but count missing values in place of present
+// ones, and all are in units of 1/boundedGrid.
+type Bounded struct {
+	Sums            []int64
+	Moments, Shares BoundedPart // all other sums are 0
+}
+
+// BoundedPart names some of the sums, and the largest L2 norm of what a unit adds to them.
+type BoundedPart struct {
+	Places []int
+	Norm   float64
+}
+
+const (
+	boundedGrid = mechanism.StatisticsGrid
+	// leastDeviation of a column, as a share of its range. Noise can make a variance vanish, and
+	// features would then be huge.
+	leastDeviation = .03
+)
+
+// eachStat calls do for each column with statistics, with the place of its first sum.
+func (s *Schema) eachStat(do func(c *Column, at int)) {
+	at := 0
+	for i := range s.Columns {
+		if c := &s.Columns[i]; c.Name != s.Label && c.statLen() > 0 {
+			do(c, at)
+			at += c.statLen()
+		}
+	}
+	if s.labelLen() > 1 {
+		do(s.LabelColumn(), at)
+	}
+}
+
+// Users returns the rows of each value of an id column, in the order of their first rows. It is nil
+// if the name is empty.
+func (s *Schema) Users(rows []Row, column string) [][]int32 {
+	if column == "" {
+		return nil
+	}
+	users, known, at := [][]int32{}, map[float64]int{}, s.places()[s.column(column)]
+	for i, row := range rows {
+		user, ok := known[row[at]]
+		if !ok {
+			user, known[row[at]], users = len(users), len(users), append(users, nil)
+		}
+		users[user] = append(users[user], int32(i))
+	}
+	return users
+}
+
+func CollectBounded(s *Schema, rows []Row, users [][]int32) *Bounded {
+	b, counts, columns := &Bounded{Sums: make([]int64, s.StatLen())}, []int(nil), 0.
+	moments, vectors := 0., 0.
+	s.eachStat(func(c *Column, at int) {
+		columns++
+		if c.Kind != Category {
+			counts = append(counts, at)
+		}
+		if c.Kind == Numeric {
+			moments += 2
+		} else if c.Dim > 0 {
+			vectors++
+		}
+		for k := range c.statLen() {
+			if c.Kind == Numeric && k >= 2 || c.Dim > 0 && k >= 1 {
+				b.Moments.Places = append(b.Moments.Places, at+k)
+			} else {
+				b.Shares.Places = append(b.Shares.Places, at+k)
+			}
+		}
+	})
+	// Few numbers lie near the top of their range, so clipping them costs less than more noise would.
+	// Of a column's shares a row has at most one.
+	norm := max(1.5, math.Sqrt(moments)/3)
+	if vectors > 0 { // each has the length 1
+		norm = math.Sqrt(vectors + min(moments, 1)*norm*norm)
+	}
+	b.Moments.Norm = boundedGrid * norm
+	b.Shares.Norm = boundedGrid * math.Sqrt(columns)
+	add := func(unit []Row) {
+		sums, n := Collect(s, unit), int64(len(unit))
+		if vectors > 0 {
+			s.collectVectors(sums, unit)
+		}
+		for _, at := range counts {
+			sums[at] = n - sums[at]
+		}
+		b.add(b.Moments, sums, n*StatGrid)
+		b.add(b.Shares, sums, n)
+	}
+	for i := 0; users == nil && i < len(rows); i++ {
+		add(rows[i : i+1])
+	}
+	for _, user := range users {
+		var unit []Row
+		for _, i := range user {
+			unit = append(unit, rows[i])
+		}
+		add(unit)
+	}
+	return b
+}
+
+// add adds a part of one unit's sums, in which one stands for 1. It clips integers, so the bound is
+// exact.
+func (b *Bounded) add(part BoundedPart, sums []int64, one int64) {
+	q := make([]int32, len(part.Places))
+	for k, at := range part.Places {
+		q[k] = int32(float64(sums[at]) / float64(one) * boundedGrid)
+	}
+	codec.Clip(q, int64(part.Norm*part.Norm))
+	for k, at := range part.Places {
+		b.Sums[at] += int64(q[k])
+	}
+}
+
+func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, error) {
+	if len(noised) != s.StatLen() || units < 1 {
+		return nil, fmt.Errorf("statistics of schema %s: %d sums of %d units, want %d of at least 1",
+			s.Name, len(noised), units, s.StatLen())
+	}
+	sums := make([]int64, len(noised))
+	count := func(at int, most int64) int64 { return min(max(noised[at]/boundedGrid, 0), most) }
+	s.eachStat(func(c *Column, at int) {
+		if c.Kind == Category {
+			var all int64
+			for k := range c.Categories {
+				all += count(at+k, units)
+			}
+			for k := range c.Categories {
+				sums[at+k] = int64(float64(count(at+k, units)) / float64(max(all, units)) * float64(units))
+			}
+			return
+		}
+		n := units
+		if !c.Required && c.Name != s.Label {
+			n -= count(at, units-1)
+		}
+		sums[at], sums[at+1] = n, count(at+1, n)
+		if c.Dim > 0 {
+			nearestCentre(sums[at:][:c.statLen()], noised[at+1:][:c.Dim])
+		}
+		if c.Kind == Numeric {
+			nearestMoments(sums[at:], float64(noised[at+2])/boundedGrid, float64(noised[at+3])/boundedGrid)
+		}
+	})
+	sums[len(sums)-s.labelLen()] = units
+	return NewStatistics(s, sums)
+}
+
+// nearestMoments completes the sums of a numeric column, whose counts are there.
+func nearestMoments(sums []int64, sum, squares float64) {
+	const least = leastDeviation * leastDeviation
+	n := float64(sums[0])
+	mean := min(max(sum/n, 2*least), 1-2*least)
+	square := min(max(squares/n, float64(mean*mean)+least), mean)
+	sums[2], sums[3] = int64(mean*n*StatGrid), int64(square*n*StatGrid)
+	sums[1] = min(sums[1], sums[0]-(sums[2]+StatGrid-1)/StatGrid)
+}

@@ -1,0 +1,76 @@
+package schemas
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Spreadsheets and shops write times in many ways. These are the ones that have only one reading.
+var (
+	// 2020/3/4, 2020.3.4 and 2020年3月4日
+	looseDate = regexp.MustCompile(
+		`^(\d{4})(?:[-/.]|年 ?)(\d\d?)(?:[-/.]|月 ?)(\d\d?)(?:日 ?|[T ] *|, |$)(.*)$`)
+	// Wed, 4 Mar 2020 and 04-MAR-2020
+	dayAndName = regexp.MustCompile(
+		`^(?:[A-Z]{3,9},? )?(\d\d?)[ -]([A-Z]{3,9})[ -](\d{4})(?:,? (.*))?$`)
+	// March 4, 2020
+	nameAndDay = regexp.MustCompile(
+		`^(?:[A-Z]{3,9},? )?([A-Z]{3,9})\.? (\d\d?),? (\d{4})(?:,? (.*))?$`)
+	// 02, 4:30 PM, 下午4:30 and 16时30分, and then a zone
+	looseClock = regexp.MustCompile(
+		`^(上午|下午)? ?(\d\d?)(?:[:时](\d\d)(?:[:分](\d\d(?:\.\d+)?))?)?[时分秒]?` +
+			`[ \x{202f}]?(AM|PM)? ?(Z|[+-]\d\d(?::?\d\d)?)?$`)
+)
+
+// ClockOnly reports whether a text is a time of day without a date. It counts as one of 1 January
+// 1970, and has an hour, but no weekday or month.
+func ClockOnly(text string) bool {
+	at := strings.IndexByte(text, ':')
+	return at > 0 && at <= len("下午 12") && looseClock.MatchString(strings.ToUpper(text))
+}
+
+// strictTime rewrites a time in upper case to an accepted form. It returns an empty text if it
+// knows no such form.
+func strictTime(text string) string {
+	var year, month, day, clock string
+	if m := looseDate.FindStringSubmatch(text); m != nil {
+		year, month, day, clock = m[1], m[2], m[3], m[4]
+	} else if m := dayAndName.FindStringSubmatch(text); m != nil {
+		year, month, day, clock = m[3], monthNumber(m[2]), m[1], m[4]
+	} else if m := nameAndDay.FindStringSubmatch(text); m != nil {
+		year, month, day, clock = m[3], monthNumber(m[1]), m[2], m[4]
+	} else if ClockOnly(text) {
+		year, month, day, clock = "1970", "1", "1", text
+	} else {
+		return ""
+	}
+	m := looseClock.FindStringSubmatch(cmp.Or(clock, "0"))
+	if m == nil {
+		return ""
+	}
+	hour := digitsValue(m[2])
+	if half := m[1] + m[5]; half != "" {
+		if hour > 12 {
+			return ""
+		}
+		hour %= 12
+		if half == "PM" || half == "下午" {
+			hour += 12
+		}
+	}
+	return fmt.Sprintf("%s-%02s-%02sT%02d:%02s:%02s%s", year, month, day, hour, m[3], m[4], m[6])
+}
+
+// monthNumber returns the number of a month's English name or its abbreviation; 0 for other words.
+func monthNumber(name string) string {
+	for month := time.January; month <= time.December; month++ {
+		if strings.HasPrefix(strings.ToUpper(month.String()), name) {
+			return strconv.Itoa(int(month))
+		}
+	}
+	return "0"
+}
