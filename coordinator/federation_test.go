@@ -18,13 +18,13 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -94,9 +94,9 @@ type testMember struct {
 }
 
 // testSchema has one feature, so that a model of it is as small or large as its hidden layers.
-func testSchema(t testing.TB) *data.Schema {
+func testSchema(t testing.TB) *schemas.Schema {
 	t.Helper()
-	s, err := data.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
+	s, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
 	if err != nil {
 		t.Fatal(err)

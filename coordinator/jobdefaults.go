@@ -7,9 +7,9 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -71,7 +71,7 @@ func (c *Coordinator) algorithmOf(ctx context.Context, rel *choirv1.Release) ([]
 		return nil, err
 	}
 	s := &fedavg.Settings{Architecture: m.Network.Architecture()}
-	if m.Schema != nil && m.Schema.Inputs() != data.InputsStandard {
+	if m.Schema != nil && m.Schema.Inputs() != schemas.InputsStandard {
 		s.Inputs = m.Schema.Inputs()
 	}
 	return jobspec.Encode(s)

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -24,7 +24,7 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 		f.wait("c1", "protocol 3", func(s *state.State) bool { return s.Speaks() >= protocol.V3 })
 		for name, size := range map[string]int{"small": 63 << 10, "large": 64 << 10} {
 			spec := testJob(t, 1)
-			schema, err := data.ParseSchema(spec.Schema)
+			schema, err := schemas.ParseSchema(spec.Schema)
 			if err != nil {
 				t.Fatal(err)
 			}

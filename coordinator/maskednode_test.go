@@ -15,6 +15,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/pause"
@@ -23,7 +24,6 @@ import (
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -353,7 +353,7 @@ func (s *maskedSession) work() (*updatecodec.Held, jobspec.Job, error) {
 		u.Vectors[len(u.Vectors)-1][0] = int32(s.name[len(s.name)-1]) * 100
 	}
 	if s.task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
-		u.Scalars = data.Collect(job.Schema, s.rows)
+		u.Scalars = schemas.Collect(job.Schema, s.rows)
 	}
 	held, err := e.Hold(u, 1)
 	s.fleet.mu.Lock()

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
@@ -24,7 +25,7 @@ const publicCSV = "x,y\n0.1,false\n0.9,true\n0.2,false\n0.8,true\n0.7,true\n"
 // by makes the next model of a round by the strategy and the rule alone, of rows that the
 // coordinators were given; a rule trusts an update made of the first root of them.
 func (f *testFederation) by(
-	s fedavg.Settings, spec *choirv1.JobSpec, r *state.Round, rows []data.Row, root int,
+	s fedavg.Settings, spec *choirv1.JobSpec, r *state.Round, rows []schemas.Row, root int,
 	sent []fedavg.Named,
 ) []float32 {
 	f.t.Helper()
@@ -70,9 +71,9 @@ func (f *testFederation) by(
 func TestPublicRows(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
-	var rows []data.Row
+	var rows []schemas.Row
 	err := data.ReadCSV(strings.NewReader(publicCSV), "public", testSchema(t),
-		func(_ int, row data.Row) error { rows = append(rows, row); return nil })
+		func(_ int, row schemas.Row) error { rows = append(rows, row); return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

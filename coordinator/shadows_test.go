@@ -5,10 +5,10 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -32,7 +32,7 @@ func TestOnlyNewerNodesAreOfferedEdits(t *testing.T) {
 			}
 			p := j.node.payload(task, 0)
 			if task.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS {
-				p.Scalars = data.Collect(parsed.Schema, j.node.rows)
+				p.Scalars = schemas.Collect(parsed.Schema, j.node.rows)
 			} else {
 				p.Weight, p.Vectors[0] = 1, make([]int32, parsed.ShapeIn(1).Vectors[0])
 			}

@@ -11,9 +11,9 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -27,7 +27,7 @@ type testNode struct {
 	f    *testFederation
 	name string
 	cred *seal.Credential
-	rows []data.Row
+	rows []schemas.Row
 	done *choirv1.RoundKey
 
 	blind  bool   // it has no validation examples
@@ -58,7 +58,7 @@ func (f *testFederation) enrol(names ...string) []*testNode {
 		}
 		out = append(out, &testNode{f: f, name: name,
 			cred: &seal.Credential{Chain: reply.Chain, Key: key},
-			rows: []data.Row{{0.25, 0}, {0.5 + float64(i%4)/10, 1}}, done: &choirv1.RoundKey{}})
+			rows: []schemas.Row{{0.25, 0}, {0.5 + float64(i%4)/10, 1}}, done: &choirv1.RoundKey{}})
 	}
 	for _, v := range f.voters {
 		if f.member(v.Name) != nil {
@@ -85,7 +85,7 @@ func (f *testFederation) enrolWith(text, name string) *testNode {
 		f.t.Fatal(err)
 	}
 	return &testNode{f: f, name: name, cred: &seal.Credential{Chain: reply.Chain, Key: key},
-		rows: []data.Row{{0.25, 0}, {0.5, 1}}, done: &choirv1.RoundKey{}}
+		rows: []schemas.Row{{0.25, 0}, {0.5, 1}}, done: &choirv1.RoundKey{}}
 }
 
 func (n *testNode) at(coordinator string) choirv1.NodesClient {
@@ -133,7 +133,7 @@ func (n *testNode) payload(t *choirv1.Task, q int32) *fedavg.Payload {
 	}
 	switch t.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
-		p.Scalars = data.Collect(testSchema(n.f.t), n.rows)
+		p.Scalars = schemas.Collect(testSchema(n.f.t), n.rows)
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		plan, err := rounds.ParseJob(t.Job, &rounds.Config{})
 		if err != nil {

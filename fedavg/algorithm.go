@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
 	"choir.example/model/codec"
-	"choir.example/model/data"
 )
 
 // Algorithm is everything that nodes and the server must agree on to train a model together: what a
@@ -45,7 +45,7 @@ type Algorithm struct {
 
 // Initial returns the parameters of the first model. t are the statistics of the federation's rows;
 // nil if examples are not rows.
-func (a *Algorithm) Initial(t *data.Statistics, seed uint64) []float32 {
+func (a *Algorithm) Initial(t *schemas.Statistics, seed uint64) []float32 {
 	if a.First != nil {
 		return slices.Clone(a.First)
 	}

@@ -4,8 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
-	"choir.example/model/data"
 )
 
 // The labels are 0, 0, 0 and 1. The answers are the second one's and the last one's, twice each.
@@ -16,13 +16,13 @@ func TestRatioOfEachKindOfLabel(t *testing.T) {
 		`"kind":"numeric","min":-9,"max":9`:        0,
 		`"kind":"category","categories":["a","b"]`: 0,
 	} {
-		s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+		s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 			{"name":"x","kind":"boolean"},{"name":"y",` + column + `}]}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows := []data.Row{{0, 0}, {0, 0}, {0, 0}, {0, 1}}
-		stats, err := data.NewStatistics(s, data.Collect(s, rows))
+		rows := []schemas.Row{{0, 0}, {0, 0}, {0, 0}, {0, 1}}
+		stats, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
 		if err != nil {
 			t.Fatal(err)
 		}

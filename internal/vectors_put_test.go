@@ -6,22 +6,22 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // pair returns a schema with two texts, of which each has its own encoder.
-func pair(t *testing.T) (*data.Schema, vectors.Set) {
-	s := &data.Schema{Name: "s", Unit: "row", Label: "y",
-		Columns: []data.Column{{Name: "y", Kind: data.Boolean}}}
+func pair(t *testing.T) (*schemas.Schema, vectors.Set) {
+	s := &schemas.Schema{Name: "s", Unit: "row", Label: "y",
+		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}}
 	set := vectors.Set{}
 	for seed, name := range []string{"title", "body"} {
 		e, file := encodertest.New(t, uint64(seed))
 		set[vectors.Digest(file)] = e
 		s.Columns = append(s.Columns,
-			data.Column{Name: name, Kind: data.Text, Encoder: "tiny", Digest: vectors.Digest(file), Dim: e.Width()})
+			schemas.Column{Name: name, Kind: schemas.Text, Encoder: "tiny", Digest: vectors.Digest(file), Dim: e.Width()})
 	}
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)
@@ -29,8 +29,8 @@ func pair(t *testing.T) (*data.Schema, vectors.Set) {
 	return s, set
 }
 
-func rowOf(s *data.Schema, title, body string) data.Row {
-	row := make(data.Row, s.Values())
+func rowOf(s *schemas.Schema, title, body string) schemas.Row {
+	row := make(schemas.Row, s.Values())
 	row[0] = 1
 	textvalue.PutText(row[1:][:textvalue.Values], title)
 	textvalue.PutText(row[1+textvalue.Values:], body)
@@ -40,7 +40,7 @@ func rowOf(s *data.Schema, title, body string) data.Row {
 func TestPutGivesEachColumnItsEncodersVector(t *testing.T) {
 	s, set := pair(t)
 	long := strings.Repeat("late ", encodertest.Length)
-	rows := []data.Row{rowOf(s, "my parcel", "my parcel"), rowOf(s, "", long)}
+	rows := []schemas.Row{rowOf(s, "my parcel", "my parcel"), rowOf(s, "", long)}
 	want, seen := rowOf(s, "", ""), textvalue.Rounded(nil)
 	for c := range vectors.Columns(s) {
 		from, to := s.Place(c.Name)
@@ -61,15 +61,15 @@ func TestPutGivesEachColumnItsEncodersVector(t *testing.T) {
 }
 
 func TestPutRefusesWhatItCannotEncode(t *testing.T) {
-	for want, change := range map[string]func(*data.Column, data.Row){
-		"column title has hashes":       func(_ *data.Column, values data.Row) { values[0] = 7 },
-		"tiny, which is not here":       func(c *data.Column, _ data.Row) { c.Digest = "other" },
-		"vectors do not have 3 numbers": func(c *data.Column, _ data.Row) { c.Dim = 3 },
+	for want, change := range map[string]func(*schemas.Column, schemas.Row){
+		"column title has hashes":       func(_ *schemas.Column, values schemas.Row) { values[0] = 7 },
+		"tiny, which is not here":       func(c *schemas.Column, _ schemas.Row) { c.Digest = "other" },
+		"vectors do not have 3 numbers": func(c *schemas.Column, _ schemas.Row) { c.Dim = 3 },
 	} {
 		s, set := pair(t)
 		row := rowOf(s, "late", "")
 		change(&s.Columns[1], row[1:])
-		if _, err := set.Put(s, []data.Row{row}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := set.Put(s, []schemas.Row{row}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -88,8 +89,8 @@ func all(set *data.Set) (images []int) {
 // learnt returns the images that an experiment trains on, in its order.
 func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 	t.Helper()
-	s := &data.Schema{Name: "images", Unit: "image", Label: "kind", Ignore: []string{"node"},
-		Image: p.shape, Columns: []data.Column{{Name: "kind", Kind: data.Category,
+	s := &schemas.Schema{Name: "images", Unit: "image", Label: "kind", Ignore: []string{"node"},
+		Image: p.shape, Columns: []schemas.Column{{Name: "kind", Kind: schemas.Category,
 			Categories: p.kinds()}}}
 	s.Complete()
 	f, err := os.Open(path)
@@ -97,9 +98,9 @@ func (p *pictures) learnt(t testing.TB, path string) (images []int) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	var rows []data.Row
+	var rows []schemas.Row
 	number := map[*float64]int{}
-	if err := data.ReadCSV(f, path, s, func(_ int, row data.Row) error {
+	if err := data.ReadCSV(f, path, s, func(_ int, row schemas.Row) error {
 		number[&row[0]] = len(rows)
 		rows = append(rows, row)
 		return nil

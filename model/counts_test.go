@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/model/kernel"
 )
 
@@ -123,9 +123,9 @@ func TestBadHeads(t *testing.T) {
 // An exported model of a number answers with its value and window in the label's unit.
 func TestONNXOfWindow(t *testing.T) {
 	tier.Programs.Require(t)
-	schema := &data.Schema{Name: "trips", Unit: "trip", Label: "minutes", Columns: []data.Column{
-		{Name: "miles", Kind: data.Numeric, Max: 10}, {Name: "minutes", Kind: data.Numeric, Max: 64}}}
-	stats, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{1, 16}, {2, 32}}))
+	schema := &schemas.Schema{Name: "trips", Unit: "trip", Label: "minutes", Columns: []schemas.Column{
+		{Name: "miles", Kind: schemas.Numeric, Max: 10}, {Name: "minutes", Kind: schemas.Numeric, Max: 64}}}
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{1, 16}, {2, 32}}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // savedResidual returns a module that choir.py saved with its graph.
 func savedResidual(t *testing.T, a Architecture) *Model {
 	t.Helper()
-	s := &data.Schema{Name: "s", Unit: "row", Label: "y", Image: []int{4, 6, 3},
-		Columns: []data.Column{{Name: "y", Kind: data.Numeric, Max: 1}}}
+	s := &schemas.Schema{Name: "s", Unit: "row", Label: "y", Image: []int{4, 6, 3},
+		Columns: []schemas.Column{{Name: "y", Kind: schemas.Numeric, Max: 1}}}
 	s.Complete()
 	a.Model = "testdata/trainer/residual.safetensors"
 	m, err := a.ReadExternal(Head{}, s.Input(), 1, s)

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 var cities = []string{"ulm", "bonn", "jena", "kiel"}
@@ -22,17 +22,17 @@ var cities = []string{"ulm", "bonn", "jena", "kiel"}
 // place of onnxruntime's answer.
 type classicCase struct {
 	graph   string
-	label   data.Column
+	label   schemas.Column
 	answers []int
 }
 
 func classicCases() []classicCase {
-	category := func(names ...string) data.Column {
-		return data.Column{Kind: data.Category, Categories: names}
+	category := func(names ...string) schemas.Column {
+		return schemas.Column{Kind: schemas.Category, Categories: names}
 	}
-	number := data.Column{Kind: data.Numeric, Min: -100, Max: 100}
+	number := schemas.Column{Kind: schemas.Numeric, Min: -100, Max: 100}
 	return []classicCase{
-		{"xgboost-two", data.Column{Kind: data.Boolean}, []int{1}},
+		{"xgboost-two", schemas.Column{Kind: schemas.Boolean}, []int{1}},
 		{"forest-two", category("no", "yes"), []int{0, 1}},
 		{"columns-forest", category("low", "mid", "high"), []int{1, 2, 0}},
 		{"lightgbm-three", category("a", "b", "c"), []int{0, 1, 2}},
@@ -44,14 +44,14 @@ func classicCases() []classicCase {
 		{"sgd-three", category("a", "b", "c"), []int{0, 1, 2}},
 		{"ridge-number", number, []int{0}},
 		{"counts-number", number, []int{0}},
-		{"gaps-perceptron-two", data.Column{Kind: data.Boolean}, []int{1}},
+		{"gaps-perceptron-two", schemas.Column{Kind: schemas.Boolean}, []int{1}},
 		{"calibrated-forest-two", category("no", "yes"), []int{0, 1}},
-		{"calibrated-linear-two", data.Column{Kind: data.Boolean}, []int{1}},
+		{"calibrated-linear-two", schemas.Column{Kind: schemas.Boolean}, []int{1}},
 	}
 }
 
 // load returns the imported model, its rows, and onnxruntime's answers.
-func (c classicCase) load(t *testing.T) (m *Model, rows []data.Row, answers [][]float64) {
+func (c classicCase) load(t *testing.T) (m *Model, rows []schemas.Row, answers [][]float64) {
 	t.Helper()
 	var sample struct {
 		Rows    [][]*float64
@@ -62,15 +62,15 @@ func (c classicCase) load(t *testing.T) (m *Model, rows []data.Row, answers [][]
 	if err := errors.Join(err, json.Unmarshal(text, &sample)); err != nil {
 		t.Fatal(err)
 	}
-	s := &data.Schema{Name: "classic", Label: "y", Unit: "row"}
+	s := &schemas.Schema{Name: "classic", Label: "y", Unit: "row"}
 	for _, name := range []string{"x0", "x1", "x2"} {
-		s.Columns = append(s.Columns, data.Column{Name: name, Kind: data.Numeric, Min: -20, Max: 20})
+		s.Columns = append(s.Columns, schemas.Column{Name: name, Kind: schemas.Numeric, Min: -20, Max: 20})
 	}
 	c.label.Name = "y"
-	s.Columns = append(s.Columns, data.Column{Name: "x3", Kind: data.Category, Categories: cities},
+	s.Columns = append(s.Columns, schemas.Column{Name: "x3", Kind: schemas.Category, Categories: cities},
 		c.label)
 	for i, values := range sample.Rows {
-		row := data.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}
+		row := schemas.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}
 		for k, v := range values {
 			if v != nil {
 				row[k] = *v
@@ -88,12 +88,12 @@ func (c classicCase) load(t *testing.T) (m *Model, rows []data.Row, answers [][]
 }
 
 // answersOf returns a model's probabilities or numbers.
-func answersOf(m *Model, rows []data.Row) []float32 {
+func answersOf(m *Model, rows []schemas.Row) []float32 {
 	x, _ := m.Statistics.Matrix(rows)
 	out := make([]float32, len(rows)*m.Network.Outputs())
 	m.Predictor().Predict(x, out)
 	m.Network.Soften(out)
-	if m.Schema.LabelColumn().Kind == data.Numeric {
+	if m.Schema.LabelColumn().Kind == schemas.Numeric {
 		shift, scale := m.Statistics.TargetScale()
 		for i, z := range out {
 			out[i] = float32(float64(z)*scale + shift)

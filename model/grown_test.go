@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -18,7 +19,7 @@ func shop(t *testing.T, h Head, items ...string) *Model {
 		t.Fatal(err)
 	}
 	m := &Model{Name: "shop", Variant: VariantFloat32, Schema: s, Network: compile(t, spec)}
-	if m.Statistics, err = data.NewStatistics(s, []int64{3}); err != nil {
+	if m.Statistics, err = schemas.NewStatistics(s, []int64{3}); err != nil {
 		t.Fatal(err)
 	}
 	m.Params = m.Network.Initial(1)

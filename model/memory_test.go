@@ -4,9 +4,9 @@ import (
 	"runtime"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 func liveBytes() int64 {
@@ -26,12 +26,12 @@ func TestMemoryOfIsCloseToTheHeap(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	schema, err := data.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
+	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
 	check(err)
 	whole := model.Model{Name: "toy", Variant: model.VariantFloat32, Schema: schema}
-	sums := data.Collect(schema, []data.Row{{0, 0}, {1, 1}})
-	whole.Statistics, err = data.NewStatistics(schema, sums)
+	sums := schemas.Collect(schema, []schemas.Row{{0, 0}, {1, 1}})
+	whole.Statistics, err = schemas.NewStatistics(schema, sums)
 	check(err)
 	whole.Network, err = model.MLP(schema.Features(), 1500, 1500).Compile()
 	check(err)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
@@ -27,14 +28,14 @@ func TestHistogramAUCOnRealData(t *testing.T) {
 
 // shoppersModel returns a model that was trained briefly on the built-in data, and the validation
 // rows.
-func shoppersModel(t *testing.T) (*Model, []data.Row) {
+func shoppersModel(t *testing.T) (*Model, []schemas.Row) {
 	t.Helper()
 	schema, rows, _, err := data.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
 	parts := data.Split(schema, rows, 1)
-	st, err := data.NewStatistics(schema, data.Collect(schema, parts.Train))
+	st, err := schemas.NewStatistics(schema, schemas.Collect(schema, parts.Train))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 const smallSchema = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min":-10,"max":90},{"name":"day","kind":"category","categories":["Mon","Tue"]},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`
@@ -24,12 +24,12 @@ const smallSchema = `{"name":"visits","columns":[{"name":"age","kind":"numeric",
 // parameters. Its numbers are the same on every processor.
 func small(t testing.TB, variant string) *Model {
 	t.Helper()
-	schema, err := data.ParseSchema([]byte(smallSchema))
+	schema, err := schemas.ParseSchema([]byte(smallSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
-	st, err := data.NewStatistics(schema,
-		data.Collect(schema, []data.Row{{31, 1, 0}, {-10, 0, 1}, {90, 1, 1}}))
+	st, err := schemas.NewStatistics(schema,
+		schemas.Collect(schema, []schemas.Row{{31, 1, 0}, {-10, 0, 1}, {90, 1, 1}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestRoundTrip(t *testing.T) {
 		if !slices.Equal(encode(t, again), b) {
 			t.Errorf("%s: encodes to other bytes", variant)
 		}
-		rows := []data.Row{{20, 0, 0}, {math.NaN(), 1, 1}, {90, math.NaN(), 0}}
+		rows := []schemas.Row{{20, 0, 0}, {math.NaN(), 1, 1}, {90, math.NaN(), 0}}
 		if got, want := again.Evaluate(rows), m.Evaluate(rows); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: evaluates to %+v, want %+v", variant, got, want)
 		}

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 )
 
@@ -69,7 +69,7 @@ func TestExportsOfAllLayersComeBack(t *testing.T) {
 }
 
 func TestExportsOfTreesComeBack(t *testing.T) {
-	for _, kind := range []data.Kind{data.Boolean, data.Category, data.Numeric} {
+	for _, kind := range []schemas.Kind{schemas.Boolean, schemas.Category, schemas.Numeric} {
 		m, _ := treesOf(t, kind, Head{}, 5)
 		checkComesBack(t, string(kind), exportOf(t, m), m)
 	}
@@ -150,7 +150,7 @@ func FuzzExports(f *testing.F) {
 func TestImagesOfVersion2ComeBack(t *testing.T) {
 	m := modelOfVersion2(t, "image")
 	_, dequantised := inInt8(t, m)
-	rows := []data.Row{{1, 20, 30, 40, 250, 60, 70, 80, 9, 1}, {9, 0, 200, 4, 5, 160, 7, 255, 90, 2}}
+	rows := []schemas.Row{{1, 20, 30, 40, 250, 60, 70, 80, 9, 1}, {9, 0, 200, 4, 5, 160, 7, 255, 90, 2}}
 	for name, want := range map[string]*Model{"image.onnx": m, "image-int8.onnx": dequantised} {
 		got, err := ImportONNX(fileOfVersion2(t, name), ONNXSource{Schema: m.Schema, Rows: rows})
 		if err != nil {
@@ -165,8 +165,8 @@ func TestImagesOfVersion2ComeBack(t *testing.T) {
 
 func TestATrainersExportComesBack(t *testing.T) {
 	m := savedResidual(t, Architecture{})
-	row := make(data.Row, len(m.Schema.Columns))
-	statistics, err := data.NewStatistics(m.Schema, data.Collect(m.Schema, []data.Row{row}))
+	row := make(schemas.Row, len(m.Schema.Columns))
+	statistics, err := schemas.NewStatistics(m.Schema, schemas.Collect(m.Schema, []schemas.Row{row}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,30 +5,30 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // The graph makes the same ramps, bins and raw values as choir: at the edges, between them, outside the range
 // and for missing values.
 func TestONNXOfInputs(t *testing.T) {
 	tier.Programs.Require(t)
-	plain := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "amount", Kind: data.Numeric, Min: -50, Max: 900},
-		{Name: "count", Kind: data.Numeric, Max: 9, LongTail: true},
-		{Name: "second", Kind: data.Numeric, Min: 1.7e9, Max: 1.7e9 + 86400},
-		{Name: "empty", Kind: data.Numeric, Max: 1},
-		{Name: "user", Kind: data.ID, Min: 1, Max: 9},
-		{Name: "day", Kind: data.Category, Categories: []string{"Mon", "Tue"}},
-		{Name: "new", Kind: data.Boolean}, {Name: "y", Kind: data.Boolean},
+	plain := &schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "amount", Kind: schemas.Numeric, Min: -50, Max: 900},
+		{Name: "count", Kind: schemas.Numeric, Max: 9, LongTail: true},
+		{Name: "second", Kind: schemas.Numeric, Min: 1.7e9, Max: 1.7e9 + 86400},
+		{Name: "empty", Kind: schemas.Numeric, Max: 1},
+		{Name: "user", Kind: schemas.ID, Min: 1, Max: 9},
+		{Name: "day", Kind: schemas.Category, Categories: []string{"Mon", "Tue"}},
+		{Name: "new", Kind: schemas.Boolean}, {Name: "y", Kind: schemas.Boolean},
 	}}
 	const n = 600
 	rng, nan := rand.New(rand.NewPCG(1, 2)), math.NaN()
-	var rows []data.Row
+	var rows []schemas.Row
 	var numbers [5][]float32
 	var days, fresh []any
 	for i := range n {
-		row := data.Row{math.Exp(3+2*rng.NormFloat64()) - 60, float64(rng.IntN(4)),
+		row := schemas.Row{math.Exp(3+2*rng.NormFloat64()) - 60, float64(rng.IntN(4)),
 			1.7e9 + 128*float64(rng.IntN(600)), nan, float64(1 + i%9), []float64{0, 1, nan}[i%3],
 			float64(i % 2), 1}
 		if i%5 < 3 && i%7 == 0 {
@@ -48,7 +48,7 @@ func TestONNXOfInputs(t *testing.T) {
 	}
 	var runs []onnxRun
 	var wants [][]float32
-	for _, inputs := range []string{data.InputsPiecewise, data.InputsBins, data.InputsRaw} {
+	for _, inputs := range []string{schemas.InputsPiecewise, schemas.InputsBins, schemas.InputsRaw} {
 		m := modelWithInputs(t, plain, inputs, rows[:n/2])
 		file, err := m.ONNX()
 		x, _ := m.Statistics.Matrix(rows)
@@ -64,13 +64,13 @@ func TestONNXOfInputs(t *testing.T) {
 }
 
 // modelWithInputs returns a linear model as it is read from its file.
-func modelWithInputs(t *testing.T, s *data.Schema, inputs string, rows []data.Row) *Model {
+func modelWithInputs(t *testing.T, s *schemas.Schema, inputs string, rows []schemas.Row) *Model {
 	t.Helper()
 	s, err := s.WithInputs(inputs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	statistics, err := data.NewStatistics(s, data.Collect(s, rows))
+	statistics, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

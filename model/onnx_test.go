@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/model/internal/families"
 	"choir.example/model/internal/onnx"
 )
@@ -264,7 +264,7 @@ const onnxSchema = `{"name":"visits","columns":[{"name":"output","kind":"numeric
 // the same probability as a prediction on a node.
 func TestONNXOfModel(t *testing.T) {
 	tier.Programs.Require(t)
-	schema, err := data.ParseSchema([]byte(onnxSchema))
+	schema, err := schemas.ParseSchema([]byte(onnxSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,14 +276,14 @@ func TestONNXOfModel(t *testing.T) {
 	ids := append([]float32{3, 0, 9, 1, 2},
 		append([]float32{0, 1, 2, 3, 0, 0, 9, 9, 0, 4}, make([]float32, 15)...)...)
 	copy(ids[15:], []float32{50, 2, 0, 7, 7, 7})
-	var rows []data.Row
+	var rows []schemas.Row
 	for i := range days {
-		rows = append(rows, data.Row{float64(numbers[0][i]), float64(numbers[1][i]), 1,
+		rows = append(rows, schemas.Row{float64(numbers[0][i]), float64(numbers[1][i]), 1,
 			float64(indexes[i]), float64(values[i]), 1e9,
 			float64(ids[i]), float64(ids[5+2*i]), float64(ids[6+2*i]), float64(ids[15+3*i]),
 			float64(ids[16+3*i]), float64(ids[17+3*i])})
 	}
-	statistics, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,7 +328,7 @@ func TestONNXOfModel(t *testing.T) {
 // the range, an unknown category or id counts as missing, and a sequence continues without it.
 func TestONNXTakesUnseenValues(t *testing.T) {
 	tier.Programs.Require(t)
-	schema, err := data.ParseSchema([]byte(onnxSchema))
+	schema, err := schemas.ParseSchema([]byte(onnxSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -337,17 +337,17 @@ func TestONNXTakesUnseenValues(t *testing.T) {
 		"features/mul": {"Sun", "Mon", "mon", ""}, "new": {true, false, true, true},
 		"user": {12.0, 9.0, 10.0, 1.0}, "seen": {"10 3", "3 11", "12 13", "1 2"},
 	}
-	rows, err := schema.ReadInputs(4, func(yield func(string, *data.Values) bool) {
+	rows, err := schema.ReadInputs(4, func(yield func(string, *schemas.Values) bool) {
 		for _, name := range slices.Sorted(maps.Keys(given)) {
-			if !yield(name, &data.Values{Mixed: given[name]}) {
+			if !yield(name, &schemas.Values{Mixed: given[name]}) {
 				return
 			}
 		}
-	}, func(string, int, string, string) {}, &data.RowBuffer{})
+	}, func(string, int, string, string) {}, &schemas.RowBuffer{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	statistics, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/encoding/safetensors"
-	"choir.example/model/data"
 	"choir.example/model/internal/flat"
 )
 
@@ -92,7 +92,7 @@ func TestFilesOfArchitectures(t *testing.T) {
 		}
 		sums := make([]int64, schema.StatLen())
 		sums[len(sums)-2] = 1
-		statistics, err := data.NewStatistics(schema, sums)
+		statistics, err := schemas.NewStatistics(schema, sums)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,11 +118,11 @@ func TestFilesOfArchitectures(t *testing.T) {
 }
 
 // names returns a schema with the given number of columns of ids below 10.
-func names(t testing.TB, features int) *data.Schema {
+func names(t testing.TB, features int) *schemas.Schema {
 	t.Helper()
 	s := numbers(t, features)
 	for i := range features {
-		s.Columns[i].Kind, s.Columns[i].Min, s.Columns[i].Max = data.ID, 1, 9
+		s.Columns[i].Kind, s.Columns[i].Min, s.Columns[i].Max = schemas.ID, 1, 9
 	}
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)
@@ -131,13 +131,13 @@ func names(t testing.TB, features int) *data.Schema {
 }
 
 // numbers returns a schema with the given number of numeric features.
-func numbers(t testing.TB, features int) *data.Schema {
+func numbers(t testing.TB, features int) *schemas.Schema {
 	t.Helper()
-	s := &data.Schema{Name: "numbers", Label: "label", Unit: "row"}
+	s := &schemas.Schema{Name: "numbers", Label: "label", Unit: "row"}
 	for i := range features {
-		s.Columns = append(s.Columns, data.Column{Name: fmt.Sprint("x", i), Kind: data.Numeric, Max: 1})
+		s.Columns = append(s.Columns, schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Max: 1})
 	}
-	s.Columns = append(s.Columns, data.Column{Name: "label", Kind: data.Boolean})
+	s.Columns = append(s.Columns, schemas.Column{Name: "label", Kind: schemas.Boolean})
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Files store tables row by row, with a scale for each row in int8, and recurrent weights output by
@@ -42,12 +42,12 @@ func TestRoundTripOfTables(t *testing.T) {
 // ofIDs returns a model for three columns with ids up to 3, 4 and 5, whose tables have the given
 // numbers of rows.
 func ofIDs(t *testing.T, rows ...int) *Model {
-	schema, err := data.ParseSchema([]byte(`{"name":"visits","columns":[{"name":"user","kind":"id","min":1,"max":3},` +
+	schema, err := schemas.ParseSchema([]byte(`{"name":"visits","columns":[{"name":"user","kind":"id","min":1,"max":3},` +
 		`{"name":"item","kind":"id","min":1,"max":4},{"name":"shop","kind":"id","min":1,"max":5},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	statistics, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{3, 1, 5, 0}}))
+	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{3, 1, 5, 0}}))
 	if err != nil {
 		t.Fatal(err)
 	}

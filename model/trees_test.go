@@ -9,43 +9,43 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // treesOf returns trees after some rounds on made-up rows with a label of a kind, and those rows.
 // The label depends on a number, on whether it is missing, and on one of 70 shops.
-func treesOf(t *testing.T, kind data.Kind, h Head, rounds int) (*Model, []data.Row) {
+func treesOf(t *testing.T, kind schemas.Kind, h Head, rounds int) (*Model, []schemas.Row) {
 	t.Helper()
-	shop, label := data.Column{Name: "shop", Kind: data.Category}, data.Column{Name: "y", Kind: kind}
+	shop, label := schemas.Column{Name: "shop", Kind: schemas.Category}, schemas.Column{Name: "y", Kind: kind}
 	for i := range 70 {
 		shop.Categories = append(shop.Categories, strconv.Itoa(i))
 	}
 	top := 1.0
 	switch kind {
-	case data.Category:
+	case schemas.Category:
 		label.Categories, top = shop.Categories[:6], 5
-	case data.Numeric:
+	case schemas.Numeric:
 		label.Max, top = 9, 9
 	}
-	s, err := (&data.Schema{Name: "sales", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "user", Kind: data.ID, Min: 1, Max: 9000}, {Name: "price", Kind: data.Numeric, Max: 1},
-		shop, label}}).WithInputs(data.InputsBins)
+	s, err := (&schemas.Schema{Name: "sales", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "user", Kind: schemas.ID, Min: 1, Max: 9000}, {Name: "price", Kind: schemas.Numeric, Max: 1},
+		shop, label}}).WithInputs(schemas.InputsBins)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rng, rows := rand.New(rand.NewPCG(1, 1)), make([]data.Row, 600)
+	rng, rows := rand.New(rand.NewPCG(1, 1)), make([]schemas.Row, 600)
 	for i := range rows {
 		price := float64(rng.Float32())
 		y := math.Round(top * (price + float64(i%70%3)/2) / 2)
-		rows[i] = (data.Row{float64(1 + 9*i), price, float64(i % 70), y})
+		rows[i] = (schemas.Row{float64(1 + 9*i), price, float64(i % 70), y})
 		if i%11 == 0 {
 			rows[i][1], rows[i][3] = math.NaN(), top
 		}
 	}
 	m := &Model{Name: "sales", Variant: VariantFloat32, Schema: s}
-	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, rows)); err != nil {
+	if m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, rows)); err != nil {
 		t.Fatal(err)
 	}
 	spec, err := h.Spec(Architecture{Name: TreesName, Depth: 3}.For(s), s.Input(), s.Classes())
@@ -70,11 +70,11 @@ func TestONNXOfTrees(t *testing.T) {
 	var runs []onnxRun
 	var wants [][]float32
 	for _, c := range []struct {
-		kind   data.Kind
+		kind   schemas.Kind
 		head   Head
 		rounds int
-	}{{data.Boolean, Head{}, 0}, {data.Boolean, Head{}, 20}, {data.Category, Head{}, 20},
-		{data.Numeric, Head{}, 20}, {data.Numeric, Head{Quantiles: []float64{.1, .9}}, 20}} {
+	}{{schemas.Boolean, Head{}, 0}, {schemas.Boolean, Head{}, 20}, {schemas.Category, Head{}, 20},
+		{schemas.Numeric, Head{}, 20}, {schemas.Numeric, Head{Quantiles: []float64{.1, .9}}, 20}} {
 		m, rows := treesOf(t, c.kind, c.head, c.rounds)
 		rows[1][2] = math.NaN()
 		var users, prices []float32
@@ -101,7 +101,7 @@ func TestONNXOfTrees(t *testing.T) {
 
 // A file has only the trees that exist, and only one form.
 func TestFileOfTrees(t *testing.T) {
-	m, _ := treesOf(t, data.Boolean, Head{}, 20)
+	m, _ := treesOf(t, schemas.Boolean, Head{}, 20)
 	file, err := m.Encode()
 	if err != nil || len(file) > 10_000 || 4*len(m.Params) < 100_000 {
 		t.Fatalf("%d bytes for %d parameters, %v", len(file), len(m.Params), err)
@@ -123,7 +123,7 @@ func TestFileOfTrees(t *testing.T) {
 
 // A trainer notices that its examples have changed in place.
 func TestTreesForgetOtherExamples(t *testing.T) {
-	m, rows := treesOf(t, data.Boolean, Head{}, 0)
+	m, rows := treesOf(t, schemas.Boolean, Head{}, 0)
 	x, y := m.Statistics.Matrix(rows)
 	train := func(trainer *Trainer) []float32 {
 		params := m.Network.Initial(1)
@@ -142,7 +142,7 @@ func TestTreesForgetOtherExamples(t *testing.T) {
 }
 
 func TestTreesRefuse(t *testing.T) {
-	m, _ := treesOf(t, data.Boolean, Head{}, 0)
+	m, _ := treesOf(t, schemas.Boolean, Head{}, 0)
 	for want, a := range map[string]Architecture{
 		"architecture: depth 9, want 1 to 8":      {Name: TreesName, Depth: 9},
 		"architecture: depth -1, want 1 to 8":     {Name: TreesName, Depth: -1},

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/store"
@@ -103,12 +104,12 @@ func (n *Node) giveDeclaredSchema(r *http.Request) (any, error) {
 	return table.DeclaredSchema(), nil
 }
 
-func readSchema(r io.Reader) (*data.Schema, error) {
+func readSchema(r io.Reader) (*schemas.Schema, error) {
 	b, err := io.ReadAll(io.LimitReader(r, inference.MaxBody))
 	if err != nil {
 		return nil, err
 	}
-	return data.ParseSchema(b)
+	return schemas.ParseSchema(b)
 }
 
 func (n *Node) takeSchema(r *http.Request) (any, error) {
@@ -217,7 +218,7 @@ func (n *Node) dryRun(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var schema *data.Schema
+	var schema *schemas.Schema
 	if o.Schema > 0 {
 		if schema, err = readSchema(io.LimitReader(file, o.Schema)); err != nil {
 			return nil, err

@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/sockets"
-	"choir.example/model/data"
 	"choir.example/node/inference"
 )
 
@@ -108,21 +108,21 @@ func (c *Controller) Status(ctx context.Context) (*Status, error) {
 }
 
 // Schema returns the schema of the node's data, nil if there is none.
-func (c *Controller) Schema(ctx context.Context) (*data.Schema, error) {
+func (c *Controller) Schema(ctx context.Context) (*schemas.Schema, error) {
 	return c.schemaAt(ctx, "schema")
 }
 
 // SchemaToShare returns the schema without the rare and personal values that came with rows.
-func (c *Controller) SchemaToShare(ctx context.Context) (*data.Schema, error) {
+func (c *Controller) SchemaToShare(ctx context.Context) (*schemas.Schema, error) {
 	return c.grownSchemaAt(ctx, "schema-to-share")
 }
 
 // DeclaredSchema returns the schema without any value that came with rows.
-func (c *Controller) DeclaredSchema(ctx context.Context) (*data.Schema, error) {
+func (c *Controller) DeclaredSchema(ctx context.Context) (*schemas.Schema, error) {
 	return c.grownSchemaAt(ctx, "declared-schema")
 }
 
-func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*data.Schema, error) {
+func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*schemas.Schema, error) {
 	s, err := c.schemaAt(ctx, command)
 	if errors.Is(err, errOlderNode) { // its tables do not grow
 		return c.Schema(ctx)
@@ -130,13 +130,13 @@ func (c *Controller) grownSchemaAt(ctx context.Context, command string) (*data.S
 	return s, err
 }
 
-func (c *Controller) schemaAt(ctx context.Context, command string) (*data.Schema, error) {
+func (c *Controller) schemaAt(ctx context.Context, command string) (*schemas.Schema, error) {
 	var raw json.RawMessage
 	if err := c.call(ctx, http.MethodGet, c.path(command), nil, &raw); err != nil ||
 		string(raw) == "null" {
 		return nil, err
 	}
-	return data.ParseSchema(raw)
+	return schemas.ParseSchema(raw)
 }
 
 // Feedback sends the true outcome of a prediction to the node.

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -69,7 +70,7 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 }
 
 // SetSchema sets the schema of a table. See Tables.SetSchema.
-func (c *Controller) SetSchema(ctx context.Context, schema *data.Schema) error {
+func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
 	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
 	// A node of an earlier version answers a field such as key with this text, and with no code.
@@ -133,7 +134,7 @@ func (c *Controller) NoteRefusal(ctx context.Context, kind importlog.Kind) error
 
 // DryRun says what an import would do. See Tables.DryRun.
 func (c *Controller) DryRun(
-	ctx context.Context, schema *data.Schema, file, labels io.Reader, src store.Source,
+	ctx context.Context, schema *schemas.Schema, file, labels io.Reader, src store.Source,
 ) (store.Imported, error) {
 	o, first := orderOf(src), []byte(nil)
 	if schema != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/testutil/testseed"
@@ -192,7 +193,7 @@ func open(t *testing.T, cfg node.Config, deps node.Deps) *node.Node {
 	return n
 }
 
-func fill(t *testing.T, s *node.Store, schema *data.Schema, p data.Parts) {
+func fill(t *testing.T, s *node.Store, schema *schemas.Schema, p data.Parts) {
 	t.Helper()
 	if err := s.SetSchema(schema); err != nil {
 		t.Fatal(err)
@@ -201,7 +202,7 @@ func fill(t *testing.T, s *node.Store, schema *data.Schema, p data.Parts) {
 	importRows(t, s, node.Validation, schema, p.Validation)
 }
 
-func importRows(t *testing.T, s *node.Store, part node.Part, schema *data.Schema, rows []data.Row) {
+func importRows(t *testing.T, s *node.Store, part node.Part, schema *schemas.Schema, rows []schemas.Row) {
 	t.Helper()
 	var file bytes.Buffer
 	if err := data.WriteCSV(&file, schema, rows); err != nil {

@@ -1,14 +1,14 @@
 package node
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/releases"
 )
 
 // SavedSchemas returns the schemas of the releases that a stopped node will serve when it starts.
 // It is for Tables.SetServed.
-func SavedSchemas(cfg Config) []*data.Schema {
+func SavedSchemas(cfg Config) []*schemas.Schema {
 	if cfg.HTTP == "" && !cfg.InProcess {
 		return nil
 	}
@@ -16,7 +16,7 @@ func SavedSchemas(cfg Config) []*data.Schema {
 }
 
 // servedSchemas returns the schemas of the releases in use.
-func (n *Node) servedSchemas() (all []*data.Schema) {
+func (n *Node) servedSchemas() (all []*schemas.Schema) {
 	for _, used := range n.server.InUse() {
 		if m, _ := n.server.Model(used.Name); m != nil {
 			all = append(all, m.Schema)
@@ -26,7 +26,7 @@ func (n *Node) servedSchemas() (all []*data.Schema) {
 }
 
 // adjustment returns what makes the outputs of a release in use personal, or nil.
-func (n *Node) adjustment(release *model.Model) func([]data.Row, []float32) {
+func (n *Node) adjustment(release *model.Model) func([]schemas.Row, []float32) {
 	if own := n.adapter.Of(release); own != nil {
 		return own.Adjust
 	}

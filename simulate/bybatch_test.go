@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
@@ -22,10 +22,10 @@ func TestFeaturesByBatchGiveTheSameResult(t *testing.T) {
 		t.Fatal(err)
 	}
 	for inputs, x := range map[string]Experiment{
-		data.InputsPiecewise: {Release: "best",
+		schemas.InputsPiecewise: {Release: "best",
 			Evaluation: EvaluationSettings{Personal: PersonalSettings{Holdout: .1, Epochs: 1}}},
-		data.InputsBins: {Architecture: model.Architecture{Name: "trees"}},
-		data.InputsStandard: {Architecture: model.Architecture{Name: "logistic"},
+		schemas.InputsBins: {Architecture: model.Architecture{Name: "trees"}},
+		schemas.InputsStandard: {Architecture: model.Architecture{Name: "logistic"},
 			Robust: fedavg.RobustSettings{Rule: "fltrust"}},
 	} {
 		whole, err := rows.WithInputs(inputs)
@@ -48,17 +48,17 @@ func TestFeaturesByBatchGiveTheSameResult(t *testing.T) {
 }
 
 func TestWideFeaturesAreMadeByBatch(t *testing.T) {
-	wide := data.Column{Name: "shelf", Kind: data.Category}
+	wide := schemas.Column{Name: "shelf", Kind: schemas.Category}
 	for i := range 1000 {
 		wide.Categories = append(wide.Categories, fmt.Sprint("s", i))
 	}
-	rows := make([]data.Row, 70_000) // 280 MB of features
+	rows := make([]schemas.Row, 70_000) // 280 MB of features
 	for i := range rows {
-		rows[i] = data.Row{float64(i % 1000), float64(i % 2)}
+		rows[i] = schemas.Row{float64(i % 1000), float64(i % 2)}
 	}
-	d := &dataset.Dataset{TrainRows: rows, TestRows: rows[:10], Schema: &data.Schema{Name: "wide",
-		Label: "y", Columns: []data.Column{wide, {Name: "y", Kind: data.Boolean}}}}
-	d, err := d.WithInputsByBatch(data.InputsPiecewise)
+	d := &dataset.Dataset{TrainRows: rows, TestRows: rows[:10], Schema: &schemas.Schema{Name: "wide",
+		Label: "y", Columns: []schemas.Column{wide, {Name: "y", Kind: schemas.Boolean}}}}
+	d, err := d.WithInputsByBatch(schemas.InputsPiecewise)
 	if err != nil || !d.ByBatch() || d.Train.Len() != len(rows) || d.TestFeatures(7, 8)[7] != 1 {
 		t.Errorf("features are not made by batch (%v)", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
@@ -28,7 +29,7 @@ type (
 func DataSets() []string { return dataset.DataSets() }
 
 // Partition is partition.Rows.
-func Partition(rows []data.Row, groups []int, nodes int, seed uint64) [][]data.Row {
+func Partition(rows []schemas.Row, groups []int, nodes int, seed uint64) [][]schemas.Row {
 	return partition.Rows(rows, groups, nodes, seed)
 }
 
@@ -66,7 +67,7 @@ func CoordinatorName(i int) string { return federation.CoordinatorName(i) }
 func NodeName(i int) string { return federation.NodeName(i) }
 
 // PurchaseJob is federation.PurchaseJob.
-func PurchaseJob(schema *data.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
+func PurchaseJob(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 	return federation.PurchaseJob(schema, nodes, rounds, seed)
 }
 
@@ -96,18 +97,18 @@ func Demo(ctx context.Context, cfg DemoConfig) (*DemoResult, error) { return dem
 func WriteReport(w io.Writer, r *DemoResult) error { return demo.WriteReport(w, r) }
 
 // Measure is demo.Measure.
-func Measure(m *model.Model, rows []data.Row) Score { return demo.Measure(m, rows) }
+func Measure(m *model.Model, rows []schemas.Row) Score { return demo.Measure(m, rows) }
 
 // Baseline is demo.Baseline.
 func Baseline(
-	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, rows []data.Row, name string,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row, name string,
 ) (*model.Model, error) {
 	return demo.Baseline(ctx, spec, schema, rows, name)
 }
 
 // Baselines is demo.Baselines.
 func Baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, parts []data.Parts,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
 ) (local, central Compared, err error) {
 	return demo.Baselines(ctx, spec, schema, parts)
 }

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/internal/fixture"
@@ -22,14 +22,14 @@ import (
 // madeUpTable returns an experiment without settings. The last column is the label, and row returns
 // a line of CSV.
 func madeUpTable(
-	t *testing.T, columns []data.Column, train, test, nodes int, row func(*rand.Rand) string,
+	t *testing.T, columns []schemas.Column, train, test, nodes int, row func(*rand.Rand) string,
 ) Experiment {
 	var names []string
 	for _, c := range columns {
 		names = append(names, c.Name)
 	}
 	columns[len(columns)-1].Required = true
-	s := data.Schema{Name: "t", Unit: "row", Label: names[len(names)-1], Columns: columns}
+	s := schemas.Schema{Name: "t", Unit: "row", Label: names[len(names)-1], Columns: columns}
 	files, rng := map[string]string{"schema.json": string(s.Encode())}, rand.New(rand.NewPCG(1, 2))
 	for i, n := range []int{train, test} {
 		lines := []string{strings.Join(names, ",")}
@@ -45,10 +45,10 @@ func madeUpTable(
 			Schema: filepath.Join(dir, "schema.json")}}
 }
 
-func numberColumns(n int, most float64) (columns []data.Column) {
+func numberColumns(n int, most float64) (columns []schemas.Column) {
 	for i := range n {
 		columns = append(columns,
-			data.Column{Name: fmt.Sprint("x", i), Kind: data.Numeric, Min: -most, Max: most})
+			schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Min: -most, Max: most})
 	}
 	return columns
 }
@@ -70,7 +70,7 @@ func TestRareLabelsAreLearntAndCalibrated(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	chance := func(x float64) float64 { return 1 / (1 + math.Exp(5.6-1.5*x)) }
-	x := madeUpTable(t, append(numberColumns(3, 9), data.Column{Name: "y", Kind: data.Boolean}),
+	x := madeUpTable(t, append(numberColumns(3, 9), schemas.Column{Name: "y", Kind: schemas.Boolean}),
 		6000, 6000, 20, func(rng *rand.Rand) string {
 			a := rng.NormFloat64()
 			return fmt.Sprintf("%.2f,%.2f,%.2f,%v", a, rng.NormFloat64(), rng.NormFloat64(),
@@ -119,11 +119,11 @@ func TestAQuestionWithItsChannel(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	topics := []string{"card", "loan", "fee"}
-	x := madeUpTable(t, []data.Column{
-		{Name: "customer", Kind: data.ID, Hashed: true, Min: 1, Max: 4000},
-		{Name: "question", Kind: data.Text, Length: 12, Buckets: 500, Words: 2, Required: true},
-		{Name: "channel", Kind: data.Category, Categories: []string{"chat", "phone"}},
-		{Name: "intent", Kind: data.Category, Categories: []string{"i0", "i1", "i2", "i3", "i4", "i5"}},
+	x := madeUpTable(t, []schemas.Column{
+		{Name: "customer", Kind: schemas.ID, Hashed: true, Min: 1, Max: 4000},
+		{Name: "question", Kind: schemas.Text, Length: 12, Buckets: 500, Words: 2, Required: true},
+		{Name: "channel", Kind: schemas.Category, Categories: []string{"chat", "phone"}},
+		{Name: "intent", Kind: schemas.Category, Categories: []string{"i0", "i1", "i2", "i3", "i4", "i5"}},
 	}, 600, 300, 3, func(rng *rand.Rand) string {
 		topic, channel := rng.IntN(3), rng.IntN(2)
 		greeting := []string{"", "", "hi "}[rng.IntN(3)]

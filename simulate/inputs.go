@@ -14,7 +14,7 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/filedigest"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/simulate/dataset"
 )
 
@@ -71,7 +71,7 @@ func writeDataset(w io.Writer, d *dataset.Dataset) error {
 			_ = binary.Write(w, binary.LittleEndian, part) // numbers always encode
 		}
 	}
-	for _, rows := range [][]data.Row{d.TrainRows, d.TestRows, d.ValidationRows} {
+	for _, rows := range [][]schemas.Row{d.TrainRows, d.TestRows, d.ValidationRows} {
 		fmt.Fprintln(w, len(rows))
 		for _, row := range rows {
 			_ = binary.Write(w, binary.LittleEndian, []float64(row))

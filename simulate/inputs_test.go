@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/filedigest"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -190,7 +191,7 @@ func TestInputsCoverImagesEncodersAndPublishedFiles(t *testing.T) {
 		x := onRowsIn(dir)
 		x.Data.Test = ""
 		return inputsOf(t, x, RunConfig{Loader: &dataset.Loader{
-			Encode: func(*data.Schema, []data.Row) error { return nil }}})
+			Encode: func(*schemas.Schema, []schemas.Row) error { return nil }}})
 	}
 	if got := differingKeys(encoded("1"), encoded("2")); got != "data.encoder" {
 		t.Errorf("another encoder changes %q", got)

@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/family"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate/attack"
 
@@ -56,7 +56,7 @@ func (t *trial) measure(ctx context.Context, round int, params []float32) (Measu
 	targets := float64(len(set.Y))
 	m := Measured{Accuracy: sum.Accuracy / targets, Loss: sum.Loss / targets}
 	if scores := model.Scores(out, classes); scores != nil && set.Targets == 1 &&
-		t.data.LabelKind() != data.Numeric {
+		t.data.LabelKind() != schemas.Numeric {
 		if auc, err := model.AUC(scores, set.Y); err == nil {
 			// otherwise a class is missing
 			m.AUC = &auc
@@ -187,7 +187,7 @@ func (t *trial) backdoorSuccess(p task.Predictor, a attack.Triggered, classes in
 
 // score is scoreAll for any label. A number has no classes: its task says what is correct.
 func (t *trial) score(out []float32, width int, y []float32) Measured {
-	if t.data.LabelKind() != data.Numeric {
+	if t.data.LabelKind() != schemas.Numeric {
 		return scoreAll(out, width, y)
 	}
 	e := t.task().Measure(out, y)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/simulate/partition"
 )
 
@@ -27,12 +27,12 @@ func Picture(x Experiment, cfg RunConfig) (partition.Picture, error) {
 }
 
 // classesOf returns the names of the label's classes, in order of their numbers.
-func classesOf(s *data.Schema) []string {
-	i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Name == s.Label })
+func classesOf(s *schemas.Schema) []string {
+	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == s.Label })
 	switch s.Columns[i].Kind {
-	case data.Boolean:
+	case schemas.Boolean:
 		return []string{"no", "yes"}
-	case data.Category:
+	case schemas.Category:
 		return s.Columns[i].Categories
 	}
 	return nil

@@ -3,9 +3,9 @@ package simulate
 import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
-	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
 
@@ -93,7 +93,7 @@ func (t *trial) chance(node int) protect.RandSource {
 }
 
 // rowsOf returns a node's rows; nil if examples are not rows.
-func (t *trial) rowsOf(node int) (rows []data.Row) {
+func (t *trial) rowsOf(node int) (rows []schemas.Row) {
 	for i := 0; t.data.TrainRows != nil && i < len(t.parts[node]); i++ {
 		rows = append(rows, t.data.TrainRows[t.parts[node][i]])
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"reflect"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Resolve returns the experiment with the defaults that Run would choose for it. An experiment on
@@ -38,7 +38,7 @@ func (x *Experiment) followsSchema() bool {
 // so that default is always written.
 func (t *trial) resolve() (err error) {
 	x := t.x
-	var schema *data.Schema
+	var schema *schemas.Schema
 	if x.followsSchema() {
 		schema = t.data.Schema
 	}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/partition"
 
 	"golang.org/x/sync/errgroup"
@@ -40,7 +40,7 @@ func (t *trial) addServed(ctx context.Context, r *Result) error {
 			if len(test[node]) == 0 {
 				return nil
 			}
-			train := make([]data.Row, len(part))
+			train := make([]schemas.Row, len(part))
 			for i, example := range part {
 				train[i] = d.TrainRows[example]
 			}
@@ -72,7 +72,7 @@ func (t *trial) addServed(ctx context.Context, r *Result) error {
 
 // rowsOfNodes returns each node's validation and test rows; nil if the partition does not tell. One
 // more node has those of owners without training rows.
-func (t *trial) rowsOfNodes() (validation, test [][]data.Row) {
+func (t *trial) rowsOfNodes() (validation, test [][]schemas.Row) {
 	d := t.data
 	by, isColumn := t.partitioner.(partition.Column)
 	if t.distorter != nil || t.byOwners() && d.TestOwners == nil {
@@ -82,8 +82,8 @@ func (t *trial) rowsOfNodes() (validation, test [][]data.Row) {
 	for _, owner := range d.Columns[d.Natural] {
 		trains[owner] = true
 	}
-	deal := func(rows []data.Row, owners []int32) [][]data.Row {
-		y, dealt := make([]float32, len(rows)), make([][]data.Row, len(t.parts)+1)
+	deal := func(rows []schemas.Row, owners []int32) [][]schemas.Row {
+		y, dealt := make([]float32, len(rows)), make([][]schemas.Row, len(t.parts)+1)
 		d.Statistics.RowLabels(rows, y)
 		nodes := t.nodesOf(y, owners)
 		if isColumn && !t.byOwners() {

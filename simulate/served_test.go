@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/simulate/partition"
 )
 
@@ -15,7 +15,7 @@ import (
 func TestServedFiguresAreThoseOfPersonalModels(t *testing.T) {
 	t.Parallel()
 	columns := append(numberColumns(1, 9),
-		data.Column{Name: "y", Kind: data.Numeric, Min: -20, Max: 20})
+		schemas.Column{Name: "y", Kind: schemas.Numeric, Min: -20, Max: 20})
 	x := madeUpTable(t, columns, 1200, 600, 3, func(rng *rand.Rand) string {
 		a, shop := rng.NormFloat64(), rng.IntN(3)
 		return fmt.Sprintf("%.2f,%.2f,s%d", a, a+3*float64(shop)+.3*rng.NormFloat64(), shop)

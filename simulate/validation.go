@@ -5,16 +5,16 @@ import (
 	"math/rand/v2"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
-	"choir.example/model/data"
 	"choir.example/simulate/partition"
 )
 
 // validationSet holds the validation examples of one node, as the node sees them.
 type validationSet struct {
 	x, y []float32
-	rows []data.Row // in place of x, if features are made by batch
-	has  [][]int32  // see task.LeaveOut
+	rows []schemas.Row // in place of x, if features are made by batch
+	has  [][]int32     // see task.LeaveOut
 }
 
 // dealValidation gives each node its validation examples: its share of the data set's validation

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -95,16 +96,16 @@ func TestModule(t *testing.T) {
 	ids := (&data.Purchases{Items: make([]string, 3)}).Schema(2)
 	ids.LabelColumn().Categories = []string{"a", "1152921504606847000", "1152921504606847001"}
 	spec := must(model.Head{}.Spec(model.DefaultArchitecture(ids), ids.Input(), 4, 4))
-	pets := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{2, 2, 3},
-		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	pets := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{2, 2, 3},
+		Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
 	pets.Complete()
-	sums := data.Collect(pets, []data.Row{make(data.Row, pets.Values())})
+	sums := schemas.Collect(pets, []schemas.Row{make(schemas.Row, pets.Values())})
 	linear := must(model.Architecture{Loss: "logistic",
 		Layers: []model.LayerSpec{{Kind: "flatten"}, {Kind: "dense", Units: 1}}}.Spec(pets.Input(), 1))
 	for name, m := range map[string]*model.Model{
-		"ids": {Schema: ids, Statistics: must(data.NewStatistics(ids, []int64{5})),
+		"ids": {Schema: ids, Statistics: must(schemas.NewStatistics(ids, []int64{5})),
 			Network: must(spec.Compile())},
-		"pets": {Schema: pets, Statistics: must(data.NewStatistics(pets, sums)),
+		"pets": {Schema: pets, Statistics: must(schemas.NewStatistics(pets, sums)),
 			Network: must(linear.Compile())},
 	} {
 		m.Name, m.Variant, m.Params = name, model.VariantFloat32, m.Network.Initial(1)

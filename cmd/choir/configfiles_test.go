@@ -16,9 +16,9 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -27,8 +27,8 @@ import (
 // every configuration file that the program reads, by its struct.
 var configFiles = map[string]any{
 	"coordinator": coordinatorfile.File{}, "node": localnode.File{}, "job": job.Description{},
-	"schema":  data.Schema{},
-	"column":  data.Column{},
+	"schema":  schemas.Schema{},
+	"column":  schemas.Column{},
 	"context": client.ContextFile{}, "node.yaml": localnode.ContextFile{},
 	"experiment": simulate.Experiment{}, "data": dataset.DataSettings{},
 	"partition": partition.Settings{}, "fleet": simulate.FleetSettings{},

@@ -21,6 +21,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
@@ -78,7 +79,7 @@ func startSite(t *testing.T) *consoleSite {
 	return s
 }
 
-func (s *consoleSite) train(t *testing.T, schema *data.Schema, nodes int) {
+func (s *consoleSite) train(t *testing.T, schema *schemas.Schema, nodes int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), tier.Timeout)
 	defer cancel()

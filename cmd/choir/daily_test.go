@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/testseed"
@@ -374,7 +375,7 @@ func (d *daily) count(shop int, since time.Time) {
 	rows, from := n.Store().Snapshot(), since.Truncate(aDay).AddDate(0, 0, 1-dailyWindow()).Unix()
 	defer rows.Close()
 	first, end := rows.Schema().Place("session")
-	d.must(rows.Scan(func(values data.Row, m *store.Meta) error {
+	d.must(rows.Scan(func(values schemas.Row, m *store.Meta) error {
 		if m.FirstSeen >= from {
 			row := dailyRow{shop, fmt.Sprint(values[first:end])}
 			was := d.read[row]
@@ -421,26 +422,26 @@ func (d *daily) measure() {
 	test, _, err := rowsfile.Open(d.path("test.csv"))
 	d.must(err)
 	defer test.Close()
-	var rows []data.Row
-	d.must(data.ReadCSV(test, "test.csv", m.Schema, func(_ int, row data.Row) error {
+	var rows []schemas.Row
+	d.must(data.ReadCSV(test, "test.csv", m.Schema, func(_ int, row schemas.Row) error {
 		rows = append(rows, slices.Clone(row))
 		return nil
 	}))
 	ratio, _ := meanratio.OfRows(m, rows)
 	d.ratios = []float64{ratio}
 	switch m.Schema.LabelColumn().Kind {
-	case data.Boolean:
+	case schemas.Boolean:
 		e, err := task.EvaluateRows(m, rows, nil)
 		d.must(err)
-		d.auc = float64(task.Values(task.ByKind(data.Boolean), &e)[0]) / 1e6
+		d.auc = float64(task.Values(task.ByKind(schemas.Boolean), &e)[0]) / 1e6
 		d.t.Logf("AUC %.4f", d.auc)
-	case data.Category:
+	case schemas.Category:
 		d.ratios = classRatios(m, rows)
 	}
 }
 
 // classRatios returns each class's mean probability over its share of the rows.
-func classRatios(m *model.Model, rows []data.Row) []float64 {
+func classRatios(m *model.Model, rows []schemas.Row) []float64 {
 	x, y := m.Statistics.Matrix(rows)
 	classes := m.Network.Outputs()
 	logits := make([]float32, len(y)*classes)

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 const zonedOrders = `name: orders
@@ -101,14 +101,14 @@ func TestAZoneDeclaresNoGrownWord(t *testing.T) {
 }
 
 // saveRelease gives the node a release of orders with a zone, as if it had fetched it.
-func (n nightly) saveRelease(zone string) (plain *data.Schema) {
+func (n nightly) saveRelease(zone string) (plain *schemas.Schema) {
 	n.write("n1.yaml", "name: n1\ndir: n1\nvariant: float32\n")
 	plain, err := rowsfile.ReadTableSchema(
 		n.write("plain.yaml", "%s", strings.Replace(zonedOrders, "ZONE", "", 1)))
 	n.must(err)
 	m := &model.Model{Name: "m", Variant: "float32", Schema: plain.WithZone(zone)}
-	m.Statistics, err = data.NewStatistics(m.Schema,
-		data.Collect(m.Schema, []data.Row{{0, 1, 1}, {0, 2, 0}}))
+	m.Statistics, err = schemas.NewStatistics(m.Schema,
+		schemas.Collect(m.Schema, []schemas.Row{{0, 1, 1}, {0, 2, 0}}))
 	n.must(err)
 	m.Network, err = model.MLP(m.Schema.Features(), 4).Compile()
 	n.must(err)

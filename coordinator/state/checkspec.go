@@ -10,11 +10,11 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -82,7 +82,7 @@ func checkTask(s *choirv1.JobSpec) error {
 		return err
 	}
 	if schema.Grow || slices.ContainsFunc(schema.Columns,
-		func(c data.Column) bool { return c.Aliases != nil }) {
+		func(c schemas.Column) bool { return c.Aliases != nil }) {
 		return fieldError(s, "schema",
 			" %s has grow or aliases, which only tables have; leave them out", schema.Name)
 	}
@@ -94,12 +94,12 @@ func checkTask(s *choirv1.JobSpec) error {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
 	kind := schema.LabelColumn().Kind
-	boolean := kind == data.Boolean
+	boolean := kind == schemas.Boolean
 	switch {
-	case s.Unsure > 0 && !boolean && kind != data.Category:
+	case s.Unsure > 0 && !boolean && kind != schemas.Category:
 		return fieldError(s, "unsure", " is for a label with several classes, and %s is of kind %s",
 			schema.Label, kind)
-	case s.Alert > 0 && !boolean && kind != data.Category:
+	case s.Alert > 0 && !boolean && kind != schemas.Category:
 		return fieldError(s, "alert", " is for a boolean label, and %s is of kind %s", schema.Label, kind)
 	case s.Alert > 0 && !boolean:
 		return fieldError(s, "alert", " is for a boolean label; want unsure for label %s", schema.Label)
@@ -314,7 +314,7 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]bound
 	if !inside {
 		return nil, nil
 	}
-	schema, err := data.ParseSchema(s.Schema)
+	schema, err := schemas.ParseSchema(s.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("job %s: %w", s.Name, err)
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -296,8 +296,8 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	label := task.LabelKind(s.GetSchema())
 	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()),
 		jobspec.StudentNeeds(s))
-	if label == data.Numeric || s.GetUnseen() != "" || s.GetAlert() > 0 || s.GetPrunePercent() > 0 ||
-		label != "" && label != data.Boolean && jobspec.Publishes(s) {
+	if label == schemas.Numeric || s.GetUnseen() != "" || s.GetAlert() > 0 || s.GetPrunePercent() > 0 ||
+		label != "" && label != schemas.Boolean && jobspec.Publishes(s) {
 		return max(least, protocol.V2)
 	}
 	return least
@@ -321,7 +321,7 @@ func SchemaNeeds(schema []byte) uint32 {
 		Label   string
 		Image   json.RawMessage
 		Columns []struct {
-			Kind          data.Kind
+			Kind          schemas.Kind
 			Of            string
 			Hashed, Part  json.RawMessage
 			Open, Key     json.RawMessage
@@ -338,14 +338,14 @@ func SchemaNeeds(schema []byte) uint32 {
 		if c.Zone != nil || c.Keep != nil || c.Encoder != nil {
 			return protocol.V4
 		}
-		written = written || c.Kind == data.Sequence && c.Of == ""
+		written = written || c.Kind == schemas.Sequence && c.Of == ""
 		gathered = gathered || c.Of == s.Label
 	}
-	if written && !gathered && task.LabelKind(schema) == data.ID {
+	if written && !gathered && task.LabelKind(schema) == schemas.ID {
 		return protocol.V4
 	}
 	for _, c := range s.Columns {
-		if c.Open != nil || c.Key != nil || c.Kind == data.Image {
+		if c.Open != nil || c.Key != nil || c.Kind == schemas.Image {
 			return protocol.V3
 		}
 	}
@@ -354,7 +354,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	}
 	for _, c := range s.Columns {
 		if c.Hashed != nil || c.Part != nil ||
-			slices.Contains([]data.Kind{data.ID, data.Text, data.Sequence}, c.Kind) {
+			slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind) {
 			return protocol.V2
 		}
 	}
@@ -425,7 +425,7 @@ func writtenByNewer(c *choirv1.Command) bool {
 	}
 	spec := c.GetSubmitJob().GetSpec()
 	return spec.GetProtocol() > protocol.Current ||
-		hasNewKeys(spec.GetSchema(), &data.Schema{}) ||
+		hasNewKeys(spec.GetSchema(), &schemas.Schema{}) ||
 		hasNewKeys(spec.GetAlgorithm(), &fedavg.Settings{})
 }
 

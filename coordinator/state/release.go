@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -95,11 +95,11 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	if t.guardsReleases() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs
 	}
-	if label := task.LabelKind(spec.Schema); label != data.Boolean {
+	if label := task.LabelKind(spec.Schema); label != schemas.Boolean {
 		rel.Label = label
 	}
 	if spec.Examples.GetOutputs() > 1 { // as jobspec.Task has it
-		rel.Label = data.Category
+		rel.Label = schemas.Category
 	}
 	for i, v := range c.Variants {
 		w, err := t.applyGate(j, spec, v, measured[0], measured[i])

@@ -21,8 +21,8 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 )
@@ -152,7 +152,7 @@ type Release struct {
 	// number of the order that recalled it, or another release of its model; it is Deleted, too
 	Recalled uint64 `json:",omitempty"`
 	// kind of the label that it predicts; empty: boolean
-	Label data.Kind `json:",omitempty"`
+	Label schemas.Kind `json:",omitempty"`
 	// its variants were measured on synthetic rows
 	MadeUp bool `json:",omitempty"`
 

@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/task"
 )
 
@@ -14,7 +14,7 @@ func TestErrorsInAnotherUnitAreNoFall(t *testing.T) {
 		return Evaluation{Examples: examples,
 			Sums: []int64{0, examples * squares, 0, 0, examples * (noExponent + exponent), 0, 0, 0}}
 	}
-	judge, served, own := task.ByKind(data.Numeric), of(grid/16, 4), of(grid, 0)
+	judge, served, own := task.ByKind(schemas.Numeric), of(grid/16, 4), of(grid, 0)
 	if served.first(judge) != 4e6 || own.first(judge) != 1e6 {
 		t.Fatalf("RMSEs of %d and %d millionths", served.first(judge), own.first(judge))
 	}

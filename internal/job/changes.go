@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -124,14 +124,14 @@ func otherFile(was, now []byte) string {
 }
 
 // schemaChanges words how two schemas differ. Either may be nil.
-func schemaChanges(was, now *data.Schema) (all changes) {
+func schemaChanges(was, now *schemas.Schema) (all changes) {
 	if was == nil || now == nil {
 		if was != now {
 			all.add("schema", "only one of the two has one")
 		}
 		return all
 	}
-	before := map[string]data.Column{}
+	before := map[string]schemas.Column{}
 	for _, c := range was.Columns {
 		before[c.Name] = c
 	}
@@ -155,7 +155,7 @@ func schemaChanges(was, now *data.Schema) (all changes) {
 	return all
 }
 
-func columnChanges(was, now data.Column) string {
+func columnChanges(was, now schemas.Column) string {
 	var how []string
 	if added := missingIn(was.Categories, now.Categories); added != "" {
 		how = append(how, "adds "+added)

@@ -5,19 +5,19 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/protobuf/proto"
 )
 
 func TestNarrows(t *testing.T) {
-	schema := func(low, high float64, values ...string) *data.Schema {
-		return &data.Schema{Columns: []data.Column{{Name: "x", Kind: data.Numeric, Min: low, Max: high},
-			{Name: "c", Kind: data.Category, Categories: values}}}
+	schema := func(low, high float64, values ...string) *schemas.Schema {
+		return &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Numeric, Min: low, Max: high},
+			{Name: "c", Kind: schemas.Category, Categories: values}}}
 	}
-	for want, now := range map[string]*data.Schema{
+	for want, now := range map[string]*schemas.Schema{
 		"":                                  schema(0, 10, "c", "b", "a"),
 		"values of c (a)":                   schema(1, 9, "b", "c"),
 		"a part of the range of x (1 to 9)": schema(2, 10, "a", "b"),

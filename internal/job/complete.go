@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Basis is what a job's defaults depend on besides its keys.
 type Basis struct {
-	Schema *data.Schema // nil if examples are not rows
+	Schema *schemas.Schema // nil if examples are not rows
 	// settings of the release that the job starts from; nil if there is none, or it is not known yet
 	Start *fedavg.Settings
 	// line of each key that the job's file names, so that a key that it sets to 0 stays 0; may be nil

@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // settingsFor completes the settings of a job that names none of architecture, local and strategy.
 // It keeps all that the job does name, such as privacy, quantiles or a robust rule, and chooses
 // what goes with it. The result may need the newest protocol version. An architecture in s is that
 // of the release that the job starts from; it only decides the optimiser.
-func settingsFor(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
+func settingsFor(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	chosen, private := architectureFor(schema, s.Privacy), s.Privacy.Protects()
 	switch {
 	case readsVectors(schema) && private:
@@ -24,7 +24,7 @@ func settingsFor(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	case readsVectors(schema):
 		s = settingsForVectors(schema, s)
 	case needsAdam(s.Architecture), schema.Image != nil || s.Recommend != "",
-		chosen.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == data.ID):
+		chosen.CheckColumns(schema) == nil && (private || schema.LabelColumn().Kind == schemas.ID):
 		s.Architecture = chosen
 		s = WithOptimiser(s)
 	case private: // DP-SGD derives the rate from its noise
@@ -32,7 +32,7 @@ func settingsFor(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	default:
 		s = settingsForTable(schema, s)
 	}
-	if private && schema.LabelColumn().Kind == data.Boolean && schema.Image == nil {
+	if private && schema.LabelColumn().Kind == schemas.Boolean && schema.Image == nil {
 		s.Init = cmp.Or(s.Init, model.InitBaseRate) // by the noised statistics
 	}
 	return s
@@ -40,7 +40,7 @@ func settingsFor(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 
 // architectureFor returns the schema's default architecture under a protection. Group norm has no
 // gradients of single examples for its own parameters, so DP-SGD leaves them frozen.
-func architectureFor(schema *data.Schema, p fedavg.Privacy) model.Architecture {
+func architectureFor(schema *schemas.Schema, p fedavg.Privacy) model.Architecture {
 	a := model.DefaultArchitecture(schema)
 	if mechanism.Of(p).Part.Needs&capability.ExampleGradients != 0 &&
 		slices.ContainsFunc(schema.Columns, isImage) {
@@ -49,7 +49,7 @@ func architectureFor(schema *data.Schema, p fedavg.Privacy) model.Architecture {
 	return a
 }
 
-func isImage(c data.Column) bool { return c.Kind == data.Image }
+func isImage(c schemas.Column) bool { return c.Kind == schemas.Image }
 
 // WithOptimiser fills in the architecture's default optimiser. If the protection lets nodes take no
 // steps, it chooses the server's.
@@ -78,11 +78,11 @@ func needsAdam(a model.Architecture) bool {
 }
 
 // settingsForTable chooses for rows of any columns, in a job without differential privacy.
-func settingsForTable(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
+func settingsForTable(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
-	if _, err := schema.WithInputs(data.InputsPiecewise); err == nil { // or else they are too many
-		s.Inputs = cmp.Or(s.Inputs, data.InputsPiecewise)
+	if _, err := schema.WithInputs(schemas.InputsPiecewise); err == nil { // or else they are too many
+		s.Inputs = cmp.Or(s.Inputs, schemas.InputsPiecewise)
 	}
 	// The clip bounds every step, whatever the number of columns or the tail of the label. Momentum
 	// makes up for the few steps that small nodes take in a round.
@@ -104,6 +104,6 @@ func settingsForTable(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
 	return s
 }
 
-func isBag(c data.Column) bool {
-	return c.Kind == data.Text && c.Encoder == "" || c.Kind == data.Sequence
+func isBag(c schemas.Column) bool {
+	return c.Kind == schemas.Text && c.Encoder == "" || c.Kind == schemas.Sequence
 }

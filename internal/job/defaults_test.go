@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
@@ -16,30 +17,30 @@ import (
 )
 
 var (
-	number  = data.Column{Name: "number", Kind: data.Numeric, Max: 10}
-	channel = data.Column{Name: "channel", Kind: data.Category, Categories: []string{"a", "b", "c"}}
-	yes     = data.Column{Name: "yes", Kind: data.Boolean}
-	text    = data.Column{Name: "text", Kind: data.Text, Length: 4, Buckets: 50, Words: 1}
-	user    = data.Column{Name: "user", Kind: data.ID, Min: 1, Max: 20}
-	item    = data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 9, Required: true}
-	history = data.Column{Name: "history", Kind: data.Sequence, Length: 3, Max: 9, Of: "item",
+	number  = schemas.Column{Name: "number", Kind: schemas.Numeric, Max: 10}
+	channel = schemas.Column{Name: "channel", Kind: schemas.Category, Categories: []string{"a", "b", "c"}}
+	yes     = schemas.Column{Name: "yes", Kind: schemas.Boolean}
+	text    = schemas.Column{Name: "text", Kind: schemas.Text, Length: 4, Buckets: 50, Words: 1}
+	user    = schemas.Column{Name: "user", Kind: schemas.ID, Min: 1, Max: 20}
+	item    = schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 9, Required: true}
+	history = schemas.Column{Name: "history", Kind: schemas.Sequence, Length: 3, Max: 9, Of: "item",
 		By: "owner"}
-	owner = data.Column{Name: "owner", Kind: data.ID, Min: 1, Max: 20, Owner: true, Required: true}
+	owner = schemas.Column{Name: "owner", Kind: schemas.ID, Min: 1, Max: 20, Owner: true, Required: true}
 )
 
 // schemaOf returns a schema whose label is its last column.
-func schemaOf(columns ...data.Column) *data.Schema {
+func schemaOf(columns ...schemas.Column) *schemas.Schema {
 	last := &columns[len(columns)-1]
 	last.Required = true
-	return &data.Schema{Name: "s", Unit: "row", Label: last.Name, Columns: columns}
+	return &schemas.Schema{Name: "s", Unit: "row", Label: last.Name, Columns: columns}
 }
 
 // withDefaults returns the complete job that names only some settings.
-func withDefaults(s *data.Schema, named fedavg.Settings) Description {
+func withDefaults(s *schemas.Schema, named fedavg.Settings) Description {
 	return Description{Settings: named}.Complete(Basis{Schema: s})
 }
 
-func parse(s *data.Schema, settings fedavg.Settings) (j jobspec.Job, err error) {
+func parse(s *schemas.Schema, settings fedavg.Settings) (j jobspec.Job, err error) {
 	if settings.Privacy, err = protect.Plan(settings.Privacy, 2); err != nil {
 		return j, err
 	}
@@ -56,7 +57,7 @@ func TestEverySchemaGetsAJob(t *testing.T) {
 	many := user
 	many.Max = 1e6
 	for _, c := range []struct {
-		schema *data.Schema
+		schema *schemas.Schema
 		named  fedavg.Settings
 		want   string
 	}{
@@ -111,7 +112,7 @@ func TestStartKeepsTheOptimiserOfItsEmbeddings(t *testing.T) {
 // Eight rows with a text and an id, of which one is a yes, and six are of the first class.
 func TestFirstModelAnswersTheBaseRate(t *testing.T) {
 	for _, c := range []struct {
-		label     data.Column
+		label     schemas.Column
 		labels    []float64
 		quantiles []float64
 		want      []float64 // each class has half a row more
@@ -129,12 +130,12 @@ func TestFirstModelAnswersTheBaseRate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var rows []data.Row
+		var rows []schemas.Row
 		for i, y := range c.labels {
 			n := float64(i + 1)
-			rows = append(rows, data.Row{n, n, 2 * n, 0, 0, n, y})
+			rows = append(rows, schemas.Row{n, n, 2 * n, 0, 0, n, y})
 		}
-		stats, err := data.NewStatistics(j.Schema, data.Collect(j.Schema, rows))
+		stats, err := schemas.NewStatistics(j.Schema, schemas.Collect(j.Schema, rows))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -170,15 +171,15 @@ func TestInitIsRefusedWithACure(t *testing.T) {
 func TestImportedNetworksTakeGentleSteps(t *testing.T) {
 	type local = fedavg.LocalSettings
 	table, _ := data.ShopSchema()
-	images := &data.Schema{Image: []int{2, 2, 1}, Label: "y",
-		Columns: []data.Column{{Name: "y", Kind: data.Boolean}}}
+	images := &schemas.Schema{Image: []int{2, 2, 1}, Label: "y",
+		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}}
 	layers := []model.LayerSpec{{Kind: "scale", Frozen: true}, {Kind: "dense", Units: 1}}
 	imported, adam := &fedavg.Settings{Architecture: model.Architecture{Layers: layers}},
 		model.Optimiser{Kind: "adam"}
 	own := &fedavg.Settings{Architecture: model.Architecture{Layers: layers[1:]}}
 	for i, c := range []struct {
 		start  *fedavg.Settings
-		schema *data.Schema
+		schema *schemas.Schema
 		named  fedavg.Settings
 		want   local
 	}{
@@ -198,7 +199,7 @@ func TestImportedNetworksTakeGentleSteps(t *testing.T) {
 }
 
 func TestAnEncoderGetsTheCodecOnlyInAJob(t *testing.T) {
-	encoded := data.Column{Name: "text", Kind: data.Text, Encoder: "encoder"}
+	encoded := schemas.Column{Name: "text", Kind: schemas.Text, Encoder: "encoder"}
 	for _, isJob := range []bool{false, true} {
 		d := Description{}.Complete(Basis{Schema: schemaOf(encoded, channel), Codec: isJob})
 		if HasCodec(&d.Settings) != isJob {

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // An encoder's vector has hundreds of small numbers, and one layer reads it as well as a deeper
@@ -21,29 +21,29 @@ const (
 )
 
 // readsVectors reports whether a schema's model gets the defaults of this file.
-func readsVectors(s *data.Schema) bool {
-	return s.Image == nil && s.LabelColumn().Kind != data.ID &&
+func readsVectors(s *schemas.Schema) bool {
+	return s.Image == nil && s.LabelColumn().Kind != schemas.ID &&
 		slices.ContainsFunc(s.Columns, isEncoded)
 }
 
-func isEncoded(c data.Column) bool { return c.Encoder != "" }
+func isEncoded(c schemas.Column) bool { return c.Encoder != "" }
 
 // readsOnlyVectors reports whether the model reads no other column.
-func readsOnlyVectors(s *data.Schema) bool {
-	return !slices.ContainsFunc(s.Columns, func(c data.Column) bool {
+func readsOnlyVectors(s *schemas.Schema) bool {
+	return !slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
 		return c.Name != s.Label && c.Feature() && !isEncoded(c)
 	})
 }
 
 // settingsForVectors chooses for rows with an encoded column, without differential privacy.
-func settingsForVectors(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
+func settingsForVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s = settingsForTable(schema, s)
 	alone := readsOnlyVectors(schema)
 	if alone {
 		s.Architecture.Hidden = []int{}
 	}
 	switch {
-	case schema.LabelColumn().Kind == data.Numeric: // the squared error curves too much for more
+	case schema.LabelColumn().Kind == schemas.Numeric: // the squared error curves too much for more
 	case alone:
 		s.Local.LearningRate, s.Strategy.Momentum = .5, .9
 	case schema.Classes() > 2:
@@ -55,12 +55,12 @@ func settingsForVectors(schema *data.Schema, s fedavg.Settings) fedavg.Settings 
 // settingsForPrivateVectors chooses for the same rows under differential privacy. Nodes send one
 // noised gradient a round, and the server steps. Local steps would drift apart where nodes have
 // different classes. Adagrad bounds how far noise moves a weight, whatever epsilon and rows are.
-func settingsForPrivateVectors(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
+func settingsForPrivateVectors(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	s.Architecture = model.Architecture{Name: model.WideDeepName, Hidden: []int{}}
 	s.Init = cmp.Or(s.Init, model.InitBaseRate)
 	s.Strategy = fedavg.StrategySettings{Name: "fedadagrad", ServerRate: .2, Tau: .005}
 	p := &s.Privacy
-	if schema.LabelColumn().Kind == data.Numeric {
+	if schema.LabelColumn().Kind == schemas.Numeric {
 		s.Strategy.ServerRate = .1
 	} else if schema.Classes() > manyClasses {
 		s.Strategy.ServerRate, p.Clipping = .3, cmp.Or(p.Clipping, mechanism.PlainClipping)

@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // An imported network is already trained, and has lost its batch norms, which kept large steps from
@@ -24,12 +24,12 @@ const (
 // It reads raw values, or begins with the frozen scale that turns shares into pixels.
 func isImported(s *fedavg.Settings) bool {
 	layers := s.Architecture.Layers
-	return len(layers) > 0 && (s.Inputs == data.InputsRaw || isFrozenScale(layers[0]))
+	return len(layers) > 0 && (s.Inputs == schemas.InputsRaw || isFrozenScale(layers[0]))
 }
 
 // fineTuning chooses the steps of a job that starts from an imported network, unless it names a
 // learning rate.
-func fineTuning(schema *data.Schema, s fedavg.Settings) fedavg.Settings {
+func fineTuning(schema *schemas.Schema, s fedavg.Settings) fedavg.Settings {
 	if s.Local.LearningRate != 0 {
 		return s
 	}

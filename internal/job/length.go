@@ -4,10 +4,10 @@ import (
 	"cmp"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/data"
 )
 
 // FixedRounds is the length of a training that neither names its rounds nor stops by itself.
@@ -31,7 +31,7 @@ type length struct {
 }
 
 // lengthFor returns the length of a job whose settings follow from its schema.
-func lengthFor(schema *data.Schema, p fedavg.Privacy) length {
+func lengthFor(schema *schemas.Schema, p fedavg.Privacy) length {
 	switch {
 	case p.Protects() && readsVectors(schema):
 		return length{rounds: encodedRounds}

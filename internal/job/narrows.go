@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // namedLosses is how many losses of a schema are named.
@@ -12,11 +12,11 @@ const namedLosses = 3
 
 // Narrows words the columns, values and ranges that a schema has and its successor lacks. It is
 // empty if there are none. Either may be nil.
-func Narrows(was, now *data.Schema) string {
+func Narrows(was, now *schemas.Schema) string {
 	if was == nil || now == nil {
 		return ""
 	}
-	kept := map[string]data.Column{}
+	kept := map[string]schemas.Column{}
 	for _, c := range now.Columns {
 		kept[c.Name] = c
 	}

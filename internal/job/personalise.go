@@ -4,11 +4,11 @@ import (
 	"reflect"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Personalises reports whether nodes adapt the releases of a complete job to their own rows.
@@ -28,7 +28,7 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 }
 
 // checkPersonalise refuses personal models that no node would make.
-func (d *Description) checkPersonalise(schema *data.Schema) error {
+func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 	switch {
 	case !d.Personalises():
 		return nil
@@ -40,7 +40,7 @@ func (d *Description) checkPersonalise(schema *data.Schema) error {
 }
 
 // CheckAdaptable returns an error if the job wants personal models of a kind that does not exist.
-func (d *Description) CheckAdaptable(schema *data.Schema) error {
+func (d *Description) CheckAdaptable(schema *schemas.Schema) error {
 	if d.Personalises() && (!personal.Suits(schema) || !d.FamilyPart().Has(capability.Native)) {
 		return setting.Errorf("personalise", " is true, but only networks and trees for tables with a "+
 			"boolean, category or numeric label can be adapted; leave it out")

@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 func TestWhichJobsPersonalise(t *testing.T) {
 	table, trees := schemaOf(number, yes), model.Architecture{Name: model.TreesName}
 	private := fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3}
 	for name, c := range map[string]struct {
-		schema *data.Schema
+		schema *schemas.Schema
 		keys   func(*Description)
 		want   string // on, off, or part of an error
 	}{

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -77,7 +77,7 @@ func (d *Description) bindings(s *choirv1.JobSpec) []binding {
 //
 // Spec refuses values that the specification cannot hold. Coordinators check the rest, because
 // other clients send specifications, too: see state.CheckSpec.
-func (d Description) Spec(schema *data.Schema) (*choirv1.JobSpec, error) {
+func (d Description) Spec(schema *schemas.Schema) (*choirv1.JobSpec, error) {
 	if err := mechanism.CheckMasks(d.Privacy); err != nil { // before a cohort that follows from them
 		return nil, err
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 
 	"google.golang.org/protobuf/proto"
 )
@@ -94,7 +94,7 @@ func TestEveryKeyTravelsToTheSpecificationAndBack(t *testing.T) {
 
 // Coordinators add each run to the rounds of a recurring job. Its description stays the same.
 func TestARecurringJobGivesItsFirstSpecificationAgain(t *testing.T) {
-	for _, schema := range []*data.Schema{schemaOf(number, yes), schemaOf(text, channel)} {
+	for _, schema := range []*schemas.Schema{schemaOf(number, yes), schemaOf(text, channel)} {
 		d := Defaults()
 		d.Name, d.Model, d.Every, d.Window = "j", "m", 24*time.Hour, "30d"
 		d.Privacy = fedavg.Privacy{Protect: fedavg.ProtectExample, Epsilon: 3}

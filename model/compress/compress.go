@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Int8 quantises a float model's weights to symmetric int8 with one scale for each output channel
@@ -69,10 +69,10 @@ const (
 // Synthesises reports whether synthetic rows of a schema resemble real ones enough to teach a
 // student. Texts, histories and images do not: their words, items and pixels are drawn
 // independently of each other.
-func Synthesises(s *data.Schema) bool { return s.Image == nil && !hasTexts(s) }
+func Synthesises(s *schemas.Schema) bool { return s.Image == nil && !hasTexts(s) }
 
 // hasTexts reports whether a column holds several words or items.
-func hasTexts(s *data.Schema) bool {
+func hasTexts(s *schemas.Schema) bool {
 	return slices.ContainsFunc(s.Columns,
-		func(c data.Column) bool { return c.Kind == data.Text || c.Kind == data.Sequence })
+		func(c schemas.Column) bool { return c.Kind == schemas.Text || c.Kind == schemas.Sequence })
 }

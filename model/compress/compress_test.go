@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -18,7 +19,7 @@ import (
 
 // random returns a float model for the schema. Its parameters are normally distributed with the
 // given deviation.
-func random(t *testing.T, st *data.Statistics, hidden []int, deviation float64) *model.Model {
+func random(t *testing.T, st *schemas.Statistics, hidden []int, deviation float64) *model.Model {
 	t.Helper()
 	network, err := model.MLP(st.Schema().Features(), hidden...).Compile()
 	if err != nil {
@@ -34,13 +35,13 @@ func random(t *testing.T, st *data.Statistics, hidden []int, deviation float64) 
 }
 
 // statistics returns the statistics of a schema from sums only: the test has no rows.
-func statistics(t *testing.T, schema string, sums ...int64) *data.Statistics {
+func statistics(t *testing.T, schema string, sums ...int64) *schemas.Statistics {
 	t.Helper()
-	s, err := data.ParseSchema([]byte(schema))
+	s, err := schemas.ParseSchema([]byte(schema))
 	if err != nil {
 		t.Fatal(err)
 	}
-	st, err := data.NewStatistics(s, sums)
+	st, err := schemas.NewStatistics(s, sums)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,9 +52,9 @@ const visits = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min"
 
 // usual returns the statistics of 100 visits: ages around 50 with deviation 20, six out of ten on a
 // Monday, thirty by members, twenty with a purchase.
-func usual(t *testing.T) *data.Statistics {
+func usual(t *testing.T) *schemas.Statistics {
 	t.Helper()
-	const g = data.StatGrid
+	const g = schemas.StatGrid
 	return statistics(t, visits, 100, 0, 50*g, 29*g, 60, 40, 100, 30, 100, 20)
 }
 
@@ -218,11 +219,11 @@ func TestTemperature(t *testing.T) {
 // TestDistilFromMeagreStatistics checks that students are finite, can be quantised and can predict,
 // even if columns have no value, no variance or a single category, or if there was a single row.
 func TestDistilFromMeagreStatistics(t *testing.T) {
-	const g = data.StatGrid
+	const g = schemas.StatGrid
 	const single = `{"name":"visits","columns":[{"name":"age","kind":"numeric","min":0,"max":100},{"name":"day","kind":"category","categories":["Mon"]},{"name":"bought","kind":"boolean"}],"label":"bought","unit":"visit"}`
 	for _, c := range []struct {
 		name string
-		st   *data.Statistics
+		st   *schemas.Statistics
 	}{
 		{"constant number", statistics(t, visits, 100, 0, 50*g, 25*g, 60, 40, 100, 30, 100, 20)},
 		{"constant at the minimum", statistics(t, visits, 100, 100, 0, 0, 60, 40, 100, 30, 100, 20)},
@@ -246,10 +247,10 @@ func TestDistilFromMeagreStatistics(t *testing.T) {
 				t.Errorf("a quantised student is called %s", small.Variant)
 			}
 			columns := len(c.st.Schema().Columns)
-			least, oldest, missing := make(data.Row, columns), make(data.Row, columns),
-				slices.Repeat(data.Row{math.NaN()}, columns)
+			least, oldest, missing := make(schemas.Row, columns), make(schemas.Row, columns),
+				slices.Repeat(schemas.Row{math.NaN()}, columns)
 			oldest[0], missing[columns-1] = 100, 0
-			x, _ := c.st.Matrix([]data.Row{least, oldest, missing})
+			x, _ := c.st.Matrix([]schemas.Row{least, oldest, missing})
 			for _, m := range []*model.Model{student, small} {
 				again, err := model.Decode(encode(t, m))
 				if err != nil {
@@ -319,7 +320,7 @@ func TestVariantsOnRealData(t *testing.T) {
 		t.Fatal(err)
 	}
 	parts := data.Split(schema, rows, 1)
-	st, err := data.NewStatistics(schema, data.Collect(schema, parts.Train))
+	st, err := schemas.NewStatistics(schema, schemas.Collect(schema, parts.Train))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // DistilConfig says how a student is trained.
@@ -109,7 +109,7 @@ func distil(
 	if err != nil {
 		return nil, err
 	}
-	cfg.numeric = teacher.Schema != nil && teacher.Schema.LabelColumn().Kind == data.Numeric
+	cfg.numeric = teacher.Schema != nil && teacher.Schema.LabelColumn().Kind == schemas.Numeric
 	if err := cfg.check(max(values(input), teacher.Network.Outputs())); err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -35,7 +36,7 @@ func TestVariantsOfPublicData(t *testing.T) {
 	_, some := images.Divide(1./6, 1)
 	const buckets = 1 << 16
 	texts, textsTest, _, err := data.BANKING77(filepath.Join(dir, "banking77"),
-		data.Tokeniser{Buckets: buckets, Words: 2, Characters: 4}, 192)
+		schemas.Tokeniser{Buckets: buckets, Words: 2, Characters: 4}, 192)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Raw inputs differ in size by orders of magnitude, and so do the weights that read them. With one
@@ -21,7 +21,7 @@ var unit = spread{0, 1}
 // balanced returns a network that computes the same as the model's, but standardises raw inputs
 // before each dense layer that reads them. Any other model keeps its network and parameters.
 func balanced(m *model.Model) (*model.Network, []float32, error) {
-	if m.Schema == nil || m.Schema.Inputs() != data.InputsRaw || len(m.Params) != m.Network.Size() {
+	if m.Schema == nil || m.Schema.Inputs() != schemas.InputsRaw || len(m.Params) != m.Network.Size() {
 		return m.Network, m.Params, nil
 	}
 	spec, infos := m.Network.Spec(), m.Network.Layers()

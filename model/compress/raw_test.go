@@ -5,29 +5,29 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/data"
 )
 
 // rawModel returns a network for an income, a share and a region, whose first weights have the
 // scaling in them, and rows for it. The region is read through a select layer.
-func rawModel(t *testing.T) (*model.Model, []data.Row) {
+func rawModel(t *testing.T) (*model.Model, []schemas.Row) {
 	t.Helper()
-	s, err := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "income", Kind: data.Numeric, Max: 200_000}, {Name: "y", Kind: data.Boolean},
-		{Name: "share", Kind: data.Numeric, Max: .01},
-		{Name: "region", Kind: data.Category, Categories: []string{"a", "b", "c"}},
-	}}).WithInputs(data.InputsRaw)
+	s, err := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "income", Kind: schemas.Numeric, Max: 200_000}, {Name: "y", Kind: schemas.Boolean},
+		{Name: "share", Kind: schemas.Numeric, Max: .01},
+		{Name: "region", Kind: schemas.Category, Categories: []string{"a", "b", "c"}},
+	}}).WithInputs(schemas.InputsRaw)
 	if err != nil {
 		t.Fatal(err)
 	}
-	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]data.Row, 500)
+	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]schemas.Row, 500)
 	for i := range rows {
-		rows[i] = data.Row{200_000 * rng.Float64(), float64(i % 2), .01 * rng.Float64(), float64(i % 3)}
+		rows[i] = schemas.Row{200_000 * rng.Float64(), float64(i % 2), .01 * rng.Float64(), float64(i % 3)}
 	}
 	m := &model.Model{Name: "s", Variant: model.VariantFloat32, Schema: s}
-	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, rows)); err != nil {
+	if m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, rows)); err != nil {
 		t.Fatal(err)
 	}
 	m.Network, err = model.Spec{Input: []int{3}, Loss: "logistic", Layers: []model.LayerSpec{
@@ -42,7 +42,7 @@ func rawModel(t *testing.T) (*model.Model, []data.Row) {
 }
 
 // distance is the root mean square of the difference between two models' outputs.
-func distance(a, b *model.Model, rows []data.Row) float64 {
+func distance(a, b *model.Model, rows []schemas.Row) float64 {
 	outputs := func(m *model.Model) []float32 {
 		x, out := m.Statistics.Matrix(rows)
 		m.Predictor().Predict(x, out)
@@ -91,7 +91,7 @@ func TestStudentOfRawInputsHasStandardOnes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := student.Encode(); err != nil || student.Schema.Inputs() != data.InputsStandard {
+	if _, err := student.Encode(); err != nil || student.Schema.Inputs() != schemas.InputsStandard {
 		t.Errorf("inputs %s: %v", student.Schema.Inputs(), err)
 	}
 	if d := distance(m, student, rows); !(d < .3) {
@@ -101,12 +101,12 @@ func TestStudentOfRawInputsHasStandardOnes(t *testing.T) {
 
 // Standard inputs take the logarithm of such a label, and raw ones do not.
 func TestStudentOfALongTailGivesTheSameNumbers(t *testing.T) {
-	s, _ := (&data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "x", Kind: data.Numeric, Max: 100},
-		{Name: "y", Kind: data.Numeric, Max: 2000, LongTail: true}}}).WithInputs(data.InputsRaw)
-	rows := []data.Row{{20, 300}, {40, 500}, {60, 700}, {80, 900}}
+	s, _ := (&schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "x", Kind: schemas.Numeric, Max: 100},
+		{Name: "y", Kind: schemas.Numeric, Max: 2000, LongTail: true}}}).WithInputs(schemas.InputsRaw)
+	rows := []schemas.Row{{20, 300}, {40, 500}, {60, 700}, {80, 900}}
 	m := &model.Model{Name: "s", Variant: model.VariantFloat32, Schema: s}
-	m.Statistics, _ = data.NewStatistics(s, data.Collect(s, rows))
+	m.Statistics, _ = schemas.NewStatistics(s, schemas.Collect(s, rows))
 	m.Network, _ = model.Spec{Input: []int{1}, Loss: "squared",
 		Layers: []model.LayerSpec{{Kind: "dense", Units: 1}}}.Compile()
 	shift, scale := m.Statistics.TargetScale()

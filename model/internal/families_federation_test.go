@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -30,16 +31,16 @@ func must[T any](t testing.TB) func(T, error) T {
 	}
 }
 
-func visits(t *testing.T) *data.Schema {
-	return must[*data.Schema](t)(data.ParseSchema([]byte(`{"name":"visits","unit":"visit",
+func visits(t *testing.T) *schemas.Schema {
+	return must[*schemas.Schema](t)(schemas.ParseSchema([]byte(`{"name":"visits","unit":"visit",
 		"label":"bought","columns":[{"name":"pages","kind":"numeric","min":0,"max":99},
 		{"name":"bought","kind":"boolean"}]}`)))
 }
 
 // rows returns rows of which the first ones have the label yes.
-func rows(yes, all int) (out []data.Row) {
+func rows(yes, all int) (out []schemas.Row) {
 	for i := range all {
-		out = append(out, data.Row{float64(i), float64(min(max(yes-i, 0), 1))})
+		out = append(out, schemas.Row{float64(i), float64(min(max(yes-i, 0), 1))})
 	}
 	return out
 }
@@ -62,7 +63,7 @@ func TestANewFamilyIsServed(t *testing.T) {
 		Node: func(name string) node.Observer {
 			return node.Observer{Released: func(string, uint64, string) { released <- name }}
 		}}
-	for _, train := range [][]data.Row{rows(2, 10), rows(3, 30), rows(15, 40)} {
+	for _, train := range [][]schemas.Row{rows(2, 10), rows(3, 30), rows(15, 40)} {
 		cfg.Parts = append(cfg.Parts, data.Parts{Train: train, Validation: rows(2, 8), Held: rows(1, 2)})
 	}
 	f := must[*federation.Federation](t)(federation.Start(testseed.Context(t), cfg))

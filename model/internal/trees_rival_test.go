@@ -14,11 +14,11 @@ import (
 	"syscall"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/raw"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 const rivalRows, rivalTrees, rivalDepth = 1_000_000, 100, 6
@@ -55,16 +55,16 @@ func BenchmarkBesideXGBoost(b *testing.B) {
 }
 
 // madeUp returns rows of normal numbers, of which half matter for the label, alone and in pairs.
-func madeUp(n int) (*data.Schema, []data.Row) {
-	schema := &data.Schema{Name: "made-up", Unit: "row", Label: "y"}
+func madeUp(n int) (*schemas.Schema, []schemas.Row) {
+	schema := &schemas.Schema{Name: "made-up", Unit: "row", Label: "y"}
 	for i := range rivalColumns {
 		schema.Columns = append(schema.Columns,
-			data.Column{Name: fmt.Sprint("x", i), Kind: data.Numeric, Min: -10, Max: 10})
+			schemas.Column{Name: fmt.Sprint("x", i), Kind: schemas.Numeric, Min: -10, Max: 10})
 	}
-	schema.Columns = append(schema.Columns, data.Column{Name: "y", Kind: data.Boolean})
-	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]data.Row, n)
+	schema.Columns = append(schema.Columns, schemas.Column{Name: "y", Kind: schemas.Boolean})
+	rng, rows := rand.New(rand.NewPCG(1, 2)), make([]schemas.Row, n)
 	for i := range rows {
-		row, logit := make(data.Row, rivalColumns+1), 0.0
+		row, logit := make(schemas.Row, rivalColumns+1), 0.0
 		for k := range rivalColumns {
 			row[k] = float64(float32(rng.NormFloat64()))
 		}
@@ -79,7 +79,7 @@ func madeUp(n int) (*data.Schema, []data.Row) {
 	return schema, rows
 }
 
-func timeChoir(b *testing.B, schema *data.Schema, rows []data.Row) (t timing) {
+func timeChoir(b *testing.B, schema *schemas.Schema, rows []schemas.Row) (t timing) {
 	train, held := rows[:len(rows)-rivalHeld], rows[len(rows)-rivalHeld:]
 	runtime.GC()
 	start := cpuSeconds()
@@ -98,7 +98,7 @@ func timeChoir(b *testing.B, schema *data.Schema, rows []data.Row) (t timing) {
 	return t
 }
 
-func timeXGBoost(b *testing.B, program string, rows []data.Row) (t timing) {
+func timeXGBoost(b *testing.B, program string, rows []schemas.Row) (t timing) {
 	file, values := filepath.Join(b.TempDir(), "rows"), make([]float32, 0, len(rows)*len(rows[0]))
 	for _, row := range rows {
 		for _, v := range row {
@@ -131,11 +131,11 @@ func cpuSeconds() float64 {
 }
 
 // trained returns trees after some rounds on rows in one place.
-func trained(t testing.TB, s *data.Schema, rows []data.Row, h model.Head, a model.Architecture,
+func trained(t testing.TB, s *schemas.Schema, rows []schemas.Row, h model.Head, a model.Architecture,
 	rounds int) *model.Model {
 	t.Helper()
-	s, a.Name = must[*data.Schema](t)(s.WithInputs(data.InputsBins)), model.TreesName
-	stats := must[*data.Statistics](t)(data.NewStatistics(s, data.Collect(s, rows)))
+	s, a.Name = must[*schemas.Schema](t)(s.WithInputs(schemas.InputsBins)), model.TreesName
+	stats := must[*schemas.Statistics](t)(schemas.NewStatistics(s, schemas.Collect(s, rows)))
 	spec := must[model.Spec](t)(h.Spec(a.For(s), s.Input(), s.Classes()))
 	network := must[*model.Network](t)(spec.Compile())
 	params := network.Initial(1)

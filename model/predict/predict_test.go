@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/predict"
@@ -29,13 +30,13 @@ func must[T any](v T, err error) T {
 
 // visits returns a logistic regression whose logit is (pages-10)/2.
 func visits() *model.Model {
-	s := must(data.ParseSchema([]byte(`{"name":"visits","unit":"visit","label":"bought","columns":[
+	s := must(schemas.ParseSchema([]byte(`{"name":"visits","unit":"visit","label":"bought","columns":[
 		{"name":"pages","kind":"numeric","max":32},
 		{"name":"city","kind":"category","categories":["Ulm","Kiel"]},
 		{"name":"bought","kind":"boolean"}]}`)))
-	sums := data.Collect(s, []data.Row{{8, 0, 0}, {12, 1, 1}})
+	sums := schemas.Collect(s, []schemas.Row{{8, 0, 0}, {12, 1, 1}})
 	return &model.Model{Name: "visits", Variant: model.VariantFloat32, Schema: s,
-		Statistics: must(data.NewStatistics(s, sums)), Network: must(model.MLP(3).Compile()),
+		Statistics: must(schemas.NewStatistics(s, sums)), Network: must(model.MLP(3).Compile()),
 		Params: []float32{1, 0, 0, 0}, Thresholds: model.Thresholds{Alert: .8}}
 }
 
@@ -45,7 +46,7 @@ func recommender(names ...string) *predict.Release {
 	s.LabelColumn().Categories = names
 	spec := must(model.Head{}.Spec(model.DefaultArchitecture(s), s.Input(), 6, 6))
 	m := &model.Model{Name: "next", Variant: model.VariantFloat32, Schema: s,
-		Statistics: must(data.NewStatistics(s, []int64{5})), Network: must(spec.Compile())}
+		Statistics: must(schemas.NewStatistics(s, []int64{5})), Network: must(spec.Compile())}
 	m.Params = m.Network.Initial(1)
 	return must(predict.Load(must(m.Encode())))
 }

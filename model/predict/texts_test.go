@@ -6,23 +6,23 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 )
 
 // onEncoder returns an untrained model of a text, and the digest of its encoder.
 func onEncoder(encoder []byte) (*model.Model, string) {
 	digest := vectors.Digest(encoder)
-	s := &data.Schema{Name: "q", Unit: "question", Label: "urgent", Columns: []data.Column{
-		{Name: "text", Kind: data.Text, Encoder: "tiny", Digest: digest, Dim: encodertest.Dim},
-		{Name: "urgent", Kind: data.Boolean}}}
-	sums := data.Collect(s, []data.Row{make(data.Row, s.Values())})
+	s := &schemas.Schema{Name: "q", Unit: "question", Label: "urgent", Columns: []schemas.Column{
+		{Name: "text", Kind: schemas.Text, Encoder: "tiny", Digest: digest, Dim: encodertest.Dim},
+		{Name: "urgent", Kind: schemas.Boolean}}}
+	sums := schemas.Collect(s, []schemas.Row{make(schemas.Row, s.Values())})
 	m := &model.Model{Name: "q", Variant: model.VariantFloat32, Schema: s,
-		Statistics: must(data.NewStatistics(s, sums)), Network: must(model.MLP(s.Features()).Compile())}
+		Statistics: must(schemas.NewStatistics(s, sums)), Network: must(model.MLP(s.Features()).Compile())}
 	m.Params = m.Network.Initial(1)
 	return m, digest
 }

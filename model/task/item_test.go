@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // basket has five items, and histories of up to two.
@@ -17,9 +17,9 @@ const basket = `{"name":"s","unit":"purchase","label":"item","columns":[` +
 	`{"name":"history","kind":"sequence","length":2,"max":5,"of":"item","by":"customer"},` +
 	`{"name":"item","kind":"id","min":1,"max":5}]}`
 
-func baskets(t *testing.T, text string) *data.Schema {
+func baskets(t *testing.T, text string) *schemas.Schema {
 	t.Helper()
-	s, err := data.ParseSchema([]byte(text))
+	s, err := schemas.ParseSchema([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestGains(t *testing.T) {
 
 // A model whose scores are no numbers, or equal, gets no hits for it.
 func TestNonsenseItems(t *testing.T) {
-	asked, nan := ByKind(data.ID), float32(math.NaN())
+	asked, nan := ByKind(schemas.ID), float32(math.NaN())
 	long := make([]float32, 20)
 	for _, z := range []float32{0, nan} {
 		for i := range long {
@@ -98,7 +98,7 @@ func TestNonsenseItems(t *testing.T) {
 			t.Errorf("scores of %v: %+v, %v", z, e, err)
 		}
 	}
-	hides := Evaluate(Task(item{label: &data.Column{Min: 1, Max: 2}}),
+	hides := Evaluate(Task(item{label: &schemas.Column{Min: 1, Max: 2}}),
 		same{0, 1, float32(math.Inf(-1))}, 3, []float32{0}, []float32{2})
 	if hides.Examples != 1 || hides.Correct != 0 {
 		t.Errorf("a model that leaves out the truth was not measured: %+v", hides)
@@ -107,7 +107,7 @@ func TestNonsenseItems(t *testing.T) {
 
 // The gate bounds the loss of NDCG@10.
 func TestGateOfItems(t *testing.T) {
-	asked := ByKind(data.ID)
+	asked := ByKind(schemas.ID)
 	of := func(first, second int64) *model.Evaluation {
 		return &model.Evaluation{Examples: 1000, Correct: first,
 			Sums: []int64{first, second, 0, 0, 0, 0, 0, 0, 0, 0}}
@@ -123,7 +123,7 @@ func TestGateOfItems(t *testing.T) {
 
 // Sums that no model gives are refused.
 func TestSumsOfItems(t *testing.T) {
-	asked := ByKind(data.ID)
+	asked := ByKind(schemas.ID)
 	noHit := &model.Evaluation{Examples: 2}
 	if err := asked.Check(noHit, 2); err != nil || Values(asked, noHit)[0] != 0 {
 		t.Errorf("without a hit: %v, %v", Values(asked, noHit), err)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -32,11 +33,11 @@ func TestRepeatsOnRetail(t *testing.T) {
 	lines, err := csv.NewReader(text).ReadAll()
 	check(err)
 	schema := (&data.Purchases{Items: make([]string, 3659)}).Schema(20)
-	parts := map[bool][]data.Row{} // by whether they are held out
+	parts := map[bool][]schemas.Row{} // by whether they are held out
 	for order, line := range lines[1:] {
 		customer, _ := strconv.Atoi(line[0])
 		item, _ := strconv.Atoi(line[4])
-		row := make(data.Row, schema.Values())
+		row := make(schemas.Row, schema.Values())
 		row[0], row[1], row[2] = float64(customer+1), float64(order), float64(item+1)
 		parts[customer%10 == 0] = append(parts[customer%10 == 0], row)
 	}
@@ -50,13 +51,13 @@ func TestRepeatsOnRetail(t *testing.T) {
 		m := &model.Model{Schema: schema}
 		m.Network, err = spec.Compile()
 		check(err)
-		m.Statistics, err = data.NewStatistics(schema, []int64{int64(len(parts[false]))})
+		m.Statistics, err = schemas.NewStatistics(schema, []int64{int64(len(parts[false]))})
 		check(err)
 		table, err := m.Network.CountPairs(m.Statistics.Matrix(parts[false]))
 		check(err)
 		m.Params = m.Network.Initial(0)
 		model.SetCounts(m.Network, m.Params, table)
-		e, err := task.EvaluateRows(m, held, data.NewHoldings(schema, held))
+		e, err := task.EvaluateRows(m, held, schemas.NewHoldings(schema, held))
 		check(err)
 		for _, n := range e.Sums {
 			hits[repeats] += float64(n) / float64(len(held))

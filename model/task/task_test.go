@@ -8,14 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
-func schema(t *testing.T, label string) *data.Schema {
+func schema(t *testing.T, label string) *schemas.Schema {
 	t.Helper()
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","max":1},` + label + `]}`))
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","max":1},` + label + `]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestCheckRefusesSumsOfACategory(t *testing.T) {
 
 // The gate is exact: one right answer more or less decides.
 func TestGates(t *testing.T) {
-	asked := ByKind(data.Category)
+	asked := ByKind(schemas.Category)
 	of := func(correct int64) *model.Evaluation {
 		return &model.Evaluation{Examples: 1000,
 			Correct: correct}
@@ -186,7 +186,7 @@ func TestGates(t *testing.T) {
 }
 
 func TestBetter(t *testing.T) {
-	asked := ByKind(data.Boolean)
+	asked := ByKind(schemas.Boolean)
 	for _, c := range []struct {
 		name string
 		a, b []int64
@@ -227,7 +227,7 @@ func (first) Predict(x, out []float32) {
 }
 
 func TestReasons(t *testing.T) {
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[{"name":"a","kind":"numeric","max":1},{"name":"b","kind":"numeric","max":1},` + yesNo + `]}`))
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[{"name":"a","kind":"numeric","max":1},{"name":"b","kind":"numeric","max":1},` + yesNo + `]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -242,14 +242,14 @@ func TestReasons(t *testing.T) {
 }
 
 // minutes returns the task of a numeric label, and statistics of the rows with these labels.
-func minutes(t *testing.T, tail string, labels ...float64) (Task, *data.Statistics, []data.Row) {
+func minutes(t *testing.T, tail string, labels ...float64) (Task, *schemas.Statistics, []schemas.Row) {
 	t.Helper()
 	s := schema(t, `{"name":"y","kind":"numeric","max":4096`+tail+`}`)
-	var rows []data.Row
+	var rows []schemas.Row
 	for _, y := range labels {
-		rows = append(rows, data.Row{.5, y})
+		rows = append(rows, schemas.Row{.5, y})
 	}
-	stats, err := data.NewStatistics(s, data.Collect(s, rows))
+	stats, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,8 @@ import (
 	"math"
 	"strconv"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/float16"
-	"choir.example/model/data"
 )
 
 // binaryHeader says how many bytes of a body are JSON. The binary data of the tensors follow, in
@@ -32,8 +32,8 @@ func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 }
 
 // takeBinary reads the binary data of the tensors that have some. Numbers are in scratch memory.
-func takeBinary(tensors []Tensor, b []byte, space *scratch) ([]data.Values, error) {
-	packed := make([]data.Values, len(tensors))
+func takeBinary(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
+	packed := make([]schemas.Values, len(tensors))
 	for i := range tensors {
 		t := &tensors[i]
 		size := parameter(t.Parameters, "binary_data_size")
@@ -70,7 +70,7 @@ var widths = map[string]int{
 }
 
 // unpack reads binary data and keeps none of b. Numbers are in scratch memory.
-func unpack(datatype string, b []byte, space *scratch) (v data.Values, err error) {
+func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err error) {
 	if datatype == "BYTES" {
 		v.Texts, err = unpackTexts(string(b))
 		return v, err

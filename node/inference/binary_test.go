@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
@@ -54,7 +55,7 @@ func BenchmarkRows(b *testing.B) {
 
 // requestOf returns a request for rows as JSON, and one with binary tensors after size bytes of
 // JSON.
-func requestOf(t testing.TB, s *data.Schema, rows []data.Row) (text, packed []byte, size int) {
+func requestOf(t testing.TB, s *schemas.Schema, rows []schemas.Row) (text, packed []byte, size int) {
 	t.Helper()
 	var plain, named []Tensor
 	var tensors []byte
@@ -66,11 +67,11 @@ func requestOf(t testing.TB, s *data.Schema, rows []data.Row) (text, packed []by
 		before := len(tensors)
 		for _, row := range rows {
 			switch x := row[i]; c.Kind {
-			case data.Category:
+			case schemas.Category:
 				name := c.Categories[int(x)]
 				in.Data, tensors = append(in.Data, name),
 					append(binary.LittleEndian.AppendUint32(tensors, uint32(len(name))), name...)
-			case data.Boolean:
+			case schemas.Boolean:
 				in.Data, tensors = append(in.Data, x == 1), append(tensors, byte(x))
 			default:
 				in.Data, tensors = append(in.Data, x),

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -49,15 +49,15 @@ type Deps struct {
 	RequestBytes int64
 	// returns what turns the outputs of a release in use for some rows into those of its personal
 	// model, or nil if it has none; may be nil
-	Personal func(release *model.Model) func(rows []data.Row, outputs []float32)
+	Personal func(release *model.Model) func(rows []schemas.Row, outputs []float32)
 	// replaces the texts in rows by the vectors of their columns' encoders, and counts the texts that
 	// were cut. Its error matches fs.ErrNotExist while an encoder is on its way. It may be nil if no
 	// release has an encoder.
-	Encode func(s *data.Schema, rows []data.Row) (cut int, err error)
+	Encode func(s *schemas.Schema, rows []schemas.Row) (cut int, err error)
 }
 
 // table returns the store for the rows of a schema. It is nil, without an error, if there is none.
-func (d *Deps) table(schema *data.Schema) (*store.Store, error) {
+func (d *Deps) table(schema *schemas.Schema) (*store.Store, error) {
 	if d.Tables == nil {
 		return d.Store, nil
 	}

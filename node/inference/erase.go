@@ -3,8 +3,8 @@ package inference
 import (
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -34,7 +34,7 @@ func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, er
 				return false
 			}
 			return err != nil || deleted.ID == store.FeedbackID || slices.ContainsFunc(m.Schema.Columns,
-				func(c data.Column) bool { return c.Kind == data.Sequence && c.Of != "" })
+				func(c schemas.Column) bool { return c.Kind == schemas.Sequence && c.Of != "" })
 		})
 	}
 	return deleted, err

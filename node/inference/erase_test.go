@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -16,9 +16,9 @@ func TestDeletedRowsDoNotReturn(t *testing.T) {
 	s := answeringServer(t)
 	storetest.Import(t, s.deps.Store, store.Train, nodetest.CSV(3))
 	f := Feedback{PredictionID: predictionOf(t, s, nodetest.Request), Outcome: []any{true, false}}
-	history := &data.Schema{Columns: []data.Column{{Kind: data.Sequence, Of: "item"}}}
+	history := &schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Sequence, Of: "item"}}}
 	s.recent.remember(&prediction{id: [16]byte{1}, model: &model.Model{Schema: history},
-		rows: []data.Row{{7}}, count: 1, at: s.deps.Now()})
+		rows: []schemas.Row{{7}}, count: 1, at: s.deps.Now()})
 	if _, err := s.DeleteImport("none"); err == nil {
 		t.Error("deleted an import that does not exist")
 	}

@@ -3,6 +3,7 @@ package inference
 import (
 	"errors"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
@@ -30,13 +31,13 @@ var reasons = []struct {
 	{"TOTALS", validate.ErrTotals},
 	{"DECIMAL_COMMA", data.ErrDecimalComma},
 	{"THOUSANDS", data.ErrThousands},
-	{"DATES", data.ErrDates},
+	{"DATES", schemas.ErrDates},
 	{"MISSING_WORD", data.ErrMissingWord},
 	{"LABEL_WORDS", data.ErrLabelWords},
 	{"ENCODING", data.ErrEncoding},
 	{"OTHER_FILE", data.ErrOtherFile},
 	{"UNKNOWN_COLUMN", data.ErrUnknownColumn},
-	{"NEW_ID", data.ErrNewID},
+	{"NEW_ID", schemas.ErrNewID},
 	{"OVERLAP", store.ErrOverlap},
 	{"NO_KEY", errNoKey},
 	{"REPEATED_KEY", store.ErrRepeatedKey},

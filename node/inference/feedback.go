@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/node/store"
@@ -112,7 +113,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 // addOutcomes stores rows of the store's schema as it has grown for them, and changes the histories
 // of all models likewise.
 func (s *Server) addOutcomes(
-	table *store.Store, own *data.Schema, growth *data.Growth, outcomes []outcome, replace bool,
+	table *store.Store, own *schemas.Schema, growth *data.Growth, outcomes []outcome, replace bool,
 	now time.Time,
 ) (store.Taken, error) {
 	defer s.feederOf(own).write()()
@@ -134,13 +135,13 @@ func (s *Server) addOutcomes(
 // skips corrections, which would count twice, outcomes that are newer than the release, and hidden
 // rows.
 func (s *Server) judge(
-	p *prediction, outcomes []outcome, taken store.Taken, hidden func(data.Row) bool,
+	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
 	if current == nil || current.outline != p.model {
 		return
 	}
-	var judged []data.Row
+	var judged []schemas.Row
 	for i, o := range outcomes {
 		for n, added := range taken.Added[i] {
 			if hidden(added) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -45,7 +46,7 @@ const searchStep = 512
 // Rows without an owner that go with them still count until their time is up, or the count would
 // tell that the node had the owner.
 func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
-	tests := map[knownModel]func(id func() string, at time.Time, row data.Row) bool{}
+	tests := map[knownModel]func(id func() string, at time.Time, row schemas.Row) bool{}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.forget(now)
@@ -91,10 +92,10 @@ func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
 }
 
 // undated reports for each row whether it lacks the time that its schema has a column for.
-func undated(schema *data.Schema, rows []data.Row) []bool {
+func undated(schema *schemas.Schema, rows []schemas.Row) []bool {
 	lacks := make([]bool, len(rows))
 	for _, c := range schema.Columns {
-		if c.Kind == data.Time {
+		if c.Kind == schemas.Time {
 			at, _ := schema.Place(c.Name)
 			for i, row := range rows {
 				lacks[i] = math.IsNaN(row[at])
@@ -106,10 +107,10 @@ func undated(schema *data.Schema, rows []data.Row) []bool {
 
 // zoneless reports whether inputs, which readRows has read into space, have a time as a text that
 // names no zone.
-func zoneless(schema *data.Schema, in inputs, space *scratch) bool {
+func zoneless(schema *schemas.Schema, in inputs, space *scratch) bool {
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
-		if c.Kind != data.Time {
+		if c.Kind != schemas.Time {
 			continue
 		}
 		k := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == c.Name })

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -246,7 +246,7 @@ func TestPredictionsWithoutAnOwnerAreAGap(t *testing.T) {
 	gaps("[]")
 	anonymous := func() {
 		s.recent.remember(&prediction{id: [16]byte{1}, model: s.models()["toy"].model, count: 2,
-			at: s.deps.Now(), rows: []data.Row{{7, 1, 0, 0, 0}, {math.NaN(), 1, 0, 0, 0}}})
+			at: s.deps.Now(), rows: []schemas.Row{{7, 1, 0, 0, 0}, {math.NaN(), 1, 0, 0, 0}}})
 	}
 	anonymous()
 	gaps("[predictions]")

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
-	"choir.example/model/data"
 	"choir.example/proto/inference"
 
 	"google.golang.org/grpc"
@@ -205,7 +205,7 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 	}
 	space := scratches.Get().(*scratch)
 	defer space.free()
-	req := &inferRequest{ID: r.Id, packed: make([]data.Values, len(r.Inputs))}
+	req := &inferRequest{ID: r.Id, packed: make([]schemas.Values, len(r.Inputs))}
 	if len(r.Parameters) > 0 {
 		req.Parameters = plain(r.Parameters)
 	}
@@ -259,7 +259,7 @@ func plain(parameters map[string]*inference.InferParameter) any {
 }
 
 // typedContents reads data from the field for their datatype.
-func typedContents(datatype string, c *inference.InferTensorContents) (v data.Values, err error) {
+func typedContents(datatype string, c *inference.InferTensorContents) (v schemas.Values, err error) {
 	switch datatype {
 	case "BOOL":
 		v.Booleans = c.GetBoolContents()

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/texttest"
 
 	"google.golang.org/grpc/codes"
@@ -22,7 +22,7 @@ func TestAnEncoderAnswersOverGRPC(t *testing.T) {
 	cfg, e := Config{Dir: t.TempDir()}, texttest.NewEncoders(t)
 	cfg.HTTP, cfg.GRPC = "127.0.0.1:0", "127.0.0.1:0"
 	s, c := startGRPC(t, cfg, insecure.NewCredentials())
-	s.deps.Encode = func(schema *data.Schema, rows []data.Row) (int, error) {
+	s.deps.Encode = func(schema *schemas.Schema, rows []schemas.Row) (int, error) {
 		if e.Gone.Load() {
 			return 0, fs.ErrNotExist
 		}

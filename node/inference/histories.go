@@ -6,27 +6,27 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
 // histories completes requests to a recommender from the node's own rows, so that a caller need
 // only name the customer. It is nil for other models.
 type histories struct {
-	schema    *data.Schema
+	schema    *schemas.Schema
 	deps      *Deps      // has the table, which may come and go
 	feeding   *feeder    // of the table; taken before mu
 	most      func() int // the server's HistoryRows
 	fromStore lastTerms
 	lagging   atomic.Bool // requests may use holdings that are not fresh; see Forget
 
-	mu       sync.Mutex     // guards the fields below
-	holdings *data.Holdings // nil until they are read
-	table    *store.Store   // that they were read from; nil if there was none
-	revision uint64         // of the table then
-	limit    int            // what most returned then
+	mu       sync.Mutex        // guards the fields below
+	holdings *schemas.Holdings // nil until they are read
+	table    *store.Store      // that they were read from; nil if there was none
+	revision uint64            // of the table then
+	limit    int               // what most returned then
 }
 
 // feeder is held while feedback or rows go to a table and to the histories of its models, and while
@@ -36,7 +36,7 @@ type feeder struct {
 	writing atomic.Bool
 }
 
-func (s *Server) feederOf(schema *data.Schema) *feeder {
+func (s *Server) feederOf(schema *schemas.Schema) *feeder {
 	f, _ := s.feeders.LoadOrStore(schema.Name, new(feeder))
 	return f.(*feeder)
 }
@@ -54,7 +54,7 @@ func (f *feeder) write() (done func()) {
 // newHistories reads the rows at once, so that no request waits for that. A further recommender
 // first makes the others shrink to their share of Deps.HistoryRows.
 func (s *Server) newHistories(m *model.Model) *histories {
-	if s.deps.Store == nil && s.deps.Tables == nil || data.NewHoldings(m.Schema, nil) == nil {
+	if s.deps.Store == nil && s.deps.Tables == nil || schemas.NewHoldings(m.Schema, nil) == nil {
 		return nil
 	}
 	var others []*histories
@@ -116,7 +116,7 @@ func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	holdings, revision, limit := data.NewHoldings(h.schema, nil), uint64(0), h.most()
+	holdings, revision, limit := schemas.NewHoldings(h.schema, nil), uint64(0), h.most()
 	table, err := h.deps.table(h.schema)
 	if table != nil {
 		revision = table.Revision()
@@ -133,7 +133,7 @@ func (h *histories) read() error {
 
 // complete fills in missing histories and times. It returns all items that each row's owner has.
 func (h *histories) complete(
-	rows []data.Row, now time.Time, odd *predictor.Warnings,
+	rows []schemas.Row, now time.Time, odd *predictor.Warnings,
 ) (has [][]int32, err error) {
 	if h == nil {
 		return nil, nil
@@ -156,7 +156,7 @@ func (h *histories) complete(
 
 // stored follows feedback or rows that the store has just taken, which saves reading all rows
 // again. own is the store's schema, and before its revision without them.
-func (h *histories) stored(table *store.Store, own *data.Schema, taken store.Taken, before uint64) {
+func (h *histories) stored(table *store.Store, own *schemas.Schema, taken store.Taken, before uint64) {
 	if h == nil || own.Name != h.schema.Name {
 		return
 	}

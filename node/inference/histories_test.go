@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
@@ -39,7 +40,7 @@ func shopOf(t testing.TB, length int, items ...string) *Server {
 	m := &model.Model{Name: "toy", Variant: "float32", Schema: schema}
 	m.Network, err = spec.Compile()
 	check(err)
-	m.Statistics, err = data.NewStatistics(schema, []int64{5})
+	m.Statistics, err = schemas.NewStatistics(schema, []int64{5})
 	check(err)
 	var x, y []float32
 	for i := range items {
@@ -122,7 +123,7 @@ func TestFeedbackReadsNoRowsAgain(t *testing.T) {
 		})
 	}
 	buyers.Wait()
-	items, _ := before.Complete(data.Row{7, 0, 0, 0}, 0)
+	items, _ := before.Complete(schemas.Row{7, 0, 0, 0}, 0)
 	if len(items) != 40 || !s.models()["other"].histories.fresh() {
 		t.Errorf("%d of 40 items were added, or not to both models", len(items))
 	}

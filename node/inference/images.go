@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/imagefile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -26,13 +26,13 @@ type imageRoom struct {
 func newImageRoom(bytes int64) imageRoom { return imageRoom{bytes, semaphore.NewWeighted(bytes)} }
 
 // reserve waits for the memory that the images among the inputs need, as pixels, rows and features.
-func (r imageRoom) reserve(s *data.Schema, in inputs) (release func(), err error) {
+func (r imageRoom) reserve(s *schemas.Schema, in inputs) (release func(), err error) {
 	name := s.ImageInput()
 	at := slices.IndexFunc(in.tensors, func(t Tensor) bool { return name != "" && t.Name == name })
 	if at < 0 {
 		return func() {}, nil
 	}
-	var v data.Values
+	var v schemas.Values
 	if err := in.values(at, &v); err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (r imageRoom) reserve(s *data.Schema, in inputs) (release func(), err error
 }
 
 // largestImage returns the most memory that decoding one of the images takes. It must fit the room.
-func largestImage(v *data.Values, to imagefile.Size, room int64) (most int64, err error) {
+func largestImage(v *schemas.Values, to imagefile.Size, room int64) (most int64, err error) {
 	for k := range v.Len() {
 		text, ok := "", v.Texts != nil
 		if ok {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
@@ -23,11 +23,11 @@ import (
 
 // imageServer serves a linear model of images, and has a table for them.
 func imageServer(t *testing.T, side int) (*Server, *model.Model) {
-	schema := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{side, side, 3},
-		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	schema := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{side, side, 3},
+		Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
 	schema.Complete()
-	sums := data.Collect(schema, []data.Row{make(data.Row, schema.Values())})
-	stats, err := data.NewStatistics(schema, sums)
+	sums := schemas.Collect(schema, []schemas.Row{make(schemas.Row, schema.Values())})
+	stats, err := schemas.NewStatistics(schema, sums)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestBadImagesInRequests(t *testing.T) {
 func TestRememberedImagesAreBoundedInBytes(t *testing.T) {
 	_, m := imageServer(t, 224)
 	for room, most := range map[int64]int{0: recentImages, 2 << 20: 2 << 20} {
-		recent, rows := newRecentPredictions(), []data.Row{make(data.Row, m.Schema.Values())}
+		recent, rows := newRecentPredictions(), []schemas.Row{make(schemas.Row, m.Schema.Values())}
 		recent.room = room
 		fit := most / (8 * len(rows[0]))
 		for i := range fit + 20 {

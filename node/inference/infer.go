@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 )
 
 // inferRequest is a prediction request over HTTP or gRPC.
@@ -27,7 +27,7 @@ type inferRequest struct {
 	// recommender offers, and which; answer: shared passes over a personal model
 	Parameters any `json:"parameters,omitempty"`
 
-	packed []data.Values // binary data of the inputs; nil if there is none
+	packed []schemas.Values // binary data of the inputs; nil if there is none
 }
 
 // wantedOutput is an output that the request asks for.
@@ -211,17 +211,17 @@ func (m *release) checkVersion(version string) error {
 // inputs are tensors and their binary data.
 type inputs struct {
 	tensors []Tensor
-	packed  []data.Values // one for each tensor, or nil
-	reading *tableReading // nil for the schema's own
+	packed  []schemas.Values // one for each tensor, or nil
+	reading *tableReading    // nil for the schema's own
 }
 
 // values returns the data of a tensor.
-func (in *inputs) values(i int, into *data.Values) (err error) {
+func (in *inputs) values(i int, into *schemas.Values) (err error) {
 	if in.packed != nil && in.packed[i].Len() > 0 {
 		*into = in.packed[i]
 		return nil
 	}
-	*into = data.Values{}
+	*into = schemas.Values{}
 	into.Mixed, err = in.tensors[i].values()
 	return err
 }
@@ -230,7 +230,7 @@ func (in *inputs) values(i int, into *data.Values) (err error) {
 // one tensor "features", for which rows is nil. Both results are in scratch memory.
 func (r *release) features(
 	in inputs, now time.Time, odd *predictor.Warnings, space *scratch,
-) (x []float32, rows []data.Row, n int, err error) {
+) (x []float32, rows []schemas.Row, n int, err error) {
 	m := r.model
 	space.has, space.read = nil, nil
 	if isMatrix(m, in.tensors) {
@@ -257,12 +257,12 @@ func (r *release) features(
 
 // rows converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
-func (r *release) rows(in inputs, odd *predictor.Warnings, space *scratch) ([]data.Row, error) {
+func (r *release) rows(in inputs, odd *predictor.Warnings, space *scratch) ([]schemas.Row, error) {
 	return readRows(r.model.Schema, in, r.answers.Unseen(odd), space)
 }
 
 // readRows is release.rows for any schema.
-func readRows(s *data.Schema, in inputs, tell data.Unseen, space *scratch) ([]data.Row, error) {
+func readRows(s *schemas.Schema, in inputs, tell schemas.Unseen, space *scratch) ([]schemas.Row, error) {
 	if len(in.tensors) == 0 {
 		return nil, errors.New("inputs: none given")
 	}
@@ -290,7 +290,7 @@ func readRows(s *data.Schema, in inputs, tell data.Unseen, space *scratch) ([]da
 			return nil, err
 		}
 	}
-	return in.reading.apply(s).ReadInputs(n, func(yield func(string, *data.Values) bool) {
+	return in.reading.apply(s).ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
 		for i := range columns {
 			if !yield(in.tensors[i].Name, &columns[i]) {
 				return

@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 )
 
 // keepDigits decodes the data of a request or of feedback again if integers may have been rounded.
@@ -68,27 +68,27 @@ func keepDigitsOfItems(body []byte, parameters any) (err error) {
 }
 
 // integers returns len(x) integers as numbers in x, or as JSON values if one is too large for that.
-func integers[T int64 | uint64](x []float64, at func(i int) T) data.Values {
+func integers[T int64 | uint64](x []float64, at func(i int) T) schemas.Values {
 	for i := range x {
 		x[i] = float64(at(i))
 	}
 	if !slices.ContainsFunc(x, jsonvalue.Large) || len(x) > maxRows { // too many are refused later
-		return data.Values{Numbers: x}
+		return schemas.Values{Numbers: x}
 	}
 	mixed := make([]any, len(x))
 	for i := range x {
 		mixed[i] = jsonvalue.Number(fmt.Sprint(at(i)))
 	}
-	return data.Values{Mixed: mixed}
+	return schemas.Values{Mixed: mixed}
 }
 
 // integerContents is integers for the contents of a gRPC tensor.
-func integerContents[T int64 | uint64](all []T) data.Values {
+func integerContents[T int64 | uint64](all []T) schemas.Values {
 	return integers(make([]float64, len(all)), func(i int) T { return all[i] })
 }
 
 // checkDigits refuses ids and categories that are too large for a tensor of short floats.
-func (t *Tensor) checkDigits(s *data.Schema, v *data.Values) error {
+func (t *Tensor) checkDigits(s *schemas.Schema, v *schemas.Values) error {
 	var limit float64
 	switch t.Datatype {
 	case "FP32":
@@ -99,8 +99,8 @@ func (t *Tensor) checkDigits(s *data.Schema, v *data.Values) error {
 		return nil
 	}
 	large := func(x float64) bool { return math.Abs(x) >= limit }
-	names := func(c data.Column) bool {
-		return c.Name == t.Name && c.Kind != data.Numeric && c.Kind != data.Time
+	names := func(c schemas.Column) bool {
+		return c.Name == t.Name && c.Kind != schemas.Numeric && c.Kind != schemas.Time
 	}
 	if slices.ContainsFunc(v.Numbers, large) && slices.ContainsFunc(s.Columns, names) {
 		return fmt.Errorf("input %s: it may have lost digits as %s; send INT64 or BYTES",

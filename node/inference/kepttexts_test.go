@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/texttest"
 )
@@ -14,7 +14,7 @@ import (
 func TestFeedbackStoresTextsAsItsTableSays(t *testing.T) {
 	e := texttest.NewEncoders(t)
 	hashed, kept := texttest.Schema(t, texttest.Hashes), texttest.Schema(t, `"encoder":"other"`)
-	for name, c := range map[string]struct{ release, table *data.Schema }{
+	for name, c := range map[string]struct{ release, table *schemas.Schema }{
 		"encoder, texts": {e.Schema, kept}, "hashes, texts": {hashed, kept},
 		"encoder, hashes": {e.Schema, hashed},
 	} {

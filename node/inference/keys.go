@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // errNoKey refuses rows that Deps.NeedKeys does not allow. A file can be tested for overlap with
@@ -16,7 +16,7 @@ const noKeyCure = "add a column such as {name: id, key: true} with choir data sc
 	"send it with each row and prediction; if no row ever comes twice, set policy.keyless: allow"
 
 // checkKeyed refuses a table without a key, if rows need one.
-func (d *Deps) checkKeyed(own *data.Schema) error {
+func (d *Deps) checkKeyed(own *schemas.Schema) error {
 	if d.NeedKeys && own != nil && !own.Keyed() {
 		return fmt.Errorf("table %s has no key: %w", own.Name, errNoKey)
 	}
@@ -25,14 +25,14 @@ func (d *Deps) checkKeyed(own *data.Schema) error {
 
 // checkKeys refuses feedback whose rows lack a key, if they need one. One event may have had
 // several predictions, so their ids do not do.
-func (d *Deps) checkKeys(own *data.Schema, outcomes []outcome) error {
+func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 	if !d.NeedKeys {
 		return nil
 	}
 	if err := d.checkKeyed(own); err != nil {
 		return fmt.Errorf("%w; %s", err, noKeyCure)
 	}
-	keys := data.NewKeys(own)
+	keys := schemas.NewKeys(own)
 	for _, o := range outcomes {
 		if _, ok := keys.Of(o.Rows[0]); !ok {
 			return fmt.Errorf("row %d of the prediction has no key: %w; add the inputs %q to "+

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -19,21 +20,21 @@ import (
 // texts makes class i likely.
 func questions(t testing.TB, limits model.Thresholds) *model.Model {
 	t.Helper()
-	schema, err := data.ParseSchema([]byte(`{"name":"questions","unit":"question","label":"intent","columns":[` +
+	schema, err := schemas.ParseSchema([]byte(`{"name":"questions","unit":"question","label":"intent","columns":[` +
 		`{"name":"question","kind":"text","length":4,"buckets":4096,"words":1},` +
 		`{"name":"intent","kind":"category","categories":["card","loan","transfer"]}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var rows []data.Row
+	var rows []schemas.Row
 	csv := strings.NewReader("question,intent\ncard,card\nloan,loan\ntransfer,transfer\n")
-	if err := data.ReadCSV(csv, "questions.csv", schema, func(_ int, row data.Row) error {
+	if err := data.ReadCSV(csv, "questions.csv", schema, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
 	}); err != nil {
 		t.Fatal(err)
 	}
-	stats, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -27,7 +28,7 @@ func purchaseModel(t testing.TB) (m *model.Model, body []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stats, err := data.NewStatistics(schema, data.Collect(schema, rows[:1000]))
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows[:1000]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func purchaseModel(t testing.TB) (m *model.Model, body []byte) {
 }
 
 // inputsOf returns a request for one row, with an input for each column.
-func inputsOf(schema *data.Schema, row data.Row) []byte {
+func inputsOf(schema *schemas.Schema, row schemas.Row) []byte {
 	b := []byte(`{"inputs":[`)
 	for i, c := range schema.Columns {
 		if c.Name == schema.Label {
@@ -52,9 +53,9 @@ func inputsOf(schema *data.Schema, row data.Row) []byte {
 		}
 		kind, value := "FP64", fmt.Sprint(row[i])
 		switch c.Kind {
-		case data.Category:
+		case schemas.Category:
 			kind, value = "BYTES", fmt.Sprintf("%q", c.Categories[int(row[i])])
-		case data.Boolean:
+		case schemas.Boolean:
 			kind, value = "BOOL", fmt.Sprint(row[i] == 1)
 		}
 		b = fmt.Appendf(b, `{"name":%q,"datatype":%q,"shape":[1],"data":[%s]}`, c.Name, kind, value)

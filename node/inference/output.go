@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -175,7 +175,7 @@ func (o *output) pack(b []byte) []byte {
 
 // labels returns the values of the label that several probabilities belong to, in their order.
 func (m *release) labels() []string {
-	if label := m.model.Schema.LabelColumn(); label.Kind == data.Category {
+	if label := m.model.Schema.LabelColumn(); label.Kind == schemas.Category {
 		return label.Categories
 	}
 	return nil

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 )
 
 // The parameter answer of a reply says which model has answered. That of a request can ask for the
@@ -20,7 +20,7 @@ const (
 // adjustment returns what makes the answer to a request personal, or nil. rows is nil if the
 // request has features, which a personal model cannot read.
 func (s *Server) adjustment(
-	reply *inferReply, req *inferRequest, rows []data.Row,
+	reply *inferReply, req *inferRequest, rows []schemas.Row,
 ) (func(outputs []float32), error) {
 	switch asked := parameter(req.Parameters, answerParameter); asked {
 	case nil, personalAnswer:

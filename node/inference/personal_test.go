@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -16,8 +16,8 @@ func TestPersonalAnswers(t *testing.T) {
 	m.Alert = .99
 	_, id := nodetest.Encode(t, m)
 	s.Swap(m, 1, id)
-	s.deps.Personal = func(*model.Model) func([]data.Row, []float32) {
-		return func(rows []data.Row, outputs []float32) { outputs[0] += float32(rows[0][0]) }
+	s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) {
+		return func(rows []schemas.Row, outputs []float32) { outputs[0] += float32(rows[0][0]) }
 	}
 	var reply struct {
 		Parameters map[string]string

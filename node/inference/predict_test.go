@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/node/internal/nodetest"
 )
@@ -103,7 +103,7 @@ func visitModel(t *testing.T, label string, head model.Head) *model.Model {
 			t.Fatal(err)
 		}
 	}
-	schema, err := data.ParseSchema([]byte(`{"name":"visits","unit":"visit","label":"y","columns":[
+	schema, err := schemas.ParseSchema([]byte(`{"name":"visits","unit":"visit","label":"y","columns":[
 		{"name":"pages","kind":"numeric","max":100,"required":true},
 		{"name":"city","kind":"category","categories":["Ulm","Köln"]},
 		{"name":"shop","kind":"category","categories":["1234567890123456789","1234567890123456790"]},
@@ -114,8 +114,8 @@ func visitModel(t *testing.T, label string, head model.Head) *model.Model {
 		{"name":"y",` + label + `}]}`))
 	check(err)
 	m := &model.Model{Name: "visits", Variant: "float32", Schema: schema}
-	m.Statistics, err = data.NewStatistics(schema, data.Collect(schema,
-		[]data.Row{{2, 0, 0, 1, 0, 0, 0, 0}, {20, 1, 1, 2, 1, 0, 1, 1}}))
+	m.Statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema,
+		[]schemas.Row{{2, 0, 0, 1, 0, 0, 0, 0}, {20, 1, 1, 2, 1, 0, 1, 1}}))
 	check(err)
 	spec, err := head.Spec(model.DefaultArchitecture(schema), schema.Input(), schema.Classes(),
 		schema.Tables()...)

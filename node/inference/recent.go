@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Feedback is possible for this many predicted rows, and for this long.
@@ -22,9 +22,9 @@ const (
 // prediction is one remembered request.
 type prediction struct {
 	id     [16]byte
-	model  *model.Model // the outline of its release
-	rows   []data.Row   // nil if the request had a tensor "features", which has no columns
-	count  int          // number of rows
+	model  *model.Model  // the outline of its release
+	rows   []schemas.Row // nil if the request had a tensor "features", which has no columns
+	count  int           // number of rows
 	at     time.Time
 	resent bool // it was forgotten, and its rows came with feedback
 	// if resent: for each row, whether it came without a time
@@ -32,9 +32,9 @@ type prediction struct {
 	// the time of some row named no zone
 	zoneless bool
 
-	wider     *data.Schema // nil unless readWider read the inputs again
-	widerRows []data.Row
-	sent      data.Row // see packSent
+	wider     *schemas.Schema // nil unless readWider read the inputs again
+	widerRows []schemas.Row
+	sent      schemas.Row // see packSent
 }
 
 // recentPredictions remembers the latest predictions in memory; a restart forgets them. Its entries
@@ -61,7 +61,7 @@ type recentPredictions struct {
 // knownModel is a model and its number of remembered predictions.
 type knownModel struct {
 	model *model.Model
-	wider *data.Schema // if set, a prediction's wider rows follow its rows
+	wider *schemas.Schema // if set, a prediction's wider rows follow its rows
 	live  int
 }
 
@@ -139,7 +139,7 @@ func (m *recentPredictions) known(p *prediction) uint32 {
 }
 
 // keep copies rows to the newest block or to a new one.
-func (m *recentPredictions) keep(rows []data.Row) (number, offset uint32) {
+func (m *recentPredictions) keep(rows []schemas.Row) (number, offset uint32) {
 	need := 0
 	for _, row := range rows {
 		need += len(row)
@@ -206,7 +206,7 @@ func (k knownModel) hasWideRows() bool {
 	if k.model == nil || k.model.Schema == nil {
 		return false
 	}
-	keepsText := func(c data.Column) bool { return c.KeepsText() }
+	keepsText := func(c schemas.Column) bool { return c.KeepsText() }
 	if slices.ContainsFunc(cmp.Or(k.wider, k.model.Schema).Columns, keepsText) {
 		return true
 	}
@@ -248,7 +248,7 @@ func (m *recentPredictions) find(id [16]byte, now time.Time) *prediction {
 	if r.width == 0 {
 		return p
 	}
-	values := data.Row(slices.Clone(m.values(&r))) // the block may be reused
+	values := schemas.Row(slices.Clone(m.values(&r))) // the block may be reused
 	p.sent = slices.Clone(m.sentBy(&r))
 	own := p.count * int(r.width)
 	p.rows = slices.Collect(slices.Chunk(values[:own], int(r.width)))

@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // The server remembers the latest 100,000 rows for 24 hours, and its memory does not grow beyond
@@ -18,7 +18,7 @@ func TestOldPredictionsAreForgotten(t *testing.T) {
 		m := newRecentPredictions()
 		id := func(i int) (id [16]byte) { copy(id[:], fmt.Sprint(i)); return id }
 		for i := range 3 * recentRows / 2 {
-			m.remember(&prediction{id: id(i), count: 1, rows: []data.Row{nil}, at: time.Now()})
+			m.remember(&prediction{id: id(i), count: 1, rows: []schemas.Row{nil}, at: time.Now()})
 		}
 		if m.find(id(recentRows/2-1), time.Now()) != nil || m.find(id(recentRows/2), time.Now()) == nil {
 			t.Error("not the latest 100,000 are remembered")
@@ -48,9 +48,9 @@ func TestRecentPredictionsKeepTheirRows(t *testing.T) {
 	tier.Long.Require(t)
 	m, now := newRecentPredictions(), time.Unix(1, 0)
 	models := []*model.Model{{Name: "a"}, {Name: "b"}, {Name: "c"}}
-	rows := func(i int) (out []data.Row) {
+	rows := func(i int) (out []schemas.Row) {
 		for k := range i%4 + 1 {
-			out = append(out, data.Row{float64(i), float64(k), float64(i * k)}[:2+i%2])
+			out = append(out, schemas.Row{float64(i), float64(k), float64(i * k)}[:2+i%2])
 		}
 		return out
 	}
@@ -83,7 +83,7 @@ func TestRecentPredictionsStayWithinTheirRoom(t *testing.T) {
 	m.room = 1 << 20
 	for i := range 5000 {
 		m.remember(&prediction{id: [16]byte{byte(i), byte(i >> 8)}, count: 1,
-			rows: []data.Row{make(data.Row, 100)}, at: now})
+			rows: []schemas.Row{make(schemas.Row, 100)}, at: now})
 	}
 	if bytes := 800 * m.rows; bytes > 1<<20 || bytes < 1<<19 {
 		t.Errorf("%d bytes of rows in a megabyte", bytes)

@@ -3,8 +3,8 @@ package inference
 import (
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -16,7 +16,7 @@ type Replies map[string]string
 func (s *Server) warnOfReplies() {
 	var known []string
 	for _, m := range s.models() {
-		if label := m.model.Schema.LabelColumn(); label.Kind == data.Category {
+		if label := m.model.Schema.LabelColumn(); label.Kind == schemas.Category {
 			known = append(known, label.Categories...)
 		}
 	}

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -111,7 +111,7 @@ func costOf(m *model.Model) batchCost {
 		widest = max(widest, values)
 	}
 	output := int64(48) // a logit, a probability, and its text in a growing reply
-	if m.Schema.LabelColumn().Kind == data.ID {
+	if m.Schema.LabelColumn().Kind == schemas.ID {
 		output = 4 // the reply has only the best items
 	}
 	copies := int64(2) // of a row: as it is read, and as it is remembered
@@ -145,7 +145,7 @@ func (s *Server) reserveBatch(m *release, in inputs) (done func(), _ error) {
 	if s.batches.free == nil || len(in.tensors) == 0 {
 		return func() {}, nil
 	}
-	var first data.Values
+	var first schemas.Values
 	if err := in.values(0, &first); err != nil {
 		return nil, failed(failedInputs, err)
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // openAPI describes every route below.
@@ -174,10 +174,10 @@ const platform = "choir_mlp"
 
 // datatypes are the protocol's datatypes by kind of column. A sequence is a text of ids separated
 // by spaces.
-var datatypes = map[data.Kind]string{
-	data.Numeric: "FP64", data.Category: "BYTES", data.Boolean: "BOOL",
-	data.ID: "INT64", data.Text: "BYTES", data.Sequence: "BYTES", data.Time: "FP64",
-	data.Key: "BYTES", data.Image: "BYTES",
+var datatypes = map[schemas.Kind]string{
+	schemas.Numeric: "FP64", schemas.Category: "BYTES", schemas.Boolean: "BOOL",
+	schemas.ID: "INT64", schemas.Text: "BYTES", schemas.Sequence: "BYTES", schemas.Time: "FP64",
+	schemas.Key: "BYTES", schemas.Image: "BYTES",
 }
 
 // inputs returns the model's inputs, one for each column. Together they make a valid request. If
@@ -185,13 +185,13 @@ var datatypes = map[data.Kind]string{
 // 2026-03-04T20:15:00+01:00, because seconds have no time zone. Seconds are accepted, too.
 func (m *release) inputs() (inputs []Tensor) {
 	columns := m.model.Schema.Columns
-	parts := slices.ContainsFunc(columns, func(c data.Column) bool { return c.Part != "" })
+	parts := slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
 	for _, c := range columns {
 		if c.Name == m.model.Schema.Label {
 			continue
 		}
 		in := Tensor{Name: c.Name, Datatype: datatypes[c.Kind], Shape: []int{-1}}
-		if parts && c.Kind == data.Time || c.Hashed || len(c.Categories) > 0 { // ids may be texts
+		if parts && c.Kind == schemas.Time || c.Hashed || len(c.Categories) > 0 { // ids may be texts
 			in.Datatype = "BYTES"
 		}
 		inputs = append(inputs, in)
@@ -224,7 +224,7 @@ func (s *Server) properties(m *release) map[string]string {
 	names, _ = json.Marshal(s.ignored(m))
 	p["ignored"] = string(names)
 	for _, c := range m.model.Schema.Columns {
-		if c.Kind == data.Time {
+		if c.Kind == schemas.Time {
 			p["time"] = c.Name
 		}
 	}

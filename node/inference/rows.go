@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
@@ -71,7 +72,7 @@ func (d *Deps) named(name string) (*store.Store, error) {
 		}
 		return d.Store, nil
 	}
-	table, err := d.Tables.For(&data.Schema{Name: name})
+	table, err := d.Tables.For(&schemas.Schema{Name: name})
 	if err != nil && !errors.Is(err, store.ErrNoTable) {
 		err = errkind.Of(err, store.ErrNotStored)
 	}
@@ -157,14 +158,14 @@ var rowRefusals = []struct {
 	{validate.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
 	{data.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
 	{data.ErrDecimalComma, 0, "add ?numbers=1249,5"},
-	{data.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
+	{schemas.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
 	{data.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
 	{data.ErrLabelWords, 0, "name the label's word for an unknown outcome, such as " +
 		"?missing=open, or its word for true, such as ?positive=ja"},
 	{data.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
 	{data.ErrUnknownColumn, 0, "if it is another name of a column, give that column aliases; " +
 		"otherwise list it under ignore in the schema"},
-	{data.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
+	{schemas.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
 	{store.ErrNotImported, 0,
 		"correct the batch, or let the schema grow with choir data schema FILE; CSV needs its header"},
 }

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -41,7 +41,7 @@ func BenchmarkRowsByHTTP(b *testing.B) {
 type feed struct {
 	b                     *testing.B
 	s                     *Server
-	schema                *data.Schema
+	schema                *schemas.Schema
 	address, model, asked string
 	rng                   *rand.Rand
 	made                  int
@@ -93,14 +93,14 @@ func (f *feed) batch() (b []byte) {
 		b = append(b, '{')
 		for _, c := range f.schema.Columns {
 			switch {
-			case c.Kind == data.Sequence:
-			case c.Kind == data.Key, c.Kind == data.Time:
+			case c.Kind == schemas.Sequence:
+			case c.Kind == schemas.Key, c.Kind == schemas.Time:
 				b = fmt.Appendf(b, "%q:%d,", c.Name, 1_700_000_000+f.made)
 			case len(c.Categories) > 0:
 				b = fmt.Appendf(b, "%q:%q,", c.Name, c.Categories[f.rng.IntN(len(c.Categories))])
-			case c.Kind == data.Boolean:
+			case c.Kind == schemas.Boolean:
 				b = fmt.Appendf(b, "%q:%v,", c.Name, f.rng.IntN(2) == 0)
-			case c.Kind == data.ID:
+			case c.Kind == schemas.ID:
 				b = fmt.Appendf(b, "%q:%d,", c.Name, 1+f.rng.IntN(50_000))
 			default:
 				b = fmt.Appendf(b, "%q:%.2f,", c.Name, c.Min+f.rng.Float64()*(c.Max-c.Min)*.9)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -26,7 +26,7 @@ func wantRows(t *testing.T, s *Server, path, key, body string, code int, text st
 }
 
 // withTables gives a server tables in place of its store.
-func withTables(t testing.TB, s *Server, dir string, schemas ...*data.Schema) {
+func withTables(t testing.TB, s *Server, dir string, schemas ...*schemas.Schema) {
 	t.Helper()
 	s.deps.Store, s.deps.Tables = nil, storetest.Tables(t, dir)
 	s.token = "0123456789abcdef0123456789abcdef"
@@ -37,10 +37,10 @@ func withTables(t testing.TB, s *Server, dir string, schemas ...*data.Schema) {
 	}
 }
 
-func withKey(schema *data.Schema) *data.Schema {
+func withKey(schema *schemas.Schema) *schemas.Schema {
 	keyed := *schema
 	keyed.Columns = append(keyed.Columns[:len(keyed.Columns):len(keyed.Columns)],
-		data.Column{Name: "id", Kind: data.Key, Key: true})
+		schemas.Column{Name: "id", Kind: schemas.Key, Key: true})
 	return &keyed
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/textencoder/vectors"
@@ -38,16 +39,16 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 
 // personalModel returns a release's personal model, if it has one, and an id for it. The id is a
 // hash of some answers, so it outlasts a restart, and changes when the model is trained again.
-func (s *Server) personalModel(m *release) (adjust func([]data.Row, []float32), id string) {
+func (s *Server) personalModel(m *release) (adjust func([]schemas.Row, []float32), id string) {
 	if s.deps.Personal == nil {
 		return nil, ""
 	}
 	if adjust = s.deps.Personal(m.model); adjust == nil {
 		return nil, ""
 	}
-	var rows []data.Row
+	var rows []schemas.Row
 	for _, x := range []float64{math.NaN(), 0, 1} {
-		rows = append(rows, slices.Repeat(data.Row{x}, m.model.Schema.Values()))
+		rows = append(rows, slices.Repeat(schemas.Row{x}, m.model.Schema.Values()))
 	}
 	outputs := make([]float32, len(rows)*m.model.Network.Outputs())
 	adjust(rows, outputs)

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
@@ -27,7 +27,7 @@ func describedScoring(t *testing.T, s *Server) (about scoring.Model) {
 }
 
 // scores asks a model about rows. The answers are empty unless the code is 200.
-func scores(t *testing.T, s *Server, id string, rows ...data.Row) (scoring.Answers, int) {
+func scores(t *testing.T, s *Server, id string, rows ...schemas.Row) (scoring.Answers, int) {
 	t.Helper()
 	body := scoring.EncodeRequest(scoring.Question{Model: id, Items: 3}, rows)
 	w := ask(s.handler(), "POST", scoresPath, string(body), nil)
@@ -41,9 +41,9 @@ func scores(t *testing.T, s *Server, id string, rows ...data.Row) (scoring.Answe
 func TestScoredRowsLeaveNoTrace(t *testing.T) {
 	s, m := toyServer(t)
 	s.Measure(map[string]uint64{"toy": 7})
-	var rows []data.Row
+	var rows []schemas.Row
 	for i := range 150 { // more than two steps
-		rows = append(rows, data.Row{float64(i % 70), float64(i), float64(i % 3), math.NaN(), 0})
+		rows = append(rows, schemas.Row{float64(i % 70), float64(i), float64(i % 3), math.NaN(), 0})
 	}
 	a, code := scores(t, s, describedScoring(t, s).Shared, rows...)
 	if code != http.StatusOK || !slices.Equal(a.Outputs[0].Numbers, predicted(m, rows)) {
@@ -57,11 +57,11 @@ func TestScoredRowsLeaveNoTrace(t *testing.T) {
 func TestOneModelScoresAWholeFile(t *testing.T) {
 	s, _ := toyServer(t)
 	personal := func(step float32) {
-		s.deps.Personal = func(*model.Model) func([]data.Row, []float32) {
-			return func(_ []data.Row, outputs []float32) { outputs[0] += step }
+		s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) {
+			return func(_ []schemas.Row, outputs []float32) { outputs[0] += step }
 		}
 	}
-	row := data.Row{30, 100, 0, 1, 0}
+	row := schemas.Row{30, 100, 0, 1, 0}
 	personal(1)
 	about := describedScoring(t, s)
 	want := func(when string, shared, personal int) {
@@ -91,10 +91,10 @@ func TestOneModelScoresAWholeFile(t *testing.T) {
 
 func TestAPanicDoesNotBlockScoring(t *testing.T) {
 	s, _ := toyServer(t)
-	s.deps.Personal = func(*model.Model) func([]data.Row, []float32) { panic("a bug") }
+	s.deps.Personal = func(*model.Model) func([]schemas.Row, []float32) { panic("a bug") }
 	func() {
 		defer func() { _ = recover() }() // as net/http does
-		scores(t, s, "personal", data.Row{30, 100, 0, 1, 0})
+		scores(t, s, "personal", schemas.Row{30, 100, 0, 1, 0})
 		t.Error("no panic")
 	}()
 	if !s.scoring.TryLock() {
@@ -104,12 +104,12 @@ func TestAPanicDoesNotBlockScoring(t *testing.T) {
 
 func TestScoringRefusesRowsOutsideTheSchema(t *testing.T) {
 	s, m := toyServer(t)
-	good := data.Row{30, 100, 0, 1, 0}
-	for name, rows := range map[string][]data.Row{
+	good := schemas.Row{30, 100, 0, 1, 0}
+	for name, rows := range map[string][]schemas.Row{
 		"short":    {good[:4]},
 		"category": {{30, 100, 3, 1, 0}},
 		"infinite": {{30, math.Inf(1), 0, 1, 0}},
-		"many":     slices.Repeat([]data.Row{good}, scoring.BatchRows(m.Schema)+1),
+		"many":     slices.Repeat([]schemas.Row{good}, scoring.BatchRows(m.Schema)+1),
 	} {
 		if _, code := scores(t, s, s.models()["toy"].digest, rows...); code != http.StatusBadRequest {
 			t.Errorf("%s: code %d", name, code)

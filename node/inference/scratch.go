@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // scratch is reusable memory for a prediction. For large requests, allocating it would take as long
@@ -12,10 +12,10 @@ import (
 type scratch struct {
 	has     [][]int32 // for a recommender, all items of each row's owner
 	numbers []float64 // from binary data
-	columns []data.Values
-	rows    data.RowBuffer
-	read    []data.Row // the rows as the model reads them, with vectors for texts
-	x       []float32  // features
+	columns []schemas.Values
+	rows    schemas.RowBuffer
+	read    []schemas.Row // the rows as the model reads them, with vectors for texts
+	x       []float32     // features
 	logits  []float32
 }
 

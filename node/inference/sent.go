@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -30,7 +31,7 @@ const longestSent = 256
 // numbers beyond a range. columns are the values of the inputs. odd says that reading them has
 // warned, as it does of all but an open category.
 func replacedValues(
-	s *data.Schema, in inputs, columns []data.Values, rows []data.Row, odd bool,
+	s *schemas.Schema, in inputs, columns []schemas.Values, rows []schemas.Row, odd bool,
 ) (sent []sentValue) {
 	for k := range s.Columns {
 		c := &s.Columns[k]
@@ -46,7 +47,7 @@ func replacedValues(
 			if !mayBeReplaced(c, row[at]) {
 				continue
 			}
-			if v := valueAt(&columns[i], n, c.Kind == data.Sequence); v != nil && v != row[at] {
+			if v := valueAt(&columns[i], n, c.Kind == schemas.Sequence); v != nil && v != row[at] {
 				sent = append(sent, sentValue{n, c.Name, v})
 			}
 		}
@@ -55,18 +56,18 @@ func replacedValues(
 }
 
 // mayBeReplaced reports whether a column's first value in a row may stand for another one.
-func mayBeReplaced(c *data.Column, x float64) bool {
+func mayBeReplaced(c *schemas.Column, x float64) bool {
 	switch c.Kind {
-	case data.Numeric:
+	case schemas.Numeric:
 		return x == c.Min || x == c.Max
-	case data.Category, data.ID:
+	case schemas.Category, schemas.ID:
 		return math.IsNaN(x)
 	}
-	return c.Kind == data.Sequence
+	return c.Kind == schemas.Sequence
 }
 
 // valueAt returns value n of an input; nil if it is missing, or no table could take it.
-func valueAt(v *data.Values, n int, list bool) (value any) {
+func valueAt(v *schemas.Values, n int, list bool) (value any) {
 	switch {
 	case v.Mixed != nil:
 		value = v.Mixed[n]
@@ -87,7 +88,7 @@ func valueAt(v *data.Values, n int, list bool) (value any) {
 }
 
 // packSent returns values as numbers, in which remembered predictions keep them beside their rows.
-func packSent(sent []sentValue) (packed data.Row) {
+func packSent(sent []sentValue) (packed schemas.Row) {
 	if sent == nil {
 		return nil
 	}
@@ -103,7 +104,7 @@ func packSent(sent []sentValue) (packed data.Row) {
 }
 
 // unpackSent reads what packSent wrote.
-func unpackSent(packed data.Row) (sent []sentValue, err error) {
+func unpackSent(packed schemas.Row) (sent []sentValue, err error) {
 	if len(packed) == 0 {
 		return nil, nil
 	}
@@ -137,7 +138,7 @@ func newAsSent(g *data.Growth, p *prediction) (*asSent, error) {
 }
 
 // restore edits row n. The table has no use for a column that it lacks.
-func (a *asSent) restore(n int, row data.Row) error {
+func (a *asSent) restore(n int, row schemas.Row) error {
 	own := a.growth.Schema()
 	if !own.Grow {
 		return nil
@@ -154,11 +155,11 @@ func (a *asSent) restore(n int, row data.Row) error {
 }
 
 // onlyInRelease returns the values of row n that the release knows, and the table does not yet.
-func (a *asSent) onlyInRelease(n int, row data.Row) (lost []sentValue) {
+func (a *asSent) onlyInRelease(n int, row schemas.Row) (lost []sentValue) {
 	release, own := a.p.model.Schema, a.growth.Schema()
 	end := 0
 	for k := range release.Columns {
-		c, one := &release.Columns[k], data.Schema{Columns: release.Columns[k : k+1]}
+		c, one := &release.Columns[k], schemas.Schema{Columns: release.Columns[k : k+1]}
 		values := a.p.rows[n][end:][:one.Values()]
 		end += len(values)
 		if c.Of != "" || c.Name == release.Label || math.IsNaN(values[0]) || release.Image != nil {
@@ -166,10 +167,10 @@ func (a *asSent) onlyInRelease(n int, row data.Row) (lost []sentValue) {
 		}
 		switch from, to := own.Place(c.Name); {
 		case from == to:
-		case c.Kind == data.Sequence:
+		case c.Kind == schemas.Sequence:
 			lost = append(lost, sentValue{n, c.Name, idsIn(values)})
 		case !math.IsNaN(row[from]):
-		case c.Kind == data.Category:
+		case c.Kind == schemas.Category:
 			lost = append(lost, sentValue{n, c.Name, c.Categories[int(values[0])]})
 		case len(c.Categories) > 0:
 			lost = append(lost, sentValue{n, c.Name, c.Categories[int(values[0])-1]})
@@ -195,7 +196,7 @@ func idsIn(values []float64) any {
 }
 
 // withLabel is Schema.WithLabel for a table that may take a new class, or a wider range.
-func (a *asSent) withLabel(row data.Row, v any) (data.Row, error) {
+func (a *asSent) withLabel(row schemas.Row, v any) (schemas.Row, error) {
 	own := a.growth.Schema()
 	labelled, err := own.WithLabel(row, v)
 	if err == nil || !own.Grow || v == nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -17,7 +18,7 @@ import (
 )
 
 // growTable gives the server's table the toy schema with Grow, after an edit that may be nil.
-func growTable(t *testing.T, s *Server, edit func(*data.Schema)) {
+func growTable(t *testing.T, s *Server, edit func(*schemas.Schema)) {
 	t.Helper()
 	schema := nodetest.Schema(t)
 	schema.Grow = true
@@ -41,7 +42,7 @@ func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
 	coupon := strings.Replace(request, `"inputs":[`,
 		`"inputs":[{"name":"coupon","datatype":"FP32","shape":[2],"data":[70,2]},`, 1)
 	for name, c := range map[string]struct {
-		table         func(*data.Schema)
+		table         func(*schemas.Schema)
 		open          bool // the release's colour
 		request, want string
 	}{
@@ -49,11 +50,11 @@ func TestFeedbackGrowsTheTableByItsValuesAsSent(t *testing.T) {
 			"[red green blue Pink] [[140 100.5 3 1 1] [NaN 20 2 0 0]] <nil>"},
 		"an open release": {nil, true, strings.Replace(request, "140", "30", 1),
 			"[red green blue Pink] [[30 100.5 3 1 1] [NaN 20 2 0 0]] <nil>"},
-		"another draft": {func(s *data.Schema) {
+		"another draft": {func(s *schemas.Schema) {
 			s.Columns[1].Max, s.Columns[2].Categories = 50, []string{"pink"}
 		}, false, request, "[pink blue] [[140 100.5 0 1 1] [NaN 20 1 0 0]] <nil>"},
-		"a further column": {func(s *data.Schema) {
-			s.Columns = append(s.Columns, data.Column{Name: "coupon", Kind: data.Numeric, Max: 10})
+		"a further column": {func(s *schemas.Schema) {
+			s.Columns = append(s.Columns, schemas.Column{Name: "coupon", Kind: schemas.Numeric, Max: 10})
 		}, false, coupon, "[red green blue Pink] [[140 100.5 3 1 1 70] [NaN 20 2 0 0 2]] <nil>"},
 	} {
 		for _, remembered := range []bool{true, false} {
@@ -131,7 +132,7 @@ func TestFeedbackGrowsTheLabel(t *testing.T) {
 	income := nodetest.Schema(t)
 	income.Label, income.Grow = "income", true
 	sent := &asSent{growth: data.NewGrowth(income)}
-	if row, err := sent.withLabel(data.Row{1, 1, 0, 0, 0}, 3e6); err != nil || row[1] != 3e6 {
+	if row, err := sent.withLabel(schemas.Row{1, 1, 0, 0, 0}, 3e6); err != nil || row[1] != 3e6 {
 		t.Errorf("a label beyond the range: %v, %v", row, err)
 	}
 }
@@ -160,8 +161,8 @@ func TestPredictionOverGRPCKeepsItsValues(t *testing.T) {
 }
 
 func TestValuesAsSentHaveBoundedMemory(t *testing.T) {
-	m, p := newRecentPredictions(), prediction{rows: []data.Row{{1}}, count: 1}
-	p.model, p.sent = nodetest.Model(t, "toy", 1), make(data.Row, recentSent/8/4)
+	m, p := newRecentPredictions(), prediction{rows: []schemas.Row{{1}}, count: 1}
+	p.model, p.sent = nodetest.Model(t, "toy", 1), make(schemas.Row, recentSent/8/4)
 	for p.id[0] = range 6 {
 		m.remember(&p)
 	}

@@ -23,6 +23,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -71,7 +72,7 @@ type release struct {
 	answers   *predictor.Release
 	cost      batchCost
 	replies   Replies
-	encode    func(*data.Schema, []data.Row) (int, error) // Deps.Encode
+	encode    func(*schemas.Schema, []schemas.Row) (int, error) // Deps.Encode
 	histories *histories
 	known     []task.Tensor      // its outputs, without data
 	alerts    prometheus.Counter // rows whose answer was an alert

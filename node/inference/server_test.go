@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/nodetest"
 
@@ -71,7 +71,7 @@ func ask(
 const inferPath = "/v2/models/toy/infer"
 
 // predicted returns the model's predictions, computed without the server.
-func predicted(m *model.Model, rows []data.Row) []float64 {
+func predicted(m *model.Model, rows []schemas.Row) []float64 {
 	x, _ := m.Statistics.Matrix(rows)
 	logits := make([]float32, len(rows))
 	m.Predictor().Predict(x, logits)
@@ -97,7 +97,7 @@ func readReply(t testing.TB, w *httptest.ResponseRecorder) wireReply {
 // columns or one tensor.
 func TestInferAnswersWhatTheModelSays(t *testing.T) {
 	s, m := toyServer(t)
-	rows := []data.Row{{30, 100.5, 0, 1, 0}, {math.NaN(), 20, 2, 0, 0}}
+	rows := []schemas.Row{{30, 100.5, 0, 1, 0}, {math.NaN(), 20, 2, 0, 0}}
 	want := predicted(m, rows)
 	_, id := nodetest.Encode(t, m)
 	reply := readReply(t, ask(s.handler(), "POST", inferPath, nodetest.Request, nil))
@@ -252,12 +252,12 @@ func TestBadRequestsAreRefused(t *testing.T) {
 // the position of another one. Inputs by column are checked against the column.
 func TestInferRefusesIDsWithoutARow(t *testing.T) {
 	tier.Long.Require(t)
-	schema, err := data.ParseSchema([]byte(`{"name":"offers","columns":[{"name":"user","kind":"id","min":1,"max":3},` +
+	schema, err := schemas.ParseSchema([]byte(`{"name":"offers","columns":[{"name":"user","kind":"id","min":1,"max":3},` +
 		`{"name":"item","kind":"id","min":1,"max":2000000},{"name":"y","kind":"boolean"}],"label":"y","unit":"offer"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	stats, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{1, 2, 0}}))
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{1, 2, 0}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func TestInferRefusesIDsWithoutARow(t *testing.T) {
 		s.Swap(m, 1, [32]byte{})
 		reply := readReply(t,
 			ask(s.handler(), "POST", inferPath, tensorOf("FP32", "[2,2]", "[3,2000000,0,0]"), nil))
-		if want := predicted(m, []data.Row{{3, 2_000_000, 0}}); reply.Outputs[0].Data[0] != want[0] {
+		if want := predicted(m, []schemas.Row{{3, 2_000_000, 0}}); reply.Outputs[0].Data[0] != want[0] {
 			t.Errorf("%s: answered %v, want %v first", m.Variant, reply.Outputs[0].Data, want)
 		}
 		for body, want := range map[string]string{
@@ -512,7 +512,7 @@ func TestSwapUnderLoad(t *testing.T) {
 	}
 	// Many rows, so that most swaps fall into the middle of a request.
 	const many = 200
-	row := slices.Repeat([]data.Row{{30, 100.5, math.NaN(), math.NaN(), 0}}, many)
+	row := slices.Repeat([]schemas.Row{{30, 100.5, math.NaN(), math.NaN(), 0}}, many)
 	body := fmt.Sprintf(`{"inputs":[{"name":"age","datatype":"FP64","shape":[%d],"data":[30%s]},{"name":"income","datatype":"FP64","shape":[%d],"data":[100.5%s]}]}`,
 		many, strings.Repeat(",30", many-1), many, strings.Repeat(",100.5", many-1))
 	releases := make([]release, swaps+1)
@@ -676,7 +676,7 @@ func BenchmarkInfer(b *testing.B) {
 // BenchmarkPredict measures the model alone, for one row.
 func BenchmarkPredict(b *testing.B) {
 	_, m := toyServer(b)
-	x, _ := m.Statistics.Matrix([]data.Row{{30, 100.5, 0, 1, 0}})
+	x, _ := m.Statistics.Matrix([]schemas.Row{{30, 100.5, 0, 1, 0}})
 	p, logits := m.Predictor(), make([]float32, 1)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/telemetry/latency"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Serving says how the release in use of a model does. The numbers are sums since the node heard
@@ -112,7 +112,7 @@ func (v *servings) failed(r *release) {
 }
 
 // judged predicts rows again whose outcome is known by now, and counts how right that was.
-func (v *servings) judged(r *release, rows []data.Row) {
+func (v *servings) judged(r *release, rows []schemas.Row) {
 	wanted := false
 	v.count(r, func(*counted) { wanted = true })
 	if !wanted {

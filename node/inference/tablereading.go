@@ -4,8 +4,8 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/scoring"
-	"choir.example/model/data"
 )
 
 // On a node, the hour of a request must be the one that its row would get from an import. So the
@@ -18,11 +18,11 @@ type tableReading struct {
 	folds bool // whether case and blanks of categories do not matter
 
 	mu       sync.Mutex // guards the fields below
-	from, to *data.Schema
+	from, to *schemas.Schema
 }
 
 // apply returns a schema that reads as the table does.
-func (z *tableReading) apply(s *data.Schema) *data.Schema {
+func (z *tableReading) apply(s *schemas.Schema) *schemas.Schema {
 	if z == nil || s.Zone() == z.name && !z.folds {
 		return s
 	}
@@ -54,7 +54,7 @@ func (s *Server) readAsTable(m *release, in inputs) inputs {
 
 // withoutIgnored returns the inputs without those that only the table ignores. So a row of an export
 // is a valid request.
-func withoutIgnored(in inputs, table, release *data.Schema) inputs {
+func withoutIgnored(in inputs, table, release *schemas.Schema) inputs {
 	ignored := func(t Tensor) bool {
 		return slices.Contains(table.Ignore, t.Name) && !hasColumn(table, t.Name) &&
 			!hasColumn(release, t.Name)

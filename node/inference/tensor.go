@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // maxRows is the maximum number of rows in a request.
@@ -148,8 +148,8 @@ func isMatrix(m *model.Model, inputs []Tensor) bool {
 	return len(inputs) > 0 && inputs[0].Name == featuresInput && !hasColumn(m.Schema, featuresInput)
 }
 
-func hasColumn(s *data.Schema, name string) bool {
-	return slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Name == name })
+func hasColumn(s *schemas.Schema, name string) bool {
+	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })
 }
 
 // maxFeature bounds the values of the input "features". All ids are below it.
@@ -165,7 +165,7 @@ func matrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	if t.Datatype != "FP32" {
 		return nil, 0, fmt.Errorf("input features: datatype %q, want FP32", t.Datatype)
 	}
-	var v data.Values
+	var v schemas.Values
 	if err := in.values(0, &v); err != nil {
 		return nil, 0, err
 	}

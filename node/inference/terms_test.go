@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -16,7 +17,7 @@ import (
 	"choir.example/proto/inference"
 )
 
-func importText(t *testing.T, s *Server, schema *data.Schema, text string) {
+func importText(t *testing.T, s *Server, schema *schemas.Schema, text string) {
 	t.Helper()
 	if err := s.deps.Store.SetSchema(schema); err != nil {
 		t.Fatal(err)
@@ -47,7 +48,7 @@ func TestStoreOfAnotherVersionOfTheSchema(t *testing.T) {
 			own := (&data.Purchases{Items: items}).Schema(1)
 			own.LabelColumn().Categories = items
 			if c.name == "wider" {
-				own.Columns = slices.Insert(own.Columns, 0, data.Column{Name: "gift", Kind: data.Boolean})
+				own.Columns = slices.Insert(own.Columns, 0, schemas.Column{Name: "gift", Kind: schemas.Boolean})
 			}
 			importText(t, s, own, c.file)
 			wantItems(t, s, askCustomer+"}", `"c"`)
@@ -87,24 +88,24 @@ func TestLargeIDsKeepTheirDigits(t *testing.T) {
 	}
 	wantItems(t, s, input+"}", `"d"`)
 
-	read := func(datatype string, v data.Values) ([]data.Row, error) {
-		in := inputs{packed: []data.Values{v},
+	read := func(datatype string, v schemas.Values) ([]schemas.Row, error) {
+		in := inputs{packed: []schemas.Values{v},
 			tensors: []Tensor{{Name: "customer", Datatype: datatype, Shape: []int{1}}}}
 		return s.models()["toy"].rows(in, &predictor.Warnings{}, new(scratch))
 	}
-	want, _ := read("BYTES", data.Values{Texts: []string{fmt.Sprint(id)}})
+	want, _ := read("BYTES", schemas.Values{Texts: []string{fmt.Sprint(id)}})
 	for _, datatype := range []string{"INT64", "UINT64"} {
 		raw, _ := unpack(datatype, binary.LittleEndian.AppendUint64(nil, uint64(id)), new(scratch))
 		typed, _ := typedContents(datatype, &inference.InferTensorContents{
 			Int64Contents: []int64{id}, Uint64Contents: []uint64{uint64(id)}})
-		for _, v := range []data.Values{raw, typed} {
+		for _, v := range []schemas.Values{raw, typed} {
 			if got, err := read(datatype, v); err != nil || got[0][0] != want[0][0] {
 				t.Errorf("%s: %v, %v, want %v", datatype, got, err, want)
 			}
 		}
 	}
 	for datatype, bits := range map[string]int{"FP64": 53, "FP32": 24, "FP16": 11} {
-		_, err := read(datatype, data.Values{Numbers: []float64{math.Ldexp(1, bits)}})
+		_, err := read(datatype, schemas.Values{Numbers: []float64{math.Ldexp(1, bits)}})
 		nodetest.WantError(t, err, "may have lost digits")
 	}
 }

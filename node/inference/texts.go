@@ -6,15 +6,15 @@ import (
 	"io/fs"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // encoded returns rows as a release reads them: a copy with vectors in place of the texts, if its
 // schema has an encoder. The rows themselves keep their texts, for feedback. cut counts the texts
 // of which the encoder read only the beginning.
-func (r *release) encoded(rows []data.Row) (_ []data.Row, cut int, err error) {
+func (r *release) encoded(rows []schemas.Row) (_ []schemas.Row, cut int, err error) {
 	if !vectors.Needed(r.model.Schema) {
 		return rows, 0, nil
 	}
@@ -27,7 +27,7 @@ func (r *release) encoded(rows []data.Row) (_ []data.Row, cut int, err error) {
 }
 
 // putVectors replaces the texts in rows by their vectors.
-func (r *release) putVectors(rows []data.Row) (cut int, err error) {
+func (r *release) putVectors(rows []schemas.Row) (cut int, err error) {
 	if r.encode == nil {
 		return vectors.Set{}.Put(r.model.Schema, rows)
 	}

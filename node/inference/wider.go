@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 )
 
 // A release replaces values that it does not know. The store's schema may have grown to know them,
@@ -21,26 +21,26 @@ type widerSchema struct {
 	known map[string]bool // the release's columns
 
 	mu         sync.Mutex // guards the fields below
-	own, wider *data.Schema
+	own, wider *schemas.Schema
 }
 
 // of returns nil if the store knows no more than the release.
-func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
+func (w *widerSchema) of(release, own *schemas.Schema) *schemas.Schema {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.own == own {
 		return w.wider
 	}
 	w.own, w.wider = own, nil
-	if own == nil || !data.NewTerms(release, own).Related() {
+	if own == nil || !schemas.NewTerms(release, own).Related() {
 		return nil
 	}
 	wider := *release
 	wider.Columns = slices.Clone(release.Columns)
 	for _, c := range own.Columns {
-		i := slices.IndexFunc(release.Columns, func(old data.Column) bool { return old.Name == c.Name })
+		i := slices.IndexFunc(release.Columns, func(old schemas.Column) bool { return old.Name == c.Name })
 		if i < 0 {
-			if c.Kind == data.Key || c.Owner || c.By == "" && own.Image == nil {
+			if c.Kind == schemas.Key || c.Owner || c.By == "" && own.Image == nil {
 				c.Required = false
 				wider.Columns, w.wider = append(wider.Columns, c), &wider
 			}
@@ -56,7 +56,7 @@ func (w *widerSchema) of(release, own *data.Schema) *data.Schema {
 }
 
 // widerOf returns the wider schema of a release, nil if there is none.
-func (s *Server) widerOf(m *release) *data.Schema {
+func (s *Server) widerOf(m *release) *schemas.Schema {
 	table, _ := s.deps.table(m.model.Schema) // feedback reports the error
 	if table == nil {
 		return nil
@@ -136,12 +136,12 @@ func (s *Server) readWider(
 	return err
 }
 
-func hasPart(columns []data.Column) bool {
-	return slices.ContainsFunc(columns, func(c data.Column) bool { return c.Part != "" })
+func hasPart(columns []schemas.Column) bool {
+	return slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
 // keepsMoreTexts reports whether a wider schema keeps a text that the release only hashes.
-func keepsMoreTexts(wider, release *data.Schema) bool {
+func keepsMoreTexts(wider, release *schemas.Schema) bool {
 	for i := range release.Columns {
 		if wider.Columns[i].KeepsText() && !release.Columns[i].KeepsText() {
 			return true
@@ -151,7 +151,7 @@ func keepsMoreTexts(wider, release *data.Schema) bool {
 }
 
 // rowsForStore converts a prediction's rows to the store's schema; nil if that is unrelated.
-func (s *Server) rowsForStore(p *prediction, own *data.Schema) (rows []data.Row) {
+func (s *Server) rowsForStore(p *prediction, own *schemas.Schema) (rows []schemas.Row) {
 	m := s.models()[p.model.Name]
 	if m == nil {
 		m = new(release) // only its caches are used

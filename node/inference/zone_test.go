@@ -6,24 +6,25 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
 
-func hourSchema(zone string) *data.Schema {
-	s := &data.Schema{Name: "toy", Unit: "order", Label: "y", Columns: []data.Column{
-		{Name: "at", Kind: data.Time, Zone: zone}, {Name: "hour", Part: data.PartHour, Of: "at"},
-		{Name: "y", Kind: data.Boolean},
+func hourSchema(zone string) *schemas.Schema {
+	s := &schemas.Schema{Name: "toy", Unit: "order", Label: "y", Columns: []schemas.Column{
+		{Name: "at", Kind: schemas.Time, Zone: zone}, {Name: "hour", Part: schemas.PartHour, Of: "at"},
+		{Name: "y", Kind: schemas.Boolean},
 	}}
 	s.Complete()
 	return s
 }
 
-func hourModel(t *testing.T, schema *data.Schema) *model.Model {
+func hourModel(t *testing.T, schema *schemas.Schema) *model.Model {
 	t.Helper()
-	stats, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{0, 1, 1}, {0, 2, 0}}))
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{0, 1, 1}, {0, 2, 0}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func TestRequestsAndFeedbackTakeTheHourOfTheTable(t *testing.T) {
 		{"", "", 12}, {"Asia/Tokyo", "no table", 21},
 	} {
 		s, m := bareServer(t), hourModel(t, hourSchema(c.release))
-		var tables []*data.Schema
+		var tables []*schemas.Schema
 		if c.table != "no table" {
 			tables = append(tables, hourSchema(c.table))
 		}
@@ -53,7 +54,7 @@ func TestRequestsAndFeedbackTakeTheHourOfTheTable(t *testing.T) {
 		_, digest := nodetest.Encode(t, m)
 		s.Swap(m, 1, digest)
 		reply := readReply(t, ask(s.handler(), "POST", inferPath, "{"+inputs+"}", nil))
-		want := predicted(m, []data.Row{{0, c.hour, 0}})
+		want := predicted(m, []schemas.Row{{0, c.hour, 0}})
 		if got := reply.Outputs[0].Data; fmt.Sprintf("%.5f", got) != fmt.Sprintf("%.5f", want) {
 			t.Errorf("%+v: the answer is %v, want %v", c, got, want)
 		}

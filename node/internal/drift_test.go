@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/drift"
 	"choir.example/node/internal/nodetest"
 )
@@ -19,7 +19,7 @@ const (
 	returned
 )
 
-func shopSchema(t *testing.T) *data.Schema {
+func shopSchema(t *testing.T) *schemas.Schema {
 	return nodetest.ParseSchema(t, `{"name":"orders","unit":"row","label":"returned","columns":[
 		{"name":"amount","kind":"numeric","max":100000},
 		{"name":"paid","kind":"category","categories":["card","cash","wallet","voucher"]},
@@ -28,18 +28,18 @@ func shopSchema(t *testing.T) *data.Schema {
 }
 
 // driftOrders returns a day's rows. The weather follows the season, and each sixth day has a sale.
-func driftOrders(rng *rand.Rand, day, n int) (rows []data.Row) {
+func driftOrders(rng *rand.Rand, day, n int) (rows []schemas.Row) {
 	degrees := math.Round(10 + 10*math.Sin(float64(day)/58) + 3*rng.NormFloat64())
 	for range n {
-		rows = append(rows, data.Row{math.Round(math.Exp(3.5 + rng.NormFloat64())), float64(rng.IntN(3)),
+		rows = append(rows, schemas.Row{math.Round(math.Exp(3.5 + rng.NormFloat64())), float64(rng.IntN(3)),
 			degrees, float64(day % 6 / 5), float64(rng.IntN(5) / 4)})
 	}
 	return rows
 }
 
 // referenceOf returns that of a node with the first own rows of a federation.
-func referenceOf(t *testing.T, s *data.Schema, all []data.Row, own int) *drift.Reference {
-	stats, err := data.NewStatistics(s, data.Collect(s, all))
+func referenceOf(t *testing.T, s *schemas.Schema, all []schemas.Row, own int) *drift.Reference {
+	stats, err := schemas.NewStatistics(s, schemas.Collect(s, all))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func referenceOf(t *testing.T, s *data.Schema, all []data.Row, own int) *drift.R
 	return b.Reference()
 }
 
-func compare(r *drift.Reference, rows []data.Row, odd ...float64) []drift.Column {
+func compare(r *drift.Reference, rows []schemas.Row, odd ...float64) []drift.Column {
 	s := drift.Sample{Odd: append(odd, make([]float64, 5)...), Enough: true}
 	for _, row := range rows {
 		s.Values = append(s.Values, row...)
@@ -63,7 +63,7 @@ func compare(r *drift.Reference, rows []data.Row, odd ...float64) []drift.Column
 func TestSeasonsAndSalesAreNoDrift(t *testing.T) {
 	tier.Long.Require(t)
 	rng := rand.New(rand.NewPCG(1, 1))
-	var past []data.Row
+	var past []schemas.Row
 	for day := range 300 {
 		today := driftOrders(rng, day, 50+day%3*40)
 		if day >= 30 {
@@ -79,7 +79,7 @@ func TestSeasonsAndSalesAreNoDrift(t *testing.T) {
 
 func TestTheDaysOwnValuesAreNoDriftInAShuffledTable(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	var past []data.Row
+	var past []schemas.Row
 	for day := range 365 {
 		past = append(past, driftOrders(rng, day, 20)...)
 	}
@@ -96,7 +96,7 @@ func TestTheDaysOwnValuesAreNoDriftInAShuffledTable(t *testing.T) {
 
 func TestFaultsOfAColumnAreNamed(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	var past []data.Row
+	var past []schemas.Row
 	for day := range 100 {
 		past = append(past, driftOrders(rng, day, 100)...)
 	}
@@ -133,12 +133,12 @@ func TestFaultsOfAColumnAreNamed(t *testing.T) {
 
 // Of the values 0 to 99, those from 30 on are left: 30 % would have to move.
 func TestDriftIsTheShareThatWouldHaveToMove(t *testing.T) {
-	var past, today []data.Row
+	var past, today []schemas.Row
 	for i := range 1000 {
-		row := data.Row{float64(i * 37 % 100), float64(i % 2), 0, 0, 0}
+		row := schemas.Row{float64(i * 37 % 100), float64(i % 2), 0, 0, 0}
 		past = append(past, row)
 		if row[amount] >= 30 {
-			today = append(today, data.Row{row[amount], 0, 0, 0, 0})
+			today = append(today, schemas.Row{row[amount], 0, 0, 0, 0})
 		}
 	}
 	got := compare(referenceOf(t, shopSchema(t), past, len(past)), today)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
@@ -16,7 +17,6 @@ import (
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -40,7 +40,7 @@ func (s *shop) submitWithEncoder() {
 		func(_, _ uint64) {})
 	s.ok(err)
 
-	var columns data.Schema
+	var columns schemas.Schema
 	resolved := fmt.Sprintf(`, "digest": %q, "dim": %d`, vectors.Digest(file), encodertest.Dim)
 	s.ok(json.Unmarshal(fmt.Appendf(nil, asks, resolved), &columns))
 	columns.Complete()

@@ -19,7 +19,7 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -138,7 +138,7 @@ func (n *Node) use(f func(*node.Node) error) error {
 // of a schema file, as JSON. To set the same one again changes nothing.
 func (n *Node) SetSchema(schema string) error {
 	return n.use(func(inner *node.Node) error {
-		s := &data.Schema{}
+		s := &schemas.Schema{}
 		if err := decode(schema, s); err != nil {
 			return fmt.Errorf("schema: %w", err)
 		}

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/mobile"
 	choirv1 "choir.example/proto/choir/v1"
@@ -123,7 +123,7 @@ func (s *shop) open(config string) *mobile.Node {
 }
 
 func (s *shop) submit(name string, hidden, epochs int) {
-	var columns data.Schema
+	var columns schemas.Schema
 	s.ok(json.Unmarshal([]byte(schema), &columns))
 	columns.Complete()
 	spec := federation.Job(name, &columns, &fedavg.Settings{

@@ -5,18 +5,18 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // absences numbers the sets of columns that arriving rows do not have, because a replaced row keeps
 // its values there. A CSV file has one set; each JSON object may have its own. 0 is the empty set.
 type absences struct {
 	shape   *shape
-	schema  *data.Schema
+	schema  *schemas.Schema
 	numbers map[string]uint16
 	sets    [][][2]int // by number, from 1: start and width of each column in a row
 	name    []byte     // buffers
-	row     data.Row
+	row     schemas.Row
 }
 
 // mostAbsences bounds memory. The last set has all columns, and stands for any further one: such a
@@ -53,7 +53,7 @@ func (a *absences) number(columns []int) uint16 {
 }
 
 // without returns a stored row as it would arrive without a set. It is valid until the next call.
-func (a *absences) without(number uint16, stored data.Row) data.Row {
+func (a *absences) without(number uint16, stored schemas.Row) schemas.Row {
 	if number == 0 {
 		return stored
 	}
@@ -65,7 +65,7 @@ func (a *absences) without(number uint16, stored data.Row) data.Row {
 }
 
 // fill gives an arriving row the stored values of the columns that it does not have.
-func (a *absences) fill(number uint16, row, stored data.Row) {
+func (a *absences) fill(number uint16, row, stored schemas.Row) {
 	if number == 0 {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
@@ -102,7 +103,7 @@ func (f *importWriter) equalRows(
 		return nil, v, err
 	}
 	m := &matching{c: c, file: file, absent: absent, blocks: blocks, counts: everyRow,
-		skips:  func(column *data.Column) bool { return !filled[c.shape.columns[column.Name][0]] },
+		skips:  func(column *schemas.Column) bool { return !filled[c.shape.columns[column.Name][0]] },
 		trusts: func(overlap.Verdict) bool { return true }}
 	pairs, found := marks{}, 0
 	err = m.run(ctx, func(n, _ uint64) error {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -14,12 +15,12 @@ import (
 // visitTable returns a table that grows, with a time and these keys.
 func visitTable(t *testing.T, keys ...string) *Store {
 	t.Helper()
-	schema := &data.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true, Columns: []data.Column{
-		{Name: "id", Kind: data.Numeric, Max: 99}, {Name: "at", Kind: data.Time},
-		{Name: "hour", Part: data.PartHour, Of: "at"}, {Name: "y", Kind: data.Boolean}}}
+	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true, Columns: []schemas.Column{
+		{Name: "id", Kind: schemas.Numeric, Max: 99}, {Name: "at", Kind: schemas.Time},
+		{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "y", Kind: schemas.Boolean}}}
 	for _, key := range keys {
 		if key == "id" {
-			schema.Columns[0] = data.Column{Name: "id", Key: true}
+			schema.Columns[0] = schemas.Column{Name: "id", Key: true}
 		} else {
 			schema.Columns[1].Key = true
 		}
@@ -51,8 +52,8 @@ func wantVisit(t *testing.T, s *Store, how data.CSV, id int, at, want string) Im
 }
 
 var (
-	dayFirst   = data.CSV{Dates: data.DatesDayFirst}
-	monthFirst = data.CSV{Dates: data.DatesMonthFirst}
+	dayFirst   = data.CSV{Dates: schemas.DatesDayFirst}
+	monthFirst = data.CSV{Dates: schemas.DatesMonthFirst}
 )
 
 func TestOneOddFileDoesNotBecomeTheMemory(t *testing.T) {
@@ -63,7 +64,7 @@ func TestOneOddFileDoesNotBecomeTheMemory(t *testing.T) {
 		for range 2 {
 			wantVisit(t, s, data.CSV{}, 2, "04/14/2026", "2 Apr 14 00:00")
 		}
-		if _, err := visit(t, s, data.CSV{}, 3, "05/04/2026"); !errors.Is(err, data.ErrDates) {
+		if _, err := visit(t, s, data.CSV{}, 3, "05/04/2026"); !errors.Is(err, schemas.ErrDates) {
 			t.Errorf("a file that can be read both ways: %v", err)
 		}
 		wantVisit(t, s, dayFirst, 3, "05/04/2026", "3 Apr 5 00:00")
@@ -115,7 +116,7 @@ func TestAKnownFileWithHarmlessFlagsIsAlreadyImported(t *testing.T) {
 	_, err := s.Import(t.Context(), file(), Source{})
 	must(t, err)
 	gained := *s.Schema()
-	gained.Columns = append(gained.Columns[:4:4], data.Column{Name: "n", Kind: data.Numeric, Max: 9})
+	gained.Columns = append(gained.Columns[:4:4], schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 9})
 	must(t, s.SetSchema(&gained))
 	if done, err := s.Import(t.Context(), file(), Source{CSV: dayFirst}); err != nil || !done.Already {
 		t.Errorf("%v, %v", done, err)

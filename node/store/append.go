@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
@@ -32,10 +33,10 @@ type Appended struct {
 	Grown data.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
 
 	// the replaced rows as they were, and the replaced and added rows as they are
-	Before, After []data.Row `json:"-"`
+	Before, After []schemas.Row `json:"-"`
 	// the store's Revision before and after the batch
-	From, To uint64       `json:"-"`
-	Schema   *data.Schema `json:"-"` // of Before and After
+	From, To uint64          `json:"-"`
+	Schema   *schemas.Schema `json:"-"` // of Before and After
 }
 
 // ErrTokenReused says that Append had a token before, with other rows.
@@ -84,7 +85,7 @@ type arrivals struct {
 	shares Shares
 	growth *data.Growth // the rows fit its schema until they are admitted
 	digest string
-	rows   []data.Row
+	rows   []schemas.Row
 	lines  []int
 	absent [][]int // the columns that each row does not have
 
@@ -110,7 +111,7 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
 	b.growth = data.NewGrowth(schema)
 	b.Skipped, err = s.readRows(in, b.growth,
-		func(line int, row data.Row) error {
+		func(line int, row schemas.Row) error {
 			if len(b.rows) == most {
 				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, most)
 			}
@@ -256,8 +257,8 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 	u := c.newUpsert(b.src)
 	defer u.close()
 	u.onlyAdds = b.Already // later batches may have replaced its rows
-	u.row = func(n int) (data.Row, error) { return b.rows[n], nil }
-	u.replaced = func(before, after data.Row, wasHidden bool) {
+	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
+	u.replaced = func(before, after schemas.Row, wasHidden bool) {
 		b.After = append(b.After, after)
 		if !wasHidden {
 			b.Before = append(b.Before, before)

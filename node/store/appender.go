@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // appender adds rows to the end of an import, as a part of a change. It fills the import's last
@@ -92,7 +92,7 @@ func (c *change) newID() string {
 
 // add appends a copy of a row that fits the schema, and returns the place of its block. If
 // m.Arrived is 0 it is now; if m.FirstSeen is 0 it is the arrival.
-func (a *appender) add(row data.Row, m Meta) (place uint64, err error) {
+func (a *appender) add(row schemas.Row, m Meta) (place uint64, err error) {
 	if err := a.c.schema.Check(row); err != nil {
 		return 0, err
 	}
@@ -100,7 +100,7 @@ func (a *appender) add(row data.Row, m Meta) (place uint64, err error) {
 }
 
 // addUnchecked is add for a row that was checked before.
-func (a *appender) addUnchecked(row data.Row, m Meta) (place uint64, err error) {
+func (a *appender) addUnchecked(row schemas.Row, m Meta) (place uint64, err error) {
 	if !a.open && a.err == nil {
 		a.err = a.start()
 	}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 )
@@ -24,14 +24,14 @@ func fullStore(t *testing.T) *Store {
 		t.Fatal(err)
 	}
 	for i := range 3 {
-		addExample(t, s, fmt.Sprint("prediction-", i), data.Row{float64(i), 1, 0, 1, 1})
+		addExample(t, s, fmt.Sprint("prediction-", i), schemas.Row{float64(i), 1, 0, 1, 1})
 	}
 	importCSV(t, s, Validation, nodetest.CSV(9))
-	addExample(t, s, "prediction-3", data.Row{3, 1, 0, 1, 0})
+	addExample(t, s, "prediction-3", schemas.Row{3, 1, 0, 1, 0})
 	return s
 }
 
-func addExample(t *testing.T, s *Store, id string, row data.Row) {
+func addExample(t *testing.T, s *Store, id string, row schemas.Row) {
 	t.Helper()
 	if err := s.AddExample(id, row, time.Unix(1e9, 0)); err != nil {
 		t.Fatal(err)
@@ -100,11 +100,11 @@ func TestBackupBringsEverythingBack(t *testing.T) {
 	}
 	// The restored store goes on as the other would: it knows its files, and which predictions were
 	// answered.
-	if err := to.AddExample("prediction-2", data.Row{0, 1, 0, 1, 1}, time.Now()); !errors.Is(err,
+	if err := to.AddExample("prediction-2", schemas.Row{0, 1, 0, 1, 1}, time.Now()); !errors.Is(err,
 		ErrAnswered) {
 		t.Errorf("feedback again: %v", err)
 	}
-	addExample(t, to, "prediction-9", data.Row{0, 1, 0, 1, 1})
+	addExample(t, to, "prediction-9", schemas.Row{0, 1, 0, 1, 1})
 	if n, err := importAs(t, to, Train, nodetest.CSV(2500), "a.csv"); n != 0 || err != nil {
 		t.Errorf("the file again: %d, %v", n, err)
 	}
@@ -164,7 +164,7 @@ func TestDamagedBackupRestoresNothing(t *testing.T) {
 func TestMalformedBackupIsRefused(t *testing.T) {
 	lock, unlock := nodetest.LockPair(t)
 	schema := nodetest.Schema(t)
-	row, err := schema.EncodeRow(data.Row{1, 1, 0, 1, 1})
+	row, err := schema.EncodeRow(schemas.Row{1, 1, 0, 1, 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package store
 import (
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Meta is what the store knows about a row, apart from its values.
@@ -36,7 +36,7 @@ type Batch struct {
 func (b *Batch) Len() int { return len(b.Meta) }
 
 // Row returns row i. It is valid until the next read into b.
-func (b *Batch) Row(i int) data.Row { return b.values[i*b.width : (i+1)*b.width : (i+1)*b.width] }
+func (b *Batch) Row(i int) schemas.Row { return b.values[i*b.width : (i+1)*b.width : (i+1)*b.width] }
 
 // resize makes room for rows, whose contents are then undefined.
 func (b *Batch) resize(rows, width int) {
@@ -46,7 +46,7 @@ func (b *Batch) resize(rows, width int) {
 }
 
 // add appends a copy of a row.
-func (b *Batch) add(row data.Row, m Meta) {
+func (b *Batch) add(row schemas.Row, m Meta) {
 	b.values, b.Meta = append(b.values, row...), append(b.Meta, m)
 }
 

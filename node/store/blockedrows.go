@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/overlap"
@@ -31,7 +31,7 @@ type blockedRows struct {
 }
 
 // noteBlocked remembers a row that a tombstone has kept out.
-func (f *importWriter) noteBlocked(row data.Row) error {
+func (f *importWriter) noteBlocked(row schemas.Row) error {
 	b := &f.blocked
 	if b.rows.to == nil {
 		b.c, b.keys = f.c, map[keyindex.Key]bool{}
@@ -67,15 +67,15 @@ func (b *blockedRows) compare(
 	if err != nil || len(b.kinds) == 0 || len(blocks) == 0 {
 		return err
 	}
-	whole := func(each func(int, data.Row) error) error {
+	whole := func(each func(int, schemas.Row) error) error {
 		if err := admitted.each(each); err != nil {
 			return err
 		}
-		return b.rows.each(func(n int, row data.Row) error { return each(admitted.rows+n, row) })
+		return b.rows.each(func(n int, row schemas.Row) error { return each(admitted.rows+n, row) })
 	}
 	m := &matching{c: b.c, file: whole, absent: absent, blocks: blocks,
-		counts: func(_ data.Row, m *Meta) bool { return m.Hidden&hiddenErased == 0 },
-		skips:  func(c *data.Column) bool { return c.Owner || c.Kind == data.Key },
+		counts: func(_ schemas.Row, m *Meta) bool { return m.Hidden&hiddenErased == 0 },
+		skips:  func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
 		trusts: func(v overlap.Verdict) bool { // as in naming.pair and upsert.adopt
 			return sameFile || v.Overlaps || v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
 		}}
@@ -113,9 +113,9 @@ func (b *blockedRows) findKinds(ctx context.Context, blocks []*block) (map[strin
 
 // unidentified returns a function that gives the result of lacking for a row with neither all its
 // owners nor a key, and "" for any other row.
-func unidentified(schema *data.Schema) func(data.Row) string {
+func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	owners, lacks, keyed := forget.OwnersOf(schema), lacking(schema), schema.Keyed()
-	return func(row data.Row) string {
+	return func(row schemas.Row) string {
 		if names, keyless := lacks(row); owners.Lacks(row) && keyless == keyed {
 			return string(names)
 		}
@@ -144,7 +144,7 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	}
 	b.c.destroy()
 	b.c.erases = true
-	_, err = v.removeRows(func(_ data.Row, m *Meta) bool { return m.Hidden&hiddenErased != 0 })
+	_, err = v.removeRows(func(_ schemas.Row, m *Meta) bool { return m.Hidden&hiddenErased != 0 })
 	if err != nil {
 		return 0, err
 	}
@@ -166,7 +166,7 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (marks, er
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(b.kinds), fewerNames) {
 		m := &matching{c: b.c, file: b.rows.without(skipped), absent: absent, blocks: b.blocks,
-			counts: func(row data.Row, _ *Meta) bool { return kindOf(row) == kind },
+			counts: func(row schemas.Row, _ *Meta) bool { return kindOf(row) == kind },
 			skips:  namedIn(kind), trusts: func(overlap.Verdict) bool { return true }}
 		err := m.run(ctx, func(n, stored uint64) error {
 			skipped.add(n)
@@ -183,8 +183,8 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (marks, er
 // hideCopies marks the equal rows as erased, and the rows that have a blocked key and lack an
 // owner. It returns their number.
 func (b *blockedRows) hideCopies(v *sieve, equal marks) (found int, err error) {
-	owners, keys := forget.OwnersOf(b.c.schema), data.NewKeys(b.c.schema)
-	hasBlockedKey := func(row data.Row) bool {
+	owners, keys := forget.OwnersOf(b.c.schema), schemas.NewKeys(b.c.schema)
+	hasBlockedKey := func(row schemas.Row) bool {
 		if keys == nil || !owners.Lacks(row) {
 			return false
 		}

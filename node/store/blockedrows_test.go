@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -27,15 +27,15 @@ func townOrders(from, to, step int) string {
 }
 
 // townOrdersSchema has the key and the owner if they are named.
-func townOrdersSchema(t *testing.T, identity string) *data.Schema {
+func townOrdersSchema(t *testing.T, identity string) *schemas.Schema {
 	s := nodetest.ParseSchema(t, `{"name":"p","unit":"row","label":"y","grow":true,"columns":[
 		{"name":"town","kind":"category","categories":["Leeds"]},
 		{"name":"n","kind":"numeric","max":1e7},{"name":"y","kind":"boolean"}]}`)
 	if strings.Contains(identity, "key") {
-		s.Columns = append(s.Columns, data.Column{Name: "id", Key: true})
+		s.Columns = append(s.Columns, schemas.Column{Name: "id", Key: true})
 	}
 	if strings.Contains(identity, "owner") {
-		s.Columns = append(s.Columns, data.Column{Name: "who", Owner: true})
+		s.Columns = append(s.Columns, schemas.Column{Name: "who", Owner: true})
 	}
 	s.Complete()
 	return s

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 
 	"go.etcd.io/bbolt"
@@ -20,8 +20,8 @@ import (
 // after commit. After an error it can only be aborted.
 type change struct {
 	s      *Store
-	base   *Snapshot    // what it changes
-	schema *data.Schema // nil if the store has none
+	base   *Snapshot       // what it changes
+	schema *schemas.Schema // nil if the store has none
 	shape  *shape
 	stones *forget.Tombstones // the node's, when the change began
 
@@ -136,7 +136,7 @@ func (c *change) lock(ctx context.Context) error {
 }
 
 // setSchema replaces the schema. It must have every column of the blocks that stay.
-func (c *change) setSchema(schema *data.Schema) {
+func (c *change) setSchema(schema *schemas.Schema) {
 	c.schema, c.shape, c.newSchema = schema, shapeOf(schema), true
 }
 

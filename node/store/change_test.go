@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -44,7 +44,7 @@ func editBlocks(c *change, edit func(*Batch), store func(*Batch) error) error {
 }
 
 // dropRows drops the rows that match.
-func dropRows(c *change, match func(data.Row, *Meta) bool) error {
+func dropRows(c *change, match func(schemas.Row, *Meta) bool) error {
 	return editBlocks(c, func(b *Batch) {
 		b.deleteFunc(func(i int) bool { return match(b.Row(i), &b.Meta[i]) })
 	}, c.rewrite)
@@ -54,7 +54,7 @@ func dropRows(c *change, match func(data.Row, *Meta) bool) error {
 func appendRows(c *change, name string, first, n int) error {
 	to, err := c.openImport(name, DefaultShares())
 	for i := first; i < first+n && err == nil; i++ {
-		_, err = to.add(data.Row{1, float64(i), 0, 1, 1},
+		_, err = to.add(schemas.Row{1, float64(i), 0, 1, 1},
 			Meta{Part: Parts()[i%3], Arrived: int64(i) + 1})
 	}
 	return err
@@ -69,7 +69,7 @@ type listed struct {
 func listOf(t *testing.T, sn *Snapshot) (list []listed) {
 	t.Helper()
 	counts := map[Part]int{}
-	must(t, sn.Scan(func(row data.Row, m *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, m *Meta) error {
 		list = append(list, listed{row[1], row[0], *m})
 		counts[m.Part]++
 		return nil
@@ -140,7 +140,7 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 		if x == 0 {
 			c.destroy()
 		}
-		return dropRows(c, func(row data.Row, _ *Meta) bool { return hit(row[1]) })
+		return dropRows(c, func(row schemas.Row, _ *Meta) bool { return hit(row[1]) })
 	case 1:
 		return edit(func(age *float64, m *Meta) { *age, m.Arrived = float64(x)/3, 7 }, c.rewrite)
 	case 2:
@@ -232,10 +232,10 @@ func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
 		return commitEdit(t, s, func(c *change) error {
 			c.destroy()
 			n := 0
-			if err := dropRows(c, func(data.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
+			if err := dropRows(c, func(schemas.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
 				return err
 			}
-			_, err := c.newImport("new", DefaultShares()).add(make(data.Row, 129), Meta{Part: Train})
+			_, err := c.newImport("new", DefaultShares()).add(make(schemas.Row, 129), Meta{Part: Train})
 			return errors.Join(err, c.put("value", make([]byte, 1000)))
 		})
 	}, func(after *Store, done bool) {
@@ -314,8 +314,8 @@ func TestSnapshotEndsWithErasure(t *testing.T) {
 func TestOlderBlocksAreWidened(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	grown := nodetest.Schema(t)
-	grown.Columns = append(grown.Columns, data.Column{Name: "order", Kind: data.Key, Key: true},
-		data.Column{Name: "customer", Kind: data.ID, Hashed: true, Owner: true, Min: 1, Max: 1e15})
+	grown.Columns = append(grown.Columns, schemas.Column{Name: "order", Kind: schemas.Key, Key: true},
+		schemas.Column{Name: "customer", Kind: schemas.ID, Hashed: true, Owner: true, Min: 1, Max: 1e15})
 	must(t, s.SetSchema(grown))
 	lock, unlock := nodetest.LockPair(t)
 	restored := openTestStore(t, t.TempDir())
@@ -345,7 +345,7 @@ func TestAnswersFollowTheirRows(t *testing.T) {
 	answer := func(at int64, from, to int) (added int) {
 		var outcomes []Outcome
 		for i := from; i < to; i++ {
-			outcomes = append(outcomes, Outcome{ID: fmt.Sprint(i), Rows: []data.Row{{1, 1, 0, 1, 1}}})
+			outcomes = append(outcomes, Outcome{ID: fmt.Sprint(i), Rows: []schemas.Row{{1, 1, 0, 1, 1}}})
 		}
 		taken, err := s.AddOutcomes(outcomes, false, time.Unix(at, 0))
 		must(t, onlyIf(!errors.Is(err, ErrAnswered), err))
@@ -356,7 +356,7 @@ func TestAnswersFollowTheirRows(t *testing.T) {
 	all := 3 + 2*fewHints + answer(3, 5000, 5005)
 	for at, gone := range map[int64]int{1: 3, 2: 2 * fewHints} {
 		must(t, commitEdit(t, s, func(c *change) error {
-			return dropRows(c, func(_ data.Row, m *Meta) bool { return m.Arrived == at })
+			return dropRows(c, func(_ schemas.Row, m *Meta) bool { return m.Arrived == at })
 		}))
 		if n := countKeys(t, s, bucketAnswers); n != all-gone {
 			t.Errorf("%d predictions are listed, want %d", n, all-gone)
@@ -386,8 +386,8 @@ func TestColumnsKeepEveryBit(t *testing.T) {
 	for _, x := range edges {
 		for _, y := range edges {
 			in := Batch{width: 2}
-			in.add(data.Row{x, 3}, Meta{Part: Held, Arrived: -62135596800, FirstSeen: 1<<32 + 1})
-			in.add(data.Row{y, x}, Meta{Part: Train, answer: digest{2}})
+			in.add(schemas.Row{x, 3}, Meta{Part: Held, Arrived: -62135596800, FirstSeen: 1<<32 + 1})
+			in.add(schemas.Row{y, x}, Meta{Part: Train, answer: digest{2}})
 			must(t, out.decode(in.encode(&shape{}), 2, nil))
 			if !slices.Equal(in.Meta, out.Meta) || !slices.EqualFunc(in.values, out.values,
 				func(a, b float64) bool { return math.Float64bits(orMissing(a)) == math.Float64bits(b) }) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -38,7 +38,7 @@ func TestConcurrentUse(t *testing.T) {
 						t.Error(err)
 					}
 				}
-				addExample(t, s, fmt.Sprint(i, k), data.Row{1, 1, 0, 1, 1})
+				addExample(t, s, fmt.Sprint(i, k), schemas.Row{1, 1, 0, 1, 1})
 			}
 		})
 	}
@@ -139,7 +139,7 @@ func TestClosedStoreAnswers(t *testing.T) {
 	_, err2 := s.Import(t.Context(), strings.NewReader(nodetest.CSV(9)), Source{Name: "a.csv"})
 	_, err3 := s.Delete(s.List()[0].ID)
 	for _, err := range []error{err, err2, err3,
-		s.AddExample("p", data.Row{1, 1, 0, 1, 1}, time.Now())} {
+		s.AddExample("p", schemas.Row{1, 1, 0, 1, 1}, time.Now())} {
 		nodetest.WantError(t, err, "not open")
 	}
 	if err := errors.Join(s.Close(), s.Close()); err != nil {

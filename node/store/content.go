@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"math"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/overlap"
 )
 
@@ -17,19 +17,19 @@ type content struct {
 	buffer []byte
 
 	hashed hashedColumns // their texts equal the hashes that older rows have
-	row    data.Row      // buffer
+	row    schemas.Row   // buffer
 }
 
 // newContent returns a hash of the columns that count. Gathered histories never do: they follow
 // from the other rows of a file.
-func newContent(schema *data.Schema, counts func(*data.Column) bool) *content {
+func newContent(schema *schemas.Schema, counts func(*schemas.Column) bool) *content {
 	h := &content{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 	at := 0
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
-		one := data.Schema{Columns: schema.Columns[i : i+1]}
+		one := schemas.Schema{Columns: schema.Columns[i : i+1]}
 		for range one.Values() {
-			if (c.Kind != data.Sequence || c.Of == "") && counts(c) {
+			if (c.Kind != schemas.Sequence || c.Of == "") && counts(c) {
 				h.places = append(h.places, at)
 			}
 			at++
@@ -39,7 +39,7 @@ func newContent(schema *data.Schema, counts func(*data.Column) bool) *content {
 	return h
 }
 
-func (h *content) hash(row data.Row) overlap.Hash {
+func (h *content) hash(row schemas.Row) overlap.Hash {
 	row = h.hashed.asHashes(row, &h.row)
 	for i, at := range h.places {
 		x := row[at]

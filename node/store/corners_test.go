@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // keyByN makes column n the key of a table of forgetful.
@@ -32,7 +32,7 @@ func TestCorrectionOfTwoPredictionsWithOneKeyKeepsTheRow(t *testing.T) {
 	for _, paid := range []bool{false, true} {
 		s := ordersStore(t, orderKey)
 		must(t, s.AddExample("first", orderRow(t, s, 1, false), s.now()))
-		rows := []data.Row{orderRow(t, s, 1, paid)}
+		rows := []schemas.Row{orderRow(t, s, 1, paid)}
 		_, err := s.AddOutcomes([]Outcome{{ID: "second", Rows: rows}, {ID: "first", Rows: rows}}, true,
 			s.now())
 		must(t, err)
@@ -42,7 +42,7 @@ func TestCorrectionOfTwoPredictionsWithOneKeyKeepsTheRow(t *testing.T) {
 	}
 }
 
-func sameValues(a, b data.Row) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
+func sameValues(a, b schemas.Row) bool { return fmt.Sprint(a) == fmt.Sprint(b) }
 
 func TestCopiesKeepTheirKeyWhenTheFirstIsDeleted(t *testing.T) {
 	s := ordersStore(t)

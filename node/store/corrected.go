@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 )
 
 // corrections ends the doubts about stored rows that a change replaces by corrected ones.
@@ -30,7 +30,7 @@ func (c *change) newCorrections() corrections {
 
 // see takes a replaced row of the block at a place. The row counts for the doubt of its own import
 // or else for the newest one, since a doubted file may have replaced the rows of other imports.
-func (k *corrections) see(place uint64, before, after data.Row) {
+func (k *corrections) see(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {
 			continue

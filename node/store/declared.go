@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -15,8 +16,8 @@ const declaredName = "declared schema"
 
 // declared is what people have set as a table's schema.
 type declared struct {
-	Schema  *data.Schema `json:"schema"`  // all of it together
-	Digests []string     `json:"digests"` // of each schema, as a job has it
+	Schema  *schemas.Schema `json:"schema"`  // all of it together
+	Digests []string        `json:"digests"` // of each schema, as a job has it
 }
 
 // declared returns nil if the table has never had Grow, or the record is damaged. The next schema
@@ -29,12 +30,12 @@ func (s *Store) declared() *declared {
 	return d
 }
 
-func jobDigest(schema *data.Schema) string {
+func jobDigest(schema *schemas.Schema) string {
 	return fmt.Sprintf("%x", withoutDigests(schema).WithoutKeys().Digest())
 }
 
 // with returns the record with one more schema. d may be nil.
-func (d *declared) with(schema *data.Schema) *declared {
+func (d *declared) with(schema *schemas.Schema) *declared {
 	digest := jobDigest(schema)
 	switch {
 	case d == nil:
@@ -53,32 +54,32 @@ func (d *declared) equal(other *declared) bool {
 
 // Declares reports whether a table that has grown has been given a job's schema by its owner, or
 // the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
-func (s *Store) Declares(job *data.Schema) bool {
+func (s *Store) Declares(job *schemas.Schema) bool {
 	own, d := s.Schema(), s.declared()
 	switch {
 	case d == nil:
-		return own.Grow && data.NewTerms(own, job).Keep()
+		return own.Grow && schemas.NewTerms(own, job).Keep()
 	case slices.Contains(d.Digests, jobDigest(job)):
 		return true
 	}
 	d.Schema.Grow = own.Grow
-	return own.Grow && data.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
+	return own.Grow && schemas.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
 }
 
 // widensIDs reports whether a job has a wider range for a numbered id that its rows need. A series
 // of such jobs would count the rows of each range that the table has grown by.
-func widensIDs(job, set *data.Schema) bool {
+func widensIDs(job, set *schemas.Schema) bool {
 	known := columnsOf(set)
-	return slices.ContainsFunc(job.Columns, func(c data.Column) bool {
+	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
 		was := known[c.Name]
-		return was != nil && c.Kind == data.ID && len(c.Categories) == 0 &&
+		return was != nil && c.Kind == schemas.ID && len(c.Categories) == 0 &&
 			(c.Required || c.Name == job.Label) && (c.Min < was.Min || c.Max > was.Max)
 	})
 }
 
 // DeclaredSchema returns the table's schema with only the words and ranges that people have set. It
 // is nil if the store has no schema.
-func (s *Store) DeclaredSchema() *data.Schema {
+func (s *Store) DeclaredSchema() *schemas.Schema {
 	own, d := s.Schema(), s.declared()
 	if own == nil || d == nil {
 		return own
@@ -94,24 +95,24 @@ func (s *Store) DeclaredSchema() *data.Schema {
 }
 
 // wordsOf returns a table's schema without the words that came with rows.
-func (d *declared) wordsOf(own *data.Schema) *data.Schema {
-	set, _ := data.ToShare(own, d.Schema, func(func(data.Row)) error { return nil }) // no rows
+func (d *declared) wordsOf(own *schemas.Schema) *schemas.Schema {
+	set, _ := data.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil }) // no rows
 	return set
 }
 
 // SchemaToShare returns the table's schema without the rare and personal values that came with its
 // rows; see data.ToShare. It is nil if the store has no schema.
-func (s *Store) SchemaToShare() (*data.Schema, error) {
+func (s *Store) SchemaToShare() (*schemas.Schema, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
-	own, set := sn.Schema(), &data.Schema{}
+	own, set := sn.Schema(), &schemas.Schema{}
 	if d := s.declared(); d != nil {
 		set = d.Schema
 	} else if own == nil || !own.Grow {
 		return own, nil
 	}
-	shared, err := data.ToShare(own, set, func(each func(data.Row)) error {
-		return sn.Scan(func(row data.Row, _ *Meta) error {
+	shared, err := data.ToShare(own, set, func(each func(schemas.Row)) error {
+		return sn.Scan(func(row schemas.Row, _ *Meta) error {
 			each(row)
 			return nil
 		})

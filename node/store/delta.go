@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
-	"choir.example/model/data"
 )
 
 // delta is a small change as the journal has it: whole records and values, and of each block only
@@ -88,7 +88,7 @@ func (c *change) blockDelta(b *block) (d blockDelta, err error) {
 	return d, nil
 }
 
-func sameBits(a, b data.Row) bool {
+func sameBits(a, b schemas.Row) bool {
 	return slices.EqualFunc(a, b,
 		func(x, y float64) bool { return math.Float64bits(x) == math.Float64bits(y) })
 }

@@ -1,6 +1,6 @@
 package store
 
-import "choir.example/model/data"
+import "choir.example/internal/data/schemas"
 
 // ErrDealt is an earlier name.
 //
@@ -25,6 +25,6 @@ func (sn *Snapshot) Undealt(i int) bool { return sn.TrainsPrivately(i) }
 // UndealtRows is an earlier name.
 //
 // Deprecated: Use [Store.PrivateRows].
-func (s *Store) UndealtRows(schema *data.Schema) ([]data.Row, error) {
+func (s *Store) UndealtRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.PrivateRows(schema)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 )
@@ -69,7 +70,7 @@ func (st *state) isEmpty() bool {
 }
 
 // zoneNotes says what has become of a file's zone.
-func zoneNotes(schema *data.Schema, how data.CSV, read data.Skipped) []string {
+func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string {
 	switch {
 	case read.Zone != "":
 		return []string{"the table's zone is now " + read.Zone +
@@ -99,7 +100,7 @@ func (c *change) keepDialect(read data.Skipped) error {
 
 // leaveZone prepares a change of the schema. If that brings another zone, the one that earlier
 // files were said to be in no longer holds.
-func (c *change) leaveZone(next *data.Schema) error {
+func (c *change) leaveZone(next *schemas.Schema) error {
 	if c.schema == nil || next.Zone() == c.schema.Zone() {
 		return nil
 	}
@@ -112,7 +113,7 @@ func (c *change) leaveZone(next *data.Schema) error {
 
 // takeHoursAsWritten prepares a change of the schema. A table that starts without a zone takes the
 // hours of all Parquet files as a request would write them.
-func (c *change) takeHoursAsWritten(next *data.Schema) error {
+func (c *change) takeHoursAsWritten(next *schemas.Schema) error {
 	if next.Zone() != "" || !hasParts(next) || !c.base.state.isEmpty() {
 		return nil
 	}

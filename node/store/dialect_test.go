@@ -5,15 +5,16 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
-func timedSchema(t *testing.T, zone string) *data.Schema {
+func timedSchema(t *testing.T, zone string) *schemas.Schema {
 	t.Helper()
-	s := &data.Schema{Name: "orders", Unit: "order", Label: "back", Columns: []data.Column{
-		{Name: "at", Kind: data.Time, Zone: zone}, {Name: "price", Kind: data.Numeric, Max: 1e6},
-		{Name: "back", Kind: data.Boolean}, {Name: "hour", Part: data.PartHour, Of: "at"},
+	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "back", Columns: []schemas.Column{
+		{Name: "at", Kind: schemas.Time, Zone: zone}, {Name: "price", Kind: schemas.Numeric, Max: 1e6},
+		{Name: "back", Kind: schemas.Boolean}, {Name: "hour", Part: schemas.PartHour, Of: "at"},
 	}}
 	s.Complete()
 	return s
@@ -47,7 +48,7 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(timedSchema(t, "")))
 	before, _ := s.Dialect()
-	_, err := importOrder(t, s, data.CSV{Dates: data.DatesMonthFirst, Zone: "Asia/Tokyo"}, "x;1;1")
+	_, err := importOrder(t, s, data.CSV{Dates: schemas.DatesMonthFirst, Zone: "Asia/Tokyo"}, "x;1;1")
 	if d, _ := s.Dialect(); err == nil || d != before || s.Schema().Zone() != "" {
 		t.Errorf("after the error %v it remembers %v and zone %q", err, d, s.Schema().Zone())
 	}

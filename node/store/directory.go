@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/errkind"
-	"choir.example/model/data"
 
 	"go.etcd.io/bbolt"
 )
@@ -101,7 +101,7 @@ func (s *Store) loadSchema(tx *bbolt.Tx, st *state) error {
 		return errkind.Of(fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than "+
 			"those beside the store", err), errDamaged)
 	}
-	if st.schema, err = data.ParseSchema(b); err != nil {
+	if st.schema, err = schemas.ParseSchema(b); err != nil {
 		return err
 	}
 	st.shape = shapeOf(st.schema)

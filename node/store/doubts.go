@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
@@ -56,7 +57,7 @@ func (sn *Snapshot) past() (all map[string]*validate.Past, read int) {
 	for k := range schema.Columns {
 		c := &schema.Columns[k]
 		all[c.Name] = &validate.Past{}
-		if schema.Grow && c.Kind == data.Numeric {
+		if schema.Grow && c.Kind == schemas.Numeric {
 			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
 		}
 	}
@@ -86,10 +87,10 @@ func (sn *Snapshot) past() (all map[string]*validate.Past, read int) {
 }
 
 // numberColumns returns the places of a schema's numbers in a row, by name.
-func numberColumns(schema *data.Schema, sh *shape) map[string]int {
+func numberColumns(schema *schemas.Schema, sh *shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
-		if c := &schema.Columns[k]; c.Kind == data.Numeric && c.Of == "" {
+		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" {
 			all[c.Name] = sh.columns[c.Name][0]
 		}
 	}

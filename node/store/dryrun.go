@@ -7,28 +7,28 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // dryRun marks an import whose change is never committed.
 type dryRun struct {
-	schema *data.Schema // the table would get it first; may be nil
+	schema *schemas.Schema // the table would get it first; may be nil
 	// the table's schema before that, and after; next is nil if they are equal
-	held, next *data.Schema
+	held, next *schemas.Schema
 }
 
 // identifies reports whether the schema has a key, an owner or texts, which a known file could bring.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
-		func(c data.Column) bool { return c.Key || c.Owner || c.KeepsText() })
+		func(c schemas.Column) bool { return c.Key || c.Owner || c.KeepsText() })
 }
 
 // DryRun returns what SetSchema and then an import would do, or why they would fail, and changes
 // nothing. With a nil schema the table keeps its own. With labels the file is that of ImportIDX.
 func (t *Tables) DryRun(
-	ctx context.Context, name string, schema *data.Schema, file, labels io.Reader, src Source,
+	ctx context.Context, name string, schema *schemas.Schema, file, labels io.Reader, src Source,
 ) (done Imported, err error) {
-	load := func(s *Store, schema *data.Schema) (err error) {
+	load := func(s *Store, schema *schemas.Schema) (err error) {
 		src.dry = &dryRun{schema: schema}
 		if labels != nil {
 			done, err = s.ImportIDX(ctx, file, labels, src)
@@ -55,8 +55,8 @@ func (t *Tables) DryRun(
 // wouldSet returns the table that SetSchema would give a schema, and that schema. If there is none
 // yet, it calls load with a table that nobody else sees, and removes that again.
 func (t *Tables) wouldSet(
-	name string, schema *data.Schema, load func(*Store, *data.Schema) error,
-) (_ *Store, _ *data.Schema, err error) {
+	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
+) (_ *Store, _ *schemas.Schema, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	known, schema, err := t.target(name, schema)

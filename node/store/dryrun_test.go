@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A dry run with another schema reads a slow pipe, while rows arrive by HTTP.
@@ -19,7 +19,7 @@ func TestADryRunStopsNoWriter(t *testing.T) {
 	_, err = s.Import(t.Context(), strings.NewReader("kind,n,y\nshoes,1,no\n"), Source{Name: "a"})
 	must(t, err)
 	for _, name := range []string{"shop", "other"} {
-		next := growingStore(t, data.Column{Name: "m", Kind: data.Numeric, Max: 9}).Schema()
+		next := growingStore(t, schemas.Column{Name: "m", Kind: schemas.Numeric, Max: 9}).Schema()
 		pipe, exporter := io.Pipe()
 		go func() {
 			_, err := io.WriteString(exporter, "kind,n,y,m\n") // it returns once the dry run reads

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -70,7 +70,7 @@ func (t *Tables) hideOrdered(ctx context.Context, orders forget.Tombstones) erro
 // replaced. hidden says that all rows of the orders are hidden, so the others need no test.
 func (t *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := t.withOrdered(ctx, orders, func(v *sieve, ordered choice) error {
-		_, err := v.destroyAll(func(row data.Row, m *Meta) bool {
+		_, err := v.destroyAll(func(row schemas.Row, m *Meta) bool {
 			return (!hidden || m.Hidden&hiddenErased != 0) && ordered(row, m)
 		})
 		return err
@@ -107,9 +107,9 @@ func (t *Tables) siftOwned(ctx context.Context, f func(*sieve) error) error {
 }
 
 // erasedBy selects the stored rows that some tombstones stand for.
-func erasedBy(schema *data.Schema, stones forget.Tombstones) choice {
+func erasedBy(schema *schemas.Schema, stones forget.Tombstones) choice {
 	matcher := forget.NewMatcher(schema, stones)
-	return func(row data.Row, m *Meta) bool { return matcher.Erased(row, m.Arrived) }
+	return func(row schemas.Row, m *Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
 // ErrNotErased says that an id has no tombstone.

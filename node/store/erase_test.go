@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 )
@@ -92,7 +92,7 @@ func (f *forgetful) table(name, who string) *Store {
 	return s
 }
 
-func (f *forgetful) schema(who string) *data.Schema {
+func (f *forgetful) schema(who string) *schemas.Schema {
 	return nodetest.ParseSchema(f.t, `{"name":"t","unit":"row","label":"y",
 		"columns":[{"name":"who","kind":"id",`+who+`},{"name":"at","kind":"time"},
 		{"name":"n","kind":"numeric","max":1e7},{"name":"y","kind":"boolean"}]}`)
@@ -176,8 +176,8 @@ func TestErasureCoversAllTables(t *testing.T) {
 	f.table("d", noOwner)
 	f.add("d", "77@-3=1")
 	f.add("a", "77@-9=5")
-	f.ok(f.named("b").AddExample("p1", data.Row{77, 0, 6, 1}, f.now))
-	f.ok(f.named("b").AddExample("p2", data.Row{78, 0, 7, 1}, f.now))
+	f.ok(f.named("b").AddExample("p1", schemas.Row{77, 0, 6, 1}, f.now))
+	f.ok(f.named("b").AddExample("p2", schemas.Row{78, 0, 7, 1}, f.now))
 	o := f.erase("77")
 	shown, _ := json.Marshal(o.Tables[2])
 	if want := `"hashed":[],"count":2,"since":"2026-03-04T12:00:00Z","ownerless":1,` +
@@ -202,7 +202,7 @@ func TestErasureCoversAllTables(t *testing.T) {
 	if list := f.named("a").List(); len(list) != 1 || list[0].Rows != 2 {
 		t.Errorf("imports: %+v, want one with two rows", list)
 	}
-	err := f.named("b").AddExample("p2", data.Row{78, 0, 7, 1}, f.now)
+	err := f.named("b").AddExample("p2", schemas.Row{78, 0, 7, 1}, f.now)
 	if !errors.Is(err, ErrAnswered) {
 		t.Errorf("another customer's feedback counts twice: %v", err)
 	}
@@ -317,7 +317,7 @@ func TestRowsFromBeforeTheOwnerColumnAreCounted(t *testing.T) {
 	_, err = s.Import(t.Context(), strings.NewReader(nodetest.CSV(3)), Source{})
 	f.ok(err)
 	grown := nodetest.Schema(t)
-	grown.Columns = append(grown.Columns, data.Column{Name: "who", Owner: true})
+	grown.Columns = append(grown.Columns, schemas.Column{Name: "who", Owner: true})
 	grown.Complete()
 	f.ok(s.SetSchema(grown))
 	if got := f.erase("77").Tables[0]; got.Ownerless != 3 || got.Count != 0 || s.List()[0].Rows != 3 {
@@ -332,7 +332,7 @@ func TestOwnersInASmallRangeAreRefused(t *testing.T) {
 	nodetest.WantError(t, err, "column who", "1 to 5000", "remove its min and max")
 	grown := *f.table("grown", hashedOwner).Schema()
 	grown.Columns = append(slices.Clip(grown.Columns),
-		data.Column{Name: "payer", Kind: data.ID, Hashed: true, Owner: true, Min: 1, Max: 9})
+		schemas.Column{Name: "payer", Kind: schemas.ID, Hashed: true, Owner: true, Min: 1, Max: 9})
 	_, err = f.SetSchema("", &grown)
 	nodetest.WantError(t, err, "column payer", "remove its min and max")
 
@@ -398,9 +398,9 @@ func TestErasureHoldsForEveryWayIn(t *testing.T) {
 	}
 	later := float64(f.now.Add(time.Hour).Unix())
 	taken, err := b.AddOutcomes([]Outcome{
-		{ID: "earlier", Rows: []data.Row{{77, later - 7200, 6, 1}}},
-		{ID: "guessed", Rows: []data.Row{{77, later, 7, 1}}, Undated: true},
-		{ID: "later", Rows: []data.Row{{77, later, 8, 1}}}}, false, f.now)
+		{ID: "earlier", Rows: []schemas.Row{{77, later - 7200, 6, 1}}},
+		{ID: "guessed", Rows: []schemas.Row{{77, later, 7, 1}}, Undated: true},
+		{ID: "later", Rows: []schemas.Row{{77, later, 8, 1}}}}, false, f.now)
 	if err != nil || taken.Blocked != 2 || len(taken.Added[2]) != 1 {
 		t.Errorf("feedback: %+v, %v", taken, err)
 	}
@@ -489,7 +489,7 @@ func TestErasedRowsLeaveTheHistoriesOfOthers(t *testing.T) {
 	f := newForgetful(t)
 	add, histories := f.historyTable("y") // all rows have the same y, as a household would
 	add("5@-4=1 77@-3=2 5@-2=3")
-	f.ok(f.named("h").AddExample("p", data.Row{5, float64(f.now.Unix()), 4, 1, 2, 3, 1}, f.now))
+	f.ok(f.named("h").AddExample("p", schemas.Row{5, float64(f.now.Unix()), 4, 1, 2, 3, 1}, f.now))
 	f.erase("77")
 	if got, want := histories(), "[0 0 0] [0 0 1] [0 1 3]"; got != want {
 		t.Errorf("histories %s, want %s", got, want)

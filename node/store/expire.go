@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -224,14 +224,14 @@ func (e *expiring) run(ctx context.Context, last []Expiry) error {
 }
 
 // born returns a function for the time from which a row's age counts.
-func (e *expiring) born(v *sieve) func(data.Row, *Meta) int64 {
+func (e *expiring) born(v *sieve) func(schemas.Row, *Meta) int64 {
 	times, since := forget.TimesOf(v.schema), cmp.Or(e.clock.Since, e.Node)
-	return func(row data.Row, m *Meta) int64 { return times.Born(row, m.Arrived, since) }
+	return func(row schemas.Row, m *Meta) int64 { return times.Born(row, m.Arrived, since) }
 }
 
 func (e *expiring) older(v *sieve, cutoff int64) choice {
 	born := e.born(v)
-	return func(row data.Row, m *Meta) bool { return born(row, m) < cutoff }
+	return func(row schemas.Row, m *Meta) bool { return born(row, m) < cutoff }
 }
 
 // count finds out what there is to do.
@@ -242,7 +242,7 @@ func (e *expiring) count(v *sieve) error {
 	}
 	born := e.born(v)
 	e.revision, e.oldest = e.store.Revision(), e.Node
-	return v.scan(func(_ *block, row data.Row, m *Meta) {
+	return v.scan(func(_ *block, row schemas.Row, m *Meta) {
 		at := born(row, m)
 		e.oldest, e.wrong = min(e.oldest, at), e.wrong || at < hide != (m.Hidden&hiddenExpired != 0)
 		if at >= hide {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -60,7 +60,7 @@ func TestRowsExpireByTimeOrArrival(t *testing.T) {
 	f := newForgetful(t)
 	f.table("a", numberedOwner)
 	f.add("a", "5@-100=1 5@-80=2 5@=3 5@-20516=4 5@400=5") // 1970, and the future
-	f.ok(f.named("a").AddExample("p", data.Row{5, math.NaN(), 6, 1}, f.now))
+	f.ok(f.named("a").AddExample("p", schemas.Row{5, math.NaN(), 6, 1}, f.now))
 	old, err := os.ReadFile(filepath.Join(f.dir, FileName))
 	f.ok(err)
 	f.wantStored(f.keeping(90), "2 3 4 5 6", 0, "")

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // FeedbackID is the id of the import that holds all feedback.
@@ -17,8 +17,8 @@ var ErrAnswered = errors.New("the outcome of this prediction is already known")
 // AddExample stores the true outcome of a prediction as a row. All these rows belong to the import
 // FeedbackID. Each prediction id counts once; a second outcome gives ErrAnswered, even if it
 // differs.
-func (s *Store) AddExample(id string, row data.Row, at time.Time) error {
-	_, err := s.AddOutcomes([]Outcome{{ID: id, Rows: []data.Row{row}}}, false, at)
+func (s *Store) AddExample(id string, row schemas.Row, at time.Time) error {
+	_, err := s.AddOutcomes([]Outcome{{ID: id, Rows: []schemas.Row{row}}}, false, at)
 	return err
 }
 
@@ -55,7 +55,7 @@ func (st *state) usualShares() Shares {
 // and the row is to be number i among them. A stored label keeps its part, wherever a correction
 // moves it, and so does a stored row whose label is corrected. A new row is split by its key, as in
 // an import. Without one it follows the outcome's id, so a basket stays together.
-func (p *feedbackPlan) partOf(id string, row data.Row, i int, known []answer) Part {
+func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []answer) Part {
 	at := p.schema.LabelPlace()
 	if k := slices.IndexFunc(known, func(a answer) bool { return a.row[at] == row[at] }); k >= 0 {
 		return known[k].meta.Part

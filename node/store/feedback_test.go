@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 
 	"go.etcd.io/bbolt"
@@ -20,7 +20,7 @@ func TestFeedbackIsOneImport(t *testing.T) {
 	at := time.Date(2026, 5, 6, 7, 8, 9, 0, time.UTC)
 	before := s.Revision()
 	for i := range 3 {
-		if err := s.AddExample(fmt.Sprint("p", i), data.Row{float64(i), 1, 0, 1, 1},
+		if err := s.AddExample(fmt.Sprint("p", i), schemas.Row{float64(i), 1, 0, 1, 1},
 			at.Add(time.Duration(i)*time.Hour)); err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +28,7 @@ func TestFeedbackIsOneImport(t *testing.T) {
 	if s.Revision() == before {
 		t.Error("who keeps rows in memory is not told")
 	}
-	for _, row := range []data.Row{{1, 1, 0, 1, 1}, {1, 1, 0, 1, 0}} {
+	for _, row := range []schemas.Row{{1, 1, 0, 1, 1}, {1, 1, 0, 1, 0}} {
 		if err := s.AddExample("p1", row, at); !errors.Is(err, ErrAnswered) {
 			t.Errorf("answered twice: %v", err)
 		}
@@ -52,20 +52,20 @@ func TestFeedbackIsOneImport(t *testing.T) {
 		t.Errorf("%+v, %v", gone, err)
 	}
 	wantNothing(t, s, 1)
-	addExample(t, s, "p1", data.Row{1, 1, 0, 1, 0}) // nothing of it is remembered
+	addExample(t, s, "p1", schemas.Row{1, 1, 0, 1, 0}) // nothing of it is remembered
 	wantCount(t, reopen(t, s), Train, 3)
 }
 
 func TestBadFeedbackIsRefused(t *testing.T) {
 	s := openTestStore(t, t.TempDir())
-	good := data.Row{1, 1, 0, 1, 1}
+	good := schemas.Row{1, 1, 0, 1, 1}
 	nodetest.WantError(t, s.AddExample("p", good, time.Now()), "no schema yet")
 	if err := s.SetSchema(nodetest.Schema(t)); err != nil {
 		t.Fatal(err)
 	}
 	nodetest.WantError(t, s.AddExample("", good, time.Now()), "no id")
 	nodetest.WantError(t, s.AddExample("p", good[1:], time.Now()), "4 values, want 5")
-	nodetest.WantError(t, s.AddExample("p", data.Row{1, 1, 0, 1, math.NaN()}, time.Now()), "column y")
+	nodetest.WantError(t, s.AddExample("p", schemas.Row{1, 1, 0, 1, math.NaN()}, time.Now()), "column y")
 	wantNothing(t, s, 0)
 	addExample(t, s, "p", good)
 }
@@ -73,7 +73,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 // The file does not contain the ids of predictions. A missing entry in their list is restored.
 func TestAnsweredPredictionsAreKept(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
-	addExample(t, s, "prediction-4711", data.Row{1, 1, 0, 1, 1})
+	addExample(t, s, "prediction-4711", schemas.Row{1, 1, 0, 1, 1})
 	dir := s.path[:len(s.path)-len("/store.db")]
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func TestAnsweredPredictionsAreKept(t *testing.T) {
 		}
 	}
 	raw(t, dir, func(tx *bbolt.Tx) error { return empty(tx, bucketAnswers) })
-	err := openTestStore(t, dir).AddExample("prediction-4711", data.Row{1, 1, 0, 1, 1}, time.Now())
+	err := openTestStore(t, dir).AddExample("prediction-4711", schemas.Row{1, 1, 0, 1, 1}, time.Now())
 	if !errors.Is(err, ErrAnswered) {
 		t.Errorf("answered twice: %v", err)
 	}

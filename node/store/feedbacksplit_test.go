@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -17,7 +18,7 @@ func answerMany(t *testing.T, s *Store, from, to int, label float64, replace boo
 	t.Helper()
 	var all []Outcome
 	for i := from; i < to; i++ {
-		all = append(all, Outcome{ID: fmt.Sprint("p/", i), Rows: []data.Row{{1, float64(i), 0, 1, label}}})
+		all = append(all, Outcome{ID: fmt.Sprint("p/", i), Rows: []schemas.Row{{1, float64(i), 0, 1, label}}})
 	}
 	_, err := s.AddOutcomes(all, replace, time.Now())
 	must(t, err)
@@ -27,7 +28,7 @@ func answerMany(t *testing.T, s *Store, from, to int, label float64, replace boo
 func partsBy(t *testing.T, s *Store, places ...int) map[string]Part {
 	sn, parts := s.Snapshot(), map[string]Part{}
 	defer sn.Close()
-	must(t, sn.Scan(func(row data.Row, m *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, m *Meta) error {
 		name := ""
 		for _, at := range places {
 			name += fmt.Sprint(row[at], " ")
@@ -89,7 +90,7 @@ func TestFeedbackKeepsItsPart(t *testing.T) {
 	old.record.Feedback = true
 	for i := range 30 {
 		key := answerKey(fmt.Sprint("p/", i))
-		c.hints[key], err = old.add(data.Row{1, float64(i), 0, 1, 1}, Meta{Part: Train, answer: key})
+		c.hints[key], err = old.add(schemas.Row{1, float64(i), 0, 1, 1}, Meta{Part: Train, answer: key})
 		must(t, err)
 	}
 	must(t, c.commit())
@@ -128,7 +129,7 @@ func buy(t *testing.T, s *Store, replace bool, items ...float64) {
 	for customer := range 40 {
 		o := Outcome{ID: fmt.Sprint(customer), Basket: true}
 		for _, item := range items {
-			o.Rows = append(o.Rows, data.Row{float64(customer + 1), 0, item, 0})
+			o.Rows = append(o.Rows, schemas.Row{float64(customer + 1), 0, item, 0})
 		}
 		all = append(all, o)
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -144,7 +144,7 @@ func (c *change) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) err
 	if err := c.read(place, &rows); err != nil {
 		return err
 	}
-	of := data.NewKeys(c.schema)
+	of := schemas.NewKeys(c.schema)
 	for i := range rows.Meta {
 		if key, ok := rowKeyOf(of, rows.Row(i)); ok && keys[key] {
 			rows.Meta[i].FirstSeen = unknownFirst

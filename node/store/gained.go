@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // gainedName holds the names of the columns that a table gained while it had rows, but for keys and
@@ -21,7 +21,7 @@ func (c *change) gained() (names []string) {
 }
 
 // noteGained records the new columns of the next schema.
-func (c *change) noteGained(next *data.Schema) error {
+func (c *change) noteGained(next *schemas.Schema) error {
 	if len(c.base.state.imports) == 0 {
 		c.remove(gainedName)
 		return nil
@@ -29,7 +29,7 @@ func (c *change) noteGained(next *data.Schema) error {
 	old := columnsOf(c.schema)
 	var names []string
 	for i := range next.Columns {
-		if n := &next.Columns[i]; old[n.Name] == nil && n.Kind != data.Key && !n.Owner {
+		if n := &next.Columns[i]; old[n.Name] == nil && n.Kind != schemas.Key && !n.Owner {
 			names = append(names, n.Name)
 		}
 	}

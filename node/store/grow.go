@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/sorter"
 )
@@ -16,8 +17,8 @@ import (
 
 // grow converts admitted rows that g has read to the table's schema, in place, and makes the change
 // grow that schema for them. The change must hold the lock.
-func (c *change) grow(g *data.Growth, rows []data.Row) (data.Grown, error) {
-	return c.rebase(g, func(adopt func(data.Row) error) (err error) {
+func (c *change) grow(g *data.Growth, rows []schemas.Row) (data.Grown, error) {
+	return c.rebase(g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
 			err = adopt(rows[i])
 		}
@@ -27,7 +28,7 @@ func (c *change) grow(g *data.Growth, rows []data.Row) (data.Grown, error) {
 
 // rebase is grow for rows that each passes to adopt. It is not called if they need nothing new.
 func (c *change) rebase(
-	g *data.Growth, each func(adopt func(data.Row) error) error,
+	g *data.Growth, each func(adopt func(schemas.Row) error) error,
 ) (data.Grown, error) {
 	c.schema = c.base.state.schema
 	next, adopt, err := g.Rebase(c.schema)
@@ -58,14 +59,14 @@ func (f *importWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 	if c.base.state.schema == f.from && f.gate.Expired+f.gate.Blocked == 0 {
 		return c.takeGrowth(f.growth)
 	}
-	grown, err = c.rebase(f.growth, func(adopt func(data.Row) error) (err error) {
+	grown, err = c.rebase(f.growth, func(adopt func(schemas.Row) error) (err error) {
 		renumbered, err = f.file.convert(ctx, adopt)
 		return err
 	})
 	if err != nil || f.keyed == nil {
 		return grown, err
 	}
-	f.keyed.keys = data.NewKeys(c.schema)
+	f.keyed.keys = schemas.NewKeys(c.schema)
 	if renumbered {
 		err = f.keyed.rehash(&f.file)
 	}
@@ -74,7 +75,7 @@ func (f *importWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 
 // convert edits all staged rows, and reports whether that changed any.
 func (f *stagedRows) convert(
-	ctx context.Context, edit func(data.Row) error,
+	ctx context.Context, edit func(schemas.Row) error,
 ) (changed bool, _ error) {
 	var rows Batch
 	var before []float64

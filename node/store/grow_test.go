@@ -9,17 +9,18 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
 
 // growingStore has the columns kind, n and y, and perhaps further ones.
-func growingStore(t testing.TB, more ...data.Column) *Store {
-	schema := &data.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true,
-		Columns: append([]data.Column{
-			{Name: "kind", Kind: data.Category, Categories: []string{"shoes"}},
-			{Name: "n", Kind: data.Numeric, Max: 7},
-			{Name: "y", Kind: data.Boolean, Required: true}}, more...)}
+func growingStore(t testing.TB, more ...schemas.Column) *Store {
+	schema := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true,
+		Columns: append([]schemas.Column{
+			{Name: "kind", Kind: schemas.Category, Categories: []string{"shoes"}},
+			{Name: "n", Kind: schemas.Numeric, Max: 7},
+			{Name: "y", Kind: schemas.Boolean, Required: true}}, more...)}
 	schema.Complete()
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(schema))
@@ -33,7 +34,7 @@ func wantGrown(t *testing.T, s *Store, want string) {
 	defer sn.Close()
 	words := sn.Schema().Columns[0].Categories
 	var rows []string
-	must(t, sn.Scan(func(row data.Row, _ *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, _ *Meta) error {
 		word := "-"
 		if row[0] >= 0 {
 			word = words[int(row[0])]
@@ -100,7 +101,7 @@ func TestRowsAndGrowthAreOneCommit(t *testing.T) {
 // Both imports give their new category the number 1. The key's column grows, too.
 func TestImportsGrowATableAtOnce(t *testing.T) {
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {
-		s := growingStore(t, data.Column{Name: "id", Kind: data.ID, Categories: []string{"A", "B"},
+		s := growingStore(t, schemas.Column{Name: "id", Kind: schemas.ID, Categories: []string{"A", "B"},
 			Key: true})
 		var other error
 		meanwhile := readHook(func() error {
@@ -121,8 +122,8 @@ func TestImportsGrowATableAtOnce(t *testing.T) {
 func TestForgottenRowsGrowNothing(t *testing.T) {
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {
 		f := aging(t)
-		schema := growingStore(t, data.Column{Name: "at", Kind: data.Time},
-			data.Column{Name: "who", Kind: data.ID, Owner: true, Categories: []string{"a", "b"}}).Schema()
+		schema := growingStore(t, schemas.Column{Name: "at", Kind: schemas.Time},
+			schemas.Column{Name: "who", Kind: schemas.ID, Owner: true, Categories: []string{"a", "b"}}).Schema()
 		s, err := f.SetSchema("shop", schema)
 		must(t, err)
 		f.erase("anna")
@@ -170,15 +171,15 @@ func TestOpenOutcomesAndAbsentColumnsLeaveStoredRows(t *testing.T) {
 }
 
 func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
-	var more []data.Column
+	var more []schemas.Column
 	for i := range 11 {
-		more = append(more, data.Column{Name: fmt.Sprint("c", i), Kind: data.Numeric, Max: 9})
+		more = append(more, schemas.Column{Name: fmt.Sprint("c", i), Kind: schemas.Numeric, Max: 9})
 	}
 	schema := growingStore(t, more...).Schema()
 	a := &absences{shape: shapeOf(schema), schema: schema}
 	for bits := 1; bits < 1<<11; bits++ {
-		stored := slices.Repeat(data.Row{1}, schema.Values())
-		row, want := slices.Repeat(data.Row{2}, len(stored)), slices.Repeat(data.Row{2}, len(stored))
+		stored := slices.Repeat(schemas.Row{1}, schema.Values())
+		row, want := slices.Repeat(schemas.Row{2}, len(stored)), slices.Repeat(schemas.Row{2}, len(stored))
 		var columns []int
 		for k := range 11 {
 			if bits>>k&1 != 0 {
@@ -195,7 +196,7 @@ func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
 // Every row brings a new item to a large catalogue.
 func TestSingleRowsGrowATableInTheJournal(t *testing.T) {
 	tier.Long.Require(t)
-	items := data.Column{Name: "item", Kind: data.ID}
+	items := schemas.Column{Name: "item", Kind: schemas.ID}
 	for i := range 2000 {
 		items.Categories = append(items.Categories, fmt.Sprint("article-", i))
 	}

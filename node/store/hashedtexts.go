@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
 )
@@ -25,11 +25,11 @@ type hashedColumns []hashedColumn
 type hashedColumn struct {
 	name     string
 	from, to int
-	terms    *data.Terms // from its values to their hashes
-	hashes   data.Row    // buffer
+	terms    *schemas.Terms // from its values to their hashes
+	hashes   schemas.Row    // buffer
 }
 
-func hashedIn(schema *data.Schema, value func(string) ([]byte, error)) (all hashedColumns) {
+func hashedIn(schema *schemas.Schema, value func(string) ([]byte, error)) (all hashedColumns) {
 	var names []string
 	if b, _ := value(hashedName); json.Unmarshal(b, &names) != nil {
 		return nil
@@ -41,15 +41,15 @@ func hashedIn(schema *data.Schema, value func(string) ([]byte, error)) (all hash
 		before := c
 		before.Keep, before.Encoder = false, ""
 		from, to := schema.Place(c.Name)
-		all = append(all, hashedColumn{c.Name, from, to, data.NewTerms(
-			&data.Schema{Columns: []data.Column{c}}, &data.Schema{Columns: []data.Column{before}}),
-			make(data.Row, c.Length)})
+		all = append(all, hashedColumn{c.Name, from, to, schemas.NewTerms(
+			&schemas.Schema{Columns: []schemas.Column{c}}, &schemas.Schema{Columns: []schemas.Column{before}}),
+			make(schemas.Row, c.Length)})
 	}
 	return all
 }
 
 // noteHashed records the columns that begin to keep texts with the next schema.
-func (c *change) noteHashed(next *data.Schema) error {
+func (c *change) noteHashed(next *schemas.Schema) error {
 	if len(c.base.state.imports) == 0 {
 		c.remove(hashedName)
 		return nil
@@ -71,16 +71,16 @@ func (c *change) noteHashed(next *data.Schema) error {
 }
 
 // lack reports whether a row has hashes in place of a text.
-func (all hashedColumns) lack(row data.Row, _ *Meta) bool {
+func (all hashedColumns) lack(row schemas.Row, _ *Meta) bool {
 	return slices.ContainsFunc(all, func(c hashedColumn) bool { return c.lacks(row) })
 }
 
-func (c *hashedColumn) lacks(row data.Row) bool {
+func (c *hashedColumn) lacks(row schemas.Row) bool {
 	return textvalue.FormOf(row[c.from:c.to]) == textvalue.Hashes
 }
 
 // asHashes returns a row as it was stored before the columns kept texts. It may use a buffer.
-func (all hashedColumns) asHashes(row data.Row, buffer *data.Row) data.Row {
+func (all hashedColumns) asHashes(row schemas.Row, buffer *schemas.Row) schemas.Row {
 	if len(all) == 0 {
 		return row
 	}

@@ -3,25 +3,25 @@ package store
 import (
 	"fmt"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Holdings returns which items each owner has by the rows of all parts, in terms of a schema. It is
 // nil unless the schema is that of a recommender. An unrelated store has no owners.
-func (s *Store) Holdings(schema *data.Schema) (*data.Holdings, error) {
+func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
 	return s.NewestHoldings(schema, 0)
 }
 
 // NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
 // one block of rows at a time.
-func (s *Store) NewestHoldings(schema *data.Schema, most int) (*data.Holdings, error) {
+func (s *Store) NewestHoldings(schema *schemas.Schema, most int) (*schemas.Holdings, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
-	h, own := data.NewHoldings(schema, nil), sn.Schema()
+	h, own := schemas.NewHoldings(schema, nil), sn.Schema()
 	if h == nil || own == nil {
 		return h, nil
 	}
-	terms, converted := data.NewTerms(own, schema), make(data.Row, schema.Values())
+	terms, converted := schemas.NewTerms(own, schema), make(schemas.Row, schema.Values())
 	if !terms.Related() {
 		return h, nil
 	}
@@ -29,7 +29,7 @@ func (s *Store) NewestHoldings(schema *data.Schema, most int) (*data.Holdings, e
 	if most > 0 {
 		skip = sn.Count(Train) + sn.Count(Validation) + sn.Count(Held) - most
 	}
-	if err := sn.Scan(func(row data.Row, _ *Meta) error {
+	if err := sn.Scan(func(row schemas.Row, _ *Meta) error {
 		if skip--; skip < 0 {
 			terms.Into(converted, row) // a row that lacks other values still tells an item
 			h.Add(converted)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -25,7 +25,7 @@ func TestNewestHoldings(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, _ := h.Complete(data.Row{1, 50, 0, 0}, 0); !slices.Equal(got, want) {
+		if got, _ := h.Complete(schemas.Row{1, 50, 0, 0}, 0); !slices.Equal(got, want) {
 			t.Errorf("by %d rows: items %v, want %v", most, got, want)
 		}
 	}

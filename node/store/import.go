@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
@@ -219,7 +220,7 @@ func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, e
 }
 
 // rowAdder takes a row of a file.
-type rowAdder = func(line int, row data.Row) error
+type rowAdder = func(line int, row schemas.Row) error
 
 // load writes rows in many transactions. The last one makes them visible.
 func (s *Store) load(
@@ -260,7 +261,7 @@ func (s *Store) load(
 
 // noRows explains why no row of a file was added. To a schema with Grow, a day without rows or
 // without outcomes is no error.
-func noRows(schema *data.Schema, name string, skipped data.Skipped) error {
+func noRows(schema *schemas.Schema, name string, skipped data.Skipped) error {
 	switch {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
 		return nil
@@ -285,8 +286,8 @@ type importWriter struct {
 
 	sheetWarnings []string // about rows that a sheet may share with others
 
-	from   *data.Schema // the table's, when the import began
-	growth *data.Growth // its schema is the change's until the lock is taken
+	from   *schemas.Schema // the table's, when the import began
+	growth *data.Growth    // its schema is the change's until the lock is taken
 }
 
 // beginImport starts a change for a new import. The caller must close it.
@@ -324,7 +325,7 @@ func (f *importWriter) close() {
 }
 
 // add adds one row.
-func (f *importWriter) add(line int, row data.Row) error {
+func (f *importWriter) add(line int, row schemas.Row) error {
 	blocked := f.gate.Blocked
 	admitted := f.gate.Admit(row, f.src.timing())
 	f.file.count(admitted)

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -272,7 +273,7 @@ func TestKilledImportLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 * blockRows {
-		if err := f.add(0, data.Row{1, 1, 0, 1, 1}); err != nil {
+		if err := f.add(0, schemas.Row{1, 1, 0, 1, 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -378,7 +379,7 @@ func TestFullDiskDuringImport(t *testing.T) {
 }
 
 // bulkySchema has rows that take 1 kB in a block.
-func bulkySchema(t testing.TB) *data.Schema {
+func bulkySchema(t testing.TB) *schemas.Schema {
 	columns := ""
 	for i := range 128 {
 		columns += fmt.Sprintf(`{"name":"x%d","kind":"numeric","max":1},`, i)
@@ -456,7 +457,7 @@ func TestImportOfOtherFormats(t *testing.T) {
 			{"name":"intent","kind":"category","categories":["fee","card"]}]}`,
 			"card\tLost CARD\nfee\t\n", "[[6860 6661 7471 1] [0 0 0 0]]"},
 	} {
-		schema, err := data.ParseSchema([]byte(c.schema))
+		schema, err := schemas.ParseSchema([]byte(c.schema))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/importlog"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // wantImportLog checks the record of table t. Its times are hours since the start.
@@ -66,7 +66,7 @@ func TestTheImportLogSeesEachWayIn(t *testing.T) {
 		{"a bad row", rows("3@0=x"), "file 5, rows 5, bad rows 9"},
 		{"a batch", batch("3@0=1"), "file 5, rows 10, bad rows 9"},
 		{"feedback", func() {
-			row := make(data.Row, s.Schema().Values())
+			row := make(schemas.Row, s.Schema().Values())
 			row[0] = 9
 			must(t, s.AddExample("p1", row, f.now))
 		}, "file 5, rows 11, bad rows 9"},

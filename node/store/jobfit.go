@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Misfit says why a table's rows cannot serve a job or a model. It is empty if they can.
@@ -12,7 +12,7 @@ import (
 // A table without Grow must cover the job's schema. For a table with Grow, lists and ranges do not
 // matter, nor does the order of columns: data.Terms converts its rows. So no row can change the
 // answer, and the text shows nothing that came with rows.
-func Misfit(own, job *data.Schema) string {
+func Misfit(own, job *schemas.Schema) string {
 	switch hashed := hashedWhereNeeded(own, job); {
 	case hashed != "":
 		return hashed
@@ -24,7 +24,7 @@ func Misfit(own, job *data.Schema) string {
 	return SchemaDifference(own, job, "job")
 }
 
-func growingMisfit(own, job *data.Schema) string {
+func growingMisfit(own, job *schemas.Schema) string {
 	held := columnsOf(own)
 	absent, shared := "", 0
 	for i := range job.Columns {
@@ -58,15 +58,15 @@ func growingMisfit(own, job *data.Schema) string {
 
 // mayBeAbsent reports whether a job can count a column as missing in all rows of a table. Ids and
 // times group and order rows, for histories and for privacy, so a table must have them.
-func mayBeAbsent(c *data.Column) bool {
+func mayBeAbsent(c *schemas.Column) bool {
 	return !c.Required &&
-		slices.Contains([]data.Kind{data.Numeric, data.Category, data.Boolean, data.Text}, c.Kind)
+		slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Category, schemas.Boolean, schemas.Text}, c.Kind)
 }
 
 // otherMeaning describes how a column differs from a job's that is not alike.
-func otherMeaning(own, want data.Column) string {
+func otherMeaning(own, want schemas.Column) string {
 	switch {
-	case own.Kind != data.ID || want.Kind != data.ID || own.Hashed != want.Hashed:
+	case own.Kind != schemas.ID || want.Kind != schemas.ID || own.Hashed != want.Hashed:
 	case len(own.Categories) > 0 && len(want.Categories) == 0:
 		return "lists its ids, the job wants numbers"
 	case len(own.Categories) == 0 && len(want.Categories) > 0:

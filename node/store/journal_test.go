@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 
 	"go.etcd.io/bbolt"
@@ -55,7 +55,7 @@ func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 func TestSingleRowsWriteFewPages(t *testing.T) {
 	tier.Long.Require(t)
 	const rows = journalPages + 2
-	for name, more := range map[string][]data.Column{"plain": nil, "keyed": {orderKey, orderOwner}} {
+	for name, more := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey, orderOwner}} {
 		s := ordersStore(t, more...)
 		importOrders(t, s, ordersFrom(1000, 9000), Source{})
 		for what, call := range map[string]func(int){

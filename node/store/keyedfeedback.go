@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/keyindex"
 )
 
@@ -14,7 +14,7 @@ import (
 // export, or from another prediction, and its label counts as the earlier outcome.
 type feedbackKeys struct {
 	c      *change
-	keys   *data.Keys               // nil if the table has none
+	keys   *schemas.Keys            // nil if the table has none
 	index  *keyIndex                // nil until a row has a key
 	labels map[keyindex.Key]float64 // of the keys of this request
 	rows   Batch                    // the block that was read last, with its corrections
@@ -24,11 +24,11 @@ func (c *change) newFeedbackKeys() *feedbackKeys {
 	if c.schema == nil {
 		return &feedbackKeys{}
 	}
-	return &feedbackKeys{c: c, keys: data.NewKeys(c.schema), labels: map[keyindex.Key]float64{}}
+	return &feedbackKeys{c: c, keys: schemas.NewKeys(c.schema), labels: map[keyindex.Key]float64{}}
 }
 
 // keyOf returns the key of a row, if it has one, and opens the index for it.
-func (f *feedbackKeys) keyOf(row data.Row) (key keyindex.Key, ok bool, err error) {
+func (f *feedbackKeys) keyOf(row schemas.Row) (key keyindex.Key, ok bool, err error) {
 	if f.keys == nil {
 		return key, false, nil
 	}
@@ -48,7 +48,7 @@ func (f *feedbackKeys) close() {
 // stored rows. With replace, it corrects the labels of the other rows.
 func (f *feedbackKeys) others(
 	o Outcome, known []answer, replace bool, taken *Taken,
-) (rows []data.Row, err error) {
+) (rows []schemas.Row, err error) {
 	if f.keys == nil {
 		return o.Rows, nil
 	}
@@ -119,7 +119,7 @@ func (f *feedbackKeys) elsewhere(
 }
 
 // first returns when the key of a row was first seen; 0 if it is new, or the row has none.
-func (f *feedbackKeys) first(row data.Row) (int64, error) {
+func (f *feedbackKeys) first(row schemas.Row) (int64, error) {
 	key, ok, err := f.keyOf(row)
 	if !ok {
 		return 0, err
@@ -129,7 +129,7 @@ func (f *feedbackKeys) first(row data.Row) (int64, error) {
 }
 
 // note adds a stored row to the index, if it has a key.
-func (f *feedbackKeys) note(row data.Row, place uint64, first int64) error {
+func (f *feedbackKeys) note(row schemas.Row, place uint64, first int64) error {
 	key, ok, err := f.keyOf(row)
 	if !ok {
 		return err

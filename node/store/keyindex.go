@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -37,7 +37,7 @@ type keyIndex struct {
 	*keyindex.Index
 	keyCover
 	c     *change
-	keys  *data.Keys
+	keys  *schemas.Keys
 	fresh *sorter.Sorter // entries for flush: key, place, first seen
 
 	unknownUntil int64 // see firstOfNew; 0 until it is needed
@@ -68,21 +68,21 @@ func splitKey(high, rest uint64) (key keyindex.Key, n int) {
 }
 
 // rowKeyOf returns the key of a row, if it has one.
-func rowKeyOf(keys *data.Keys, row data.Row) (keyindex.Key, bool) {
+func rowKeyOf(keys *schemas.Keys, row schemas.Row) (keyindex.Key, bool) {
 	hash, ok := keys.Of(row)
 	return keyindex.KeyOf(hash[:]), ok
 }
 
 // keyColumns returns the names of a schema's key. The schema may be nil.
-func keyColumns(schema *data.Schema) []string {
+func keyColumns(schema *schemas.Schema) []string {
 	if schema == nil || !schema.Keyed() {
 		return nil
 	}
-	return data.NewKeys(schema).Columns()
+	return schemas.NewKeys(schema).Columns()
 }
 
 // changeKey notes that the index is out of date, if the next schema has another key.
-func (c *change) changeKey(next *data.Schema) error {
+func (c *change) changeKey(next *schemas.Schema) error {
 	if slices.Equal(keyColumns(c.schema), keyColumns(next)) {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (c *change) openKeys(ctx context.Context) (*keyIndex, error) {
 	if err != nil {
 		return nil, withCure(err)
 	}
-	x := &keyIndex{Index: index, c: c, keys: data.NewKeys(c.schema), fresh: c.newSorter()}
+	x := &keyIndex{Index: index, c: c, keys: schemas.NewKeys(c.schema), fresh: c.newSorter()}
 	if x.gaps, err = c.keyGaps(); err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (x *keyIndex) flush() error {
 
 // add appends a row with a key that the table does not have. first is when the key was first seen,
 // 0 for a new one. Unless m names a part, it follows from the key.
-func (x *keyIndex) add(a *appender, row data.Row, m Meta) (place uint64, err error) {
+func (x *keyIndex) add(a *appender, row schemas.Row, m Meta) (place uint64, err error) {
 	key, _ := rowKeyOf(x.keys, row)
 	if m.Part == "" {
 		m.Part = a.record.Shares.at(key.High)

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
 )
@@ -44,7 +44,7 @@ func (c *change) checkOverlap(
 	}
 	grown := slices.ContainsFunc(blocks, func(b *block) bool { return b.shape != c.shape.id })
 	m := &matching{c: c, file: file.each, absent: absent, blocks: blocks, counts: everyRow,
-		skips:  func(column *data.Column) bool { return column.Owner && grown },
+		skips:  func(column *schemas.Column) bool { return column.Owner && grown },
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
 	equal := 0
 	err := m.run(ctx, func(_, _ uint64) error {
@@ -113,7 +113,7 @@ func (u *upsert) recognise(ctx context.Context, absent []string) (copies int, er
 			break
 		}
 		var n int
-		n, err = u.adopt(ctx, blocks, names, absent, func(row data.Row, _ *Meta) bool {
+		n, err = u.adopt(ctx, blocks, names, absent, func(row schemas.Row, _ *Meta) bool {
 			own, keyless := lacks(row)
 			return keyless && string(own) == names
 		})
@@ -129,8 +129,8 @@ func fewerNames(a, b string) int {
 
 // lacking returns a function that names the keys and owners that a row without a whole key lacks,
 // each between line ends. Its result is valid until the next call.
-func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
-	var columns []*data.Column
+func lacking(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
+	var columns []*schemas.Column
 	var places []int
 	for i := range schema.Columns {
 		if c := &schema.Columns[i]; c.Key || c.Owner {
@@ -139,7 +139,7 @@ func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
 		}
 	}
 	var names []byte
-	return func(row data.Row) (_ []byte, keyless bool) {
+	return func(row schemas.Row) (_ []byte, keyless bool) {
 		names = append(names[:0], '\n')
 		for i, c := range columns {
 			if math.IsNaN(row[places[i]]) {
@@ -151,8 +151,8 @@ func lacking(schema *data.Schema) func(data.Row) (names []byte, keyless bool) {
 }
 
 // namedIn returns a test for the columns in a result of lacking.
-func namedIn(names string) func(*data.Column) bool {
-	return func(c *data.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
+func namedIn(names string) func(*schemas.Column) bool {
+	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
 // adopt is recognise for the stored rows that lack the named columns. It leaves imports alone whose
@@ -191,7 +191,7 @@ func (u *upsert) adopt(
 }
 
 // eachLeft yields the arriving rows that the table does not have.
-func (u *upsert) eachLeft(each func(n int, row data.Row) error) error {
+func (u *upsert) eachLeft(each func(n int, row schemas.Row) error) error {
 	for n := range u.byKey.Len() {
 		if u.has(n) {
 			continue

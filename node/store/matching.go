@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/overlap"
 )
 
 // arriving yields the rows of a file that are to be compared, with their numbers.
-type arriving func(each func(n int, row data.Row) error) error
+type arriving func(each func(n int, row schemas.Row) error) error
 
 // matching pairs the rows of a file with stored rows that have the same values. A stored row may
 // have come without a gained column, so a missing value there equals any. Exact pairs come first.
@@ -23,7 +23,7 @@ type matching struct {
 	absent []string // the columns that the file lacks
 	blocks []*block
 	counts choice                     // the stored rows that take part
-	skips  func(*data.Column) bool    // further columns that do not count; may be nil
+	skips  func(*schemas.Column) bool // further columns that do not count; may be nil
 	trusts func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
 
 	verdicts []overlap.Verdict // after run, for each import
@@ -88,12 +88,12 @@ func (m *matching) gained() (names []string) {
 	return names
 }
 
-func (m *matching) compares(c *data.Column) bool {
+func (m *matching) compares(c *schemas.Column) bool {
 	return !isAmong(m.absent, c) && (m.skips == nil || !m.skips(c))
 }
 
 // isAmong reports whether a column has one of some names, or is a part of such a time.
-func isAmong(names []string, c *data.Column) bool {
+func isAmong(names []string, c *schemas.Column) bool {
 	return slices.Contains(names, c.Name) || c.Part != "" && slices.Contains(names, c.Of)
 }
 
@@ -114,7 +114,7 @@ func (m *matching) pairByKind(
 		return do(n, stored)
 	}
 	kinds := &rowKinds{shape: m.c.shape, columns: gained, seen: map[string]bool{}}
-	m.verdicts, _, err = m.compare(ctx, nil, func(row data.Row, meta *Meta) bool {
+	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *Meta) bool {
 		counts := m.counts(row, meta)
 		if counts {
 			kinds.of(row)
@@ -124,7 +124,7 @@ func (m *matching) pairByKind(
 	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
 		if err == nil {
 			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
-				func(row data.Row, meta *Meta) bool { return m.counts(row, meta) && kinds.of(row) == kind },
+				func(row schemas.Row, meta *Meta) bool { return m.counts(row, meta) && kinds.of(row) == kind },
 				chosen, func(overlap.Verdict) bool { return false }, pair)
 		}
 	}
@@ -141,11 +141,11 @@ func (m *matching) compare(
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
 ) (verdicts []overlap.Verdict, copies int, err error) {
 	h := newContent(m.c.schema,
-		func(c *data.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
+		func(c *schemas.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
 	h.hashed = hashedIn(m.c.schema, m.c.value)
 	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.c.s.path), len(chosen))
 	defer f.Close()
-	err = m.file(func(n int, row data.Row) error {
+	err = m.file(func(n int, row schemas.Row) error {
 		if m.paired[0].has(uint64(n)) {
 			return nil
 		}
@@ -192,7 +192,7 @@ const mostKinds = 16
 
 // of returns the names of the columns that a row lacks, each with a line end. It returns none
 // for a row of a further kind.
-func (k *rowKinds) of(row data.Row) (kind string) {
+func (k *rowKinds) of(row schemas.Row) (kind string) {
 	for _, name := range k.columns {
 		at := k.shape.columns[name]
 		if slices.EqualFunc(row[at[0]:][:at[1]], k.shape.blank[at[0]:][:at[1]], sameValue) {

@@ -7,12 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
 var (
-	lateCoupon = data.Column{Name: "coupon", Kind: data.Numeric, Max: 1000}
-	lateWho    = data.Column{Name: "who", Owner: true}
+	lateCoupon = schemas.Column{Name: "coupon", Kind: schemas.Numeric, Max: 1000}
+	lateWho    = schemas.Column{Name: "who", Owner: true}
 )
 
 // export returns 200 orders with some columns. Only every other one has a coupon.
@@ -30,7 +31,7 @@ func export(header string) string {
 	return text
 }
 
-func gainColumn(t *testing.T, s *Store, c data.Column) {
+func gainColumn(t *testing.T, s *Store, c schemas.Column) {
 	t.Helper()
 	next := *s.Schema()
 	next.Columns = append(slices.Clone(next.Columns), c)
@@ -47,7 +48,7 @@ func columnOf(t *testing.T, s *Store, name string) (values []float64) {
 	sn := s.Snapshot()
 	defer sn.Close()
 	at, _ := sn.Schema().Place(name)
-	must(t, sn.Scan(func(row data.Row, _ *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, _ *Meta) error {
 		values = append(values, row[at])
 		return nil
 	}))
@@ -55,7 +56,7 @@ func columnOf(t *testing.T, s *Store, name string) (values []float64) {
 }
 
 func TestRowsAreRecognisedWithoutAColumn(t *testing.T) {
-	for _, c := range []data.Column{orderKey, lateWho} {
+	for _, c := range []schemas.Column{orderKey, lateWho} {
 		for _, gained := range []bool{false, true} {
 			s := growingStore(t)
 			if gained {
@@ -103,7 +104,7 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 	importCSV(t, s, Train, "kind,n,y\nshoes,0.5,0\n")
 	gainColumn(t, s, lateCoupon)
 	importCSV(t, s, Train, export("kind,n,y,coupon")+"shoes,1,0,\nshoes,1,0,5\nshoes,1,0,6\n")
-	gainColumn(t, s, data.Column{Name: "who", Kind: data.ID, Min: 1, Max: 9, Owner: true})
+	gainColumn(t, s, schemas.Column{Name: "who", Kind: schemas.ID, Min: 1, Max: 9, Owner: true})
 	file := strings.ReplaceAll(export("kind,n,y,coupon,who"), ",u", ",1") +
 		"shoes,1,0,7,7\nshoes,1,0,6,6\nshoes,1,0,5,5\nshoes,1,0,,4\n"
 	got, err := importOnce(t, s, file)
@@ -137,7 +138,7 @@ func TestAGuestsOrderByHTTPNeedsNoOwner(t *testing.T) {
 
 func TestGuestsAreLeftOutOfALog(t *testing.T) {
 	for _, key := range []bool{false, true} {
-		s := growingStore(t, data.Column{Name: "who", Owner: true, Required: true, Key: key})
+		s := growingStore(t, schemas.Column{Name: "who", Owner: true, Required: true, Key: key})
 		r := strings.NewReader("who,kind,n,y\n,hats,1,1\nann,shoes,2,1\n")
 		got, err := s.Import(t.Context(), r, Source{Name: "f"})
 		const say = "1 row added, 1 row without an owner left out"
@@ -156,7 +157,7 @@ func TestRowsOfFurtherKindsPairOnlyExactly(t *testing.T) {
 	s := growingStore(t)
 	importCSV(t, s, Train, "kind,n,y\nshoes,0.5,0\n")
 	for _, name := range strings.Split("abcde", "") {
-		gainColumn(t, s, data.Column{Name: name, Kind: data.Numeric, Max: 9})
+		gainColumn(t, s, schemas.Column{Name: name, Kind: schemas.Numeric, Max: 9})
 	}
 	stored, file := "kind,n,y,a,b,c,d,e\n", "who,kind,n,y,a,b,c,d,e\n"
 	for n := range 200 { // the first 30 rows each lack other columns

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 
@@ -90,8 +90,8 @@ type oldStore struct {
 }
 
 // oldRow is row n of an old import.
-func oldRow(r *record, n int) data.Row {
-	row := make(data.Row, 129)
+func oldRow(r *record, n int) schemas.Row {
+	row := make(schemas.Row, 129)
 	for k := range 128 {
 		row[k] = 1 / float64(n+k+int(r.Order)<<20)
 	}
@@ -141,7 +141,7 @@ func makeOld(t *testing.T, dir string, sizes ...int) *oldStore {
 	return o
 }
 
-func putOld(t *testing.T, tx *bbolt.Tx, r *record, box *seal.Box, schema *data.Schema) {
+func putOld(t *testing.T, tx *bbolt.Tx, r *record, box *seal.Box, schema *schemas.Schema) {
 	rows, err := tx.Bucket(oldRows).CreateBucket([]byte(r.ID))
 	must(t, err)
 	rows.FillPercent = 0.95
@@ -161,7 +161,7 @@ func (o *oldStore) check(t *testing.T, s *Store) {
 	t.Helper()
 	sn := s.Snapshot()
 	records, n := o.records, 0
-	must(t, sn.Scan(func(row data.Row, m *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, m *Meta) error {
 		r := &records[0]
 		n++
 		want := Meta{Part: r.part(n), Arrived: r.Time.Unix(), FirstSeen: r.Time.Unix()}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
@@ -27,9 +28,9 @@ type movedTimes struct {
 	readIn  []*time.Location // the zones in which a time that named none may have been read
 }
 
-func newMovedTimes(schema *data.Schema, sh *shape) (m movedTimes) {
+func newMovedTimes(schema *schemas.Schema, sh *shape) (m movedTimes) {
 	for k := range schema.Columns {
-		if c := &schema.Columns[k]; c.Kind == data.Time {
+		if c := &schema.Columns[k]; c.Kind == schemas.Time {
 			m.column, m.at = c.Name, sh.columns[c.Name][0]
 		}
 	}
@@ -66,7 +67,7 @@ func (m *movedTimes) sameClock(before, after time.Time) (same, swapped bool) {
 }
 
 // see notes that arriving row n replaces a stored one.
-func (m *movedTimes) see(n int, before, after data.Row) {
+func (m *movedTimes) see(n int, before, after schemas.Row) {
 	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
 		data.TimeOf(before[m.at]).Equal(data.TimeOf(after[m.at])) {
 		return

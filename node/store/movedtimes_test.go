@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
@@ -24,7 +25,7 @@ func TestAKeyThatStartsAgainIsDoubted(t *testing.T) {
 		return strings.NewReader(text)
 	}
 	for _, grow := range []bool{true, false} {
-		s := growingStore(t, data.Column{Name: "row", Key: true}, data.Column{Name: "at", Kind: data.Time})
+		s := growingStore(t, schemas.Column{Name: "row", Key: true}, schemas.Column{Name: "at", Kind: schemas.Time})
 		schema := *s.Schema()
 		schema.Grow = grow
 		must(t, s.SetSchema(&schema))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -45,7 +46,7 @@ func (sn *Snapshot) times(b *block) (all []time.Time) {
 	if schema == nil {
 		return nil
 	}
-	k := slices.IndexFunc(schema.Columns, func(c data.Column) bool { return c.Kind == data.Time })
+	k := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	var rows Batch
 	if k < 0 || sn.read(b, &rows) != nil { // damage must not stop an import
 		return nil

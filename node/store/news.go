@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/sorter"
 )
 
@@ -20,7 +20,7 @@ type newsColumn struct {
 	pixel bool // of an image
 }
 
-func newNews(schema *data.Schema, sh *shape) (all news) {
+func newNews(schema *schemas.Schema, sh *shape) (all news) {
 	places := numberColumns(schema, sh)
 	for _, name := range slices.Sorted(maps.Keys(places)) {
 		all = append(all, newsColumn{name: name, at: places[name],
@@ -29,13 +29,13 @@ func newNews(schema *data.Schema, sh *shape) (all news) {
 	return all
 }
 
-func (all news) add(n int, row data.Row) {
+func (all news) add(n int, row schemas.Row) {
 	for i := range all {
 		all[i].Add(n+1, row[all[i].at])
 	}
 }
 
-func (all news) replace(n int, before, after data.Row) {
+func (all news) replace(n int, before, after schemas.Row) {
 	for i := range all {
 		all[i].Replace(n+1, before[all[i].at], after[all[i].at])
 	}

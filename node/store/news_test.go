@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -65,8 +65,8 @@ func TestFullExportsAreJudgedByTheirNews(t *testing.T) {
 
 func TestNewImagesAreJudgedByMostOfTheirPixels(t *testing.T) {
 	f := &till{newForgetful(t), rand.New(rand.NewPCG(1, 2))}
-	schema := &data.Schema{Name: "t", Unit: "image", Label: "ok", Image: []int{1, 3}, Grow: true,
-		Columns: []data.Column{{Name: "id", Kind: data.Key, Key: true}, {Name: "ok", Kind: data.Boolean}}}
+	schema := &schemas.Schema{Name: "t", Unit: "image", Label: "ok", Image: []int{1, 3}, Grow: true,
+		Columns: []schemas.Column{{Name: "id", Kind: schemas.Key, Key: true}, {Name: "ok", Kind: schemas.Boolean}}}
 	schema.Complete()
 	_, err := f.SetSchema("t", schema)
 	f.ok(err)

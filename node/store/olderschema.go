@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // counts caches how many rows fit an older schema.
@@ -15,7 +15,7 @@ type counts struct {
 }
 
 // terms translates the store's rows to another schema. It returns nil for the store's own schema.
-func (sn *Snapshot) terms(schema *data.Schema) (*data.Terms, error) {
+func (sn *Snapshot) terms(schema *schemas.Schema) (*schemas.Terms, error) {
 	own := sn.Schema()
 	switch {
 	case own == nil:
@@ -27,13 +27,13 @@ func (sn *Snapshot) terms(schema *data.Schema) (*data.Terms, error) {
 		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name,
 			why)
 	}
-	return data.NewTerms(own, schema), nil
+	return schemas.NewTerms(own, schema), nil
 }
 
 // RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
 // Misfit and data.Terms. Values that the other schema does not know are missing. Rows that would
 // then lack the label or a required value are left out.
-func (s *Store) RowsAs(schema *data.Schema, part Part) ([]data.Row, error) {
+func (s *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
@@ -45,7 +45,7 @@ func (s *Store) RowsAs(schema *data.Schema, part Part) ([]data.Row, error) {
 
 // CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be
 // left out, and then once until they change.
-func (s *Store) CountAs(schema *data.Schema, part Part) (int, error) {
+func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
@@ -65,9 +65,9 @@ func (s *Store) CountAs(schema *data.Schema, part Part) (int, error) {
 	if n, known := s.counts.known[key]; known {
 		return n, nil
 	}
-	n, converted, err := 0, make(data.Row, schema.Values()), part.check()
+	n, converted, err := 0, make(schemas.Row, schema.Values()), part.check()
 	if err == nil {
-		err = sn.Scan(func(row data.Row, m *Meta) error {
+		err = sn.Scan(func(row schemas.Row, m *Meta) error {
 			if m.Part == part && terms.Into(converted, row) {
 				n++
 			}

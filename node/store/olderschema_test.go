@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -42,7 +42,7 @@ func TestSchemaGrowsUnderRows(t *testing.T) {
 		[]string{"red", "green", "blue", "pink"}; !slices.Equal(got, want) {
 		t.Errorf("categories %v, want %v", got, want)
 	}
-	for schema, want := range map[*data.Schema]string{
+	for schema, want := range map[*schemas.Schema]string{
 		s.Schema():              "[[20 100 2 1 1] [140 1 1 1 1] [30 2 3 0 0] [30 1.5e+06 0 0 0]]",
 		nodetest.GrownSchema(t): "[[20 100 3 1 1] [140 1 2 1 1] [30 2 0 0 0] [30 1.5e+06 1 0 0]]",
 		nodetest.Schema(t):      "[[20 100 2 1 1] [NaN 1 1 1 1] [30 2 NaN 0 0]]",

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -15,7 +16,7 @@ import (
 type Outcome struct {
 	ID string // of the prediction and its row
 	// The row with its label. A basket has it once for each item; only the labels differ.
-	Rows   []data.Row
+	Rows   []schemas.Row
 	Basket bool // further items may come later
 	// The row's time was filled in after the prediction, so a tombstone takes it as an earlier row.
 	Undated bool
@@ -25,16 +26,16 @@ type Outcome struct {
 
 // Taken says what AddOutcomes has changed.
 type Taken struct {
-	Added     [][]data.Row // for each outcome, its new rows as they are stored
-	Given     [][]int      // for each row of Added, its index in the outcome's Rows
-	Corrected int          // number of rows that got another label or were removed
+	Added     [][]schemas.Row // for each outcome, its new rows as they are stored
+	Given     [][]int         // for each row of Added, its index in the outcome's Rows
+	Corrected int             // number of rows that got another label or were removed
 	// all rows of the outcomes that changed, as they were and as they are
-	Before, After []data.Row
+	Before, After []schemas.Row
 	// rows that were left out: older than Keep allows, or of an erased owner
 	Expired, Blocked int
 
-	Grown  data.Grown   // what the table has taken from the rows
-	Schema *data.Schema // of the rows above; nil unless they needed a growth
+	Grown  data.Grown      // what the table has taken from the rows
+	Schema *schemas.Schema // of the rows above; nil unless they needed a growth
 }
 
 // AddOutcomes stores outcomes as rows of the import FeedbackID, all of them or none. They are split
@@ -79,7 +80,7 @@ func (s *Store) GrowByOutcomes(
 // feedbackPlan is a change of the feedback.
 type feedbackPlan struct {
 	Taken
-	schema  *data.Schema
+	schema  *schemas.Schema
 	shares  Shares
 	keys    *feedbackKeys
 	writes  []answer
@@ -90,7 +91,7 @@ type feedbackPlan struct {
 type answer struct {
 	key   digest
 	place uint64 // of its block; 0 for a new row
-	row   data.Row
+	row   schemas.Row
 	meta  Meta
 }
 
@@ -117,7 +118,7 @@ func (c *change) admitOutcomes(
 	}
 	gate, seen := c.gate(), map[string]bool{}
 	outcomes = slices.Clone(outcomes)
-	var rows []data.Row
+	var rows []schemas.Row
 	for i := range outcomes {
 		o := &outcomes[i]
 		if err := o.check(c.schema, seen); err != nil {
@@ -165,18 +166,18 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 
 // noteGiven finds the rows that the last outcome has added among its admitted ones. Only these can
 // be compared: in the caller's rows, a label may have another number.
-func (p *feedbackPlan) noteGiven(admitted []data.Row) {
+func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
 	var given []int
 	at := p.schema.LabelPlace()
 	for _, added := range p.Added[len(p.Added)-1] {
 		given = append(given,
-			slices.IndexFunc(admitted, func(r data.Row) bool { return r[at] == added[at] }))
+			slices.IndexFunc(admitted, func(r schemas.Row) bool { return r[at] == added[at] }))
 	}
 	p.Given = append(p.Given, given)
 }
 
 // check returns an error for an outcome that cannot be stored. It adds its id to seen.
-func (o *Outcome) check(schema *data.Schema, seen map[string]bool) error {
+func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	switch {
 	case o.ID == "":
 		return errors.New("the prediction has no id")
@@ -218,7 +219,7 @@ func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
 // add plans the way from the known rows of an outcome to the wanted ones.
 func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 	at, meta := p.schema.LabelPlace(), Meta{}
-	var inputs data.Row
+	var inputs schemas.Row
 	var labels []float64
 	if len(o.Rows) > 0 { // else other rows have their keys
 		inputs = o.Rows[0]
@@ -237,7 +238,7 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 	if len(labels) > 1 && !o.Basket {
 		return ErrAnswered
 	}
-	var added, after []data.Row
+	var added, after []schemas.Row
 	corrected := p.Corrected
 	for i, label := range labels {
 		a := answer{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}

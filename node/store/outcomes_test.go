@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -32,7 +33,7 @@ func TestOutcomesAgainstAList(t *testing.T) {
 			item := float64(1 + rng.IntN(5))
 			// later items have another time, which must not be stored
 			at := float64(min(len(baskets[customer]), 1))
-			o.Rows = append(o.Rows, data.Row{float64(customer), at, item, 0})
+			o.Rows = append(o.Rows, schemas.Row{float64(customer), at, item, 0})
 			if !slices.Contains(want, item) {
 				want = append(want, item)
 			}
@@ -67,7 +68,7 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	var baskets []Outcome
 	for i := range feedbackRows {
 		baskets = append(baskets, Outcome{ID: fmt.Sprint(i),
-			Rows: []data.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, Basket: true})
+			Rows: []schemas.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, Basket: true})
 	}
 	_, err := s.AddOutcomes(baskets, false, time.Time{})
 	must(t, err)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/forget"
 	"choir.example/privacy/audit"
 )
@@ -122,19 +122,19 @@ func (o *Owned) Gaps() []string {
 }
 
 // collidingOwners returns the owner columns of a schema that cannot tell owners apart.
-func collidingOwners(schema *data.Schema) []data.Column {
+func collidingOwners(schema *schemas.Schema) []schemas.Column {
 	return slices.DeleteFunc(slices.Clone(schema.Columns),
-		func(c data.Column) bool { return !forget.Collides(&c) })
+		func(c schemas.Column) bool { return !forget.Collides(&c) })
 }
 
 // checkOwners refuses such a column, unless the table has it already. known may be nil.
-func checkOwners(schema *data.Schema, known *slot) error {
-	var had []data.Column
+func checkOwners(schema *schemas.Schema, known *slot) error {
+	var had []schemas.Column
 	if known != nil && known.store != nil {
 		had = collidingOwners(known.store.Schema())
 	}
 	for _, c := range collidingOwners(schema) {
-		if !slices.ContainsFunc(had, func(old data.Column) bool { return old.Name == c.Name }) {
+		if !slices.ContainsFunc(had, func(old schemas.Column) bool { return old.Name == c.Name }) {
 			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so an erasure "+
 				"could not tell customers apart; remove its min and max from the schema", short(c.Name),
 				c.Min, c.Max)
@@ -193,7 +193,7 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 			found.Encoded = append(found.Encoded, e.Column)
 		}
 	}
-	return v.scan(func(b *block, row data.Row, m *Meta) {
+	return v.scan(func(b *block, row schemas.Row, m *Meta) {
 		if !o.wants(owners, row, &found.Ownerless) {
 			return
 		}
@@ -213,7 +213,7 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 
 // wants reports whether a row is searched for. It counts every row that lacks an owner, so that the
 // count does not depend on who is asked for.
-func (o *Owned) wants(owners forget.Owners, row data.Row, ownerless *int) bool {
+func (o *Owned) wants(owners forget.Owners, row schemas.Row, ownerless *int) bool {
 	if o.Nobody {
 		return owners.Lacks(row)
 	}
@@ -224,7 +224,7 @@ func (o *Owned) wants(owners forget.Owners, row data.Row, ownerless *int) bool {
 }
 
 // describe fills in what follows from the schema.
-func (r *OwnedRows) describe(schema *data.Schema) *forget.Describer {
+func (r *OwnedRows) describe(schema *schemas.Schema) *forget.Describer {
 	d := forget.NewDescriber(schema)
 	r.Owners, r.Columns = forget.OwnersOf(schema).Names(), d.Columns
 	r.Hashed = append([]string{}, d.Hashed...)
@@ -235,13 +235,13 @@ func (r *OwnedRows) describe(schema *data.Schema) *forget.Describer {
 // the owner's. The function reports whether the row may tell something about the owner. That is
 // so for all rows if histories group rows by another column.
 func (o *Owned) InPredictions(
-	model string, schema *data.Schema,
-) func(id func() string, at time.Time, row data.Row) bool {
+	model string, schema *schemas.Schema,
+) func(id func() string, at time.Time, row schemas.Row) bool {
 	owners := forget.OwnersOf(schema)
 	shared := slices.ContainsFunc(o.Tables, func(r OwnedRows) bool {
 		return r.Name == schema.Name && r.Count > 0 && forget.SharesHistories(schema)
 	})
-	return func(id func() string, at time.Time, row data.Row) bool {
+	return func(id func() string, at time.Time, row schemas.Row) bool {
 		if !o.wants(owners, row, &o.OwnerlessPredictions) {
 			return shared
 		}

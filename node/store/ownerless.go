@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
@@ -33,7 +33,7 @@ func (t *Tables) eraseOwnerless(ctx context.Context) error {
 	defer t.mu.Unlock()
 	return t.siftOwned(ctx, func(v *sieve) error {
 		owners := forget.OwnersOf(v.schema)
-		_, err := v.destroyAll(func(row data.Row, _ *Meta) bool { return owners.Lacks(row) })
+		_, err := v.destroyAll(func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
 		return err
 	})
 }
@@ -46,7 +46,7 @@ func (s *Store) mayGainOwners(r *Import) bool {
 	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
-	return sn.importHas(r.ID, func(row data.Row, _ *Meta) bool { return owners.Lacks(row) })
+	return sn.importHas(r.ID, func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
 }
 
 // importHas reports whether an import has such a row, which may be hidden.
@@ -140,7 +140,7 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 		return 0, err
 	}
 	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
-		pairs, err := n.pair(ctx, blocks, names, func(row data.Row, _ *Meta) bool {
+		pairs, err := n.pair(ctx, blocks, names, func(row schemas.Row, _ *Meta) bool {
 			own, _ := lacks(row)
 			return string(own) == names
 		})

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -36,7 +36,7 @@ func lateOwner(t *testing.T, file string) (*forgetful, *Store, func(file string)
 		return got
 	}
 	add(file)
-	schema.Ignore, schema.Columns = nil, append(schema.Columns, data.Column{Name: "who", Owner: true})
+	schema.Ignore, schema.Columns = nil, append(schema.Columns, schemas.Column{Name: "who", Owner: true})
 	schema.Complete()
 	_, err = f.SetSchema("", schema)
 	f.ok(err)
@@ -130,13 +130,13 @@ func TestGapsAreTheSameForEveryCustomer(t *testing.T) {
 	s := f.table("a", numberedOwner)
 	f.add("a", "77@-3=1")
 	gaps("")
-	f.ok(s.AddExample("p", data.Row{math.NaN(), 0, 2, 1}, f.now))
+	f.ok(s.AddExample("p", schemas.Row{math.NaN(), 0, 2, 1}, f.now))
 	gaps("rows")
 	_, err := s.Delete(FeedbackID)
 	f.ok(err)
 	gaps("")
 	two := *s.Schema() // 77 may be the payer of an earlier row
-	two.Columns = append(slices.Clip(two.Columns), data.Column{Name: "payer", Owner: true})
+	two.Columns = append(slices.Clip(two.Columns), schemas.Column{Name: "payer", Owner: true})
 	two.Complete()
 	f.ok(s.SetSchema(&two))
 	gaps("rows")

@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"choir.example/internal/data/imagefile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
-func imageSchema(side int, more ...data.Column) *data.Schema {
-	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{side, side, 3},
-		Columns: append(more, data.Column{Name: "cat", Kind: data.Boolean})}
+func imageSchema(side int, more ...schemas.Column) *schemas.Schema {
+	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{side, side, 3},
+		Columns: append(more, schemas.Column{Name: "cat", Kind: schemas.Boolean})}
 	s.Complete()
 	return s
 }
@@ -26,9 +26,9 @@ func TestImagesAreStoredAsBytes(t *testing.T) {
 		must(t, s.SetSchema(schema))
 		size, text := imagefile.SizeOf(schema.Image), strings.Builder{}
 		text.WriteString("image,cat\n")
-		var want []data.Row
+		var want []schemas.Row
 		for i := range 3 {
-			pixels, row := make([]byte, size.Values()), make(data.Row, schema.Values()-1)
+			pixels, row := make([]byte, size.Values()), make(schemas.Row, schema.Values()-1)
 			_, _ = rand.NewChaCha8([32]byte{byte(i)}).Read(pixels)
 			imagefile.Pack(pixels, row)
 			want = append(want, append(row, 1))
@@ -42,14 +42,14 @@ func TestImagesAreStoredAsBytes(t *testing.T) {
 		if stored > 3*(size.Values()+150) {
 			t.Errorf("3 images of %d values take %d bytes", size.Values(), stored)
 		}
-		must(t, s.SetSchema(imageSchema(side, data.Column{Name: "file", Key: true})))
+		must(t, s.SetSchema(imageSchema(side, schemas.Column{Name: "file", Key: true})))
 		lock, unlock := nodetest.LockPair(t)
 		file, to := backup(t, s, lock), openTestStore(t, t.TempDir())
 		_, err := to.Restore(t.Context(), bytes.NewReader(file), unlock, int64(len(file)), nil)
 		must(t, err)
 		for _, s := range []*Store{s, to} {
 			got, err := s.Rows(Train)
-			begins := func(a, b data.Row) bool { return slices.Equal(a[:len(b)], b) }
+			begins := func(a, b schemas.Row) bool { return slices.Equal(a[:len(b)], b) }
 			if !slices.EqualFunc(got, want, begins) {
 				t.Errorf("side %d: other rows came back: %v", side, err)
 			}
@@ -59,10 +59,10 @@ func TestImagesAreStoredAsBytes(t *testing.T) {
 
 func FuzzBlockOfImages(f *testing.F) {
 	b := Batch{width: 4}
-	b.add(data.Row{1, 1 << 40, 7, 0}, Meta{Part: Train})
+	b.add(schemas.Row{1, 1 << 40, 7, 0}, Meta{Part: Train})
 	f.Add(b.encode(&shape{image: [2]int{1, 3}}))
 	f.Fuzz(func(_ *testing.T, plain []byte) {
 		_ = new(Batch).decode(plain, 4, nil)
-		_ = new(Batch).decode(plain, 5, &widening{places: []int{0, 3, 4, 1}, blank: make(data.Row, 5)})
+		_ = new(Batch).decode(plain, 5, &widening{places: []int{0, 3, 4, 1}, blank: make(schemas.Row, 5)})
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -25,7 +26,7 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 	if how.Room == nil {
 		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.checkSpace}
 	}
-	each := func(line int, row data.Row) error {
+	each := func(line int, row schemas.Row) error {
 		if err := in.ctx.Err(); err != nil { // such files are copied before their first row
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -34,7 +35,7 @@ func largeWorkbook(t *testing.T) []byte {
 func TestWorkbookIsSpooledBesideTheStore(t *testing.T) {
 	s, file := openTestStore(t, t.TempDir()), largeWorkbook(t)
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "absent"))
-	schema, err := data.ParseSchema([]byte(`{"name":"s","unit":"u","label":"y","columns":[
+	schema, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"u","label":"y","columns":[
 		{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`))
 	must(t, err)
 	must(t, s.SetSchema(schema))
@@ -45,7 +46,7 @@ func TestWorkbookIsSpooledBesideTheStore(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	rows := 0
 	_, err = s.readRows(newInput(ctx, bytes.NewBuffer(file), &Source{}, 0), data.NewGrowth(schema),
-		func(int, data.Row) error { rows++; cancel(); return nil })
+		func(int, schemas.Row) error { rows++; cancel(); return nil })
 	if !errors.Is(err, context.Canceled) || rows != 1 {
 		t.Errorf("after a cancellation: %d rows, %v", rows, err)
 	}

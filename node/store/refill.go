@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )
 
@@ -35,7 +35,7 @@ func (c *change) giveBack(
 	to := c.appendTo(old.ID)
 	to.now, to.record.Lost = old.Time.Unix(), 0
 	next := file.numbers()
-	err := file.each(func(n int, row data.Row) error {
+	err := file.each(func(n int, row schemas.Row) error {
 		number := next()
 		if has(n) {
 			return nil
@@ -95,21 +95,21 @@ func (b *arrivals) addLost(ctx context.Context, c *change) error {
 	if own == nil || own.Lost == 0 {
 		return nil
 	}
-	each := func(do func(int, data.Row) error) (err error) {
+	each := func(do func(int, schemas.Row) error) (err error) {
 		for n := 0; n < len(b.rows) && err == nil; n++ {
 			err = do(n, b.rows[n])
 		}
 		return err
 	}
 	had, lacks, err := c.rowsLeft(ctx, each, len(b.rows), own,
-		func(_ data.Row, m *Meta) bool { return m.Arrived == b.first || m.Arrived == b.first-1 })
+		func(_ schemas.Row, m *Meta) bool { return m.Arrived == b.first || m.Arrived == b.first-1 })
 	if err != nil || lacks == 0 {
 		return err
 	}
 	to := c.appendTo(own.ID)
 	to.now, to.record.Lost = b.first, max(own.Lost-lacks, 0)
 	b.Added, b.Unchanged = lacks, len(b.rows)-lacks
-	return each(func(n int, row data.Row) error {
+	return each(func(n int, row schemas.Row) error {
 		if had[n] {
 			return nil
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -69,7 +69,7 @@ func TestRefilledRowsKeepTheirSplit(t *testing.T) {
 }
 
 func TestResentBatchBringsLostRowsBack(t *testing.T) {
-	for name, key := range map[string][]data.Column{"plain": nil, "keyed": {orderKey}} {
+	for name, key := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey}} {
 		t.Run(name, func(t *testing.T) {
 			f := newForgetful(t)
 			s := f.orders(append(key, orderOwner)...)

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
 
@@ -27,7 +27,7 @@ import (
 )
 
 // orders makes the table of orders.
-func (f *forgetful) orders(more ...data.Column) *Store {
+func (f *forgetful) orders(more ...schemas.Column) *Store {
 	s, err := f.SetSchema("", ordersSchema(more...))
 	f.ok(err)
 	return s
@@ -70,7 +70,7 @@ func wantAmong(t *testing.T, s *Store, before map[int]storedOrder, gone int) {
 }
 
 func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
-	for name, more := range map[string][]data.Column{"plain": nil, "keyed": {orderKey}} {
+	for name, more := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey}} {
 		t.Run(name, func(t *testing.T) {
 			f := newForgetful(t)
 			s, file := f.orders(more...), ordersFrom(0, 2*blockRows+9)
@@ -110,16 +110,16 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 
 func TestRepairOfImagesAndTexts(t *testing.T) {
 	pets, images, texts := imageSchema(224), "image,cat\n", "note,cat\n"
-	notes := &data.Schema{Name: "notes", Unit: "note", Label: "cat", Columns: []data.Column{
-		{Name: "note", Kind: data.Text, Length: 4096, Buckets: 99, Words: 1},
-		{Name: "cat", Kind: data.Boolean}}}
+	notes := &schemas.Schema{Name: "notes", Unit: "note", Label: "cat", Columns: []schemas.Column{
+		{Name: "note", Kind: schemas.Text, Length: 4096, Buckets: 99, Words: 1},
+		{Name: "cat", Kind: schemas.Boolean}}}
 	notes.Complete()
 	for i := range 7 {
 		size := imagefile.SizeOf(pets.Image)
 		images += imagefile.Text(bytes.Repeat([]byte{byte(i)}, size.Values()), size) + ",yes\n"
 		texts += strings.Repeat("purr ", i+1) + ",yes\n"
 	}
-	for schema, file := range map[*data.Schema]string{pets: images, notes: texts} {
+	for schema, file := range map[*schemas.Schema]string{pets: images, notes: texts} {
 		f := newForgetful(t)
 		s, err := f.SetSchema("", schema)
 		f.ok(err)

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 
@@ -192,7 +192,7 @@ func (c *change) mendKeys(ctx context.Context, r *Repair) error {
 	b, _ := c.value(keyCoverName) // mendValues has removed a damaged one
 	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, keyColumns(c.schema))
 	if c.schema.Keyed() {
-		keys := data.NewKeys(c.schema)
+		keys := schemas.NewKeys(c.schema)
 		err = c.eachRow(ctx, c.blocks(), func(b *block, rows *Batch, i int) error {
 			key, ok := rowKeyOf(keys, rows.Row(i))
 			if !ok {

@@ -11,8 +11,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
 
@@ -114,16 +114,16 @@ func (c *change) lockEmpty() error {
 // restorer reads the stream of a table.
 type restorer struct {
 	c       *change
-	old     bool         // the stream is of the first version
-	lenient *data.Schema // the backup's, without required values: rows may be older than a column
-	to      *appender    // the import to which rows belong
-	want    int          // its number of rows, by its record
-	got     int          // its rows so far
-	last    uint64       // place of its last block
-	answers int          // its rows that have an answer
-	rows    uint64       // of all imports
+	old     bool            // the stream is of the first version
+	lenient *schemas.Schema // the backup's, without required values: rows may be older than a column
+	to      *appender       // the import to which rows belong
+	want    int             // its number of rows, by its record
+	got     int             // its rows so far
+	last    uint64          // place of its last block
+	answers int             // its rows that have an answer
+	rows    uint64          // of all imports
 	batch   Batch
-	row     data.Row // an old row of feedback that awaits its answer
+	row     schemas.Row // an old row of feedback that awaits its answer
 }
 
 // readTable reads the stream of a table, and no byte more.
@@ -190,7 +190,7 @@ func (re *restorer) take(kind byte, body []byte) error {
 }
 
 func (re *restorer) takeSchema(body []byte) error {
-	schema, err := data.ParseSchema(body)
+	schema, err := schemas.ParseSchema(body)
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -26,7 +26,7 @@ func streamOf(t testing.TB, frames ...any) []byte {
 }
 
 // blockFrame returns the body of a frame with one row.
-func blockFrame(place byte, row data.Row, m Meta) []byte {
+func blockFrame(place byte, row schemas.Row, m Meta) []byte {
 	rows := Batch{width: len(row)}
 	rows.add(row, m)
 	return append([]byte{place, 0}, rows.encode(&shape{})...)
@@ -45,7 +45,7 @@ func restoreStream(s *Store, magic string, stream []byte) error {
 }
 
 func TestMalformedBlocksAreRefused(t *testing.T) {
-	row, train := data.Row{1, 1, 0, 1, 1}, Meta{Part: Train}
+	row, train := schemas.Row{1, 1, 0, 1, 1}, Meta{Part: Train}
 	file, good := []byte(`{"file":"a","rows":1}`), blockFrame(1, row, train)
 	feedback := []byte(`{"rows":0,"feedback":true}`)
 	s := openTestStore(t, t.TempDir())
@@ -60,7 +60,7 @@ func TestMalformedBlocksAreRefused(t *testing.T) {
 		{[]any{frameImport, file, frameBlock, blockFrame(0, row, train)}, "malformed"},
 		{[]any{frameImport, file, frameBlock, good, frameImport, file, frameBlock, good}, "malformed"},
 		{[]any{frameImport, file, frameBlock, blockFrame(1, row, Meta{})}, "does not fit"},
-		{[]any{frameImport, file, frameBlock, blockFrame(1, data.Row{1, 1, 3, 1, 1}, train)},
+		{[]any{frameImport, file, frameBlock, blockFrame(1, schemas.Row{1, 1, 3, 1, 1}, train)},
 			"row 1 of import a does not fit"},
 		{[]any{frameImport, file, frameImport, file}, "has 0 rows in the backup, want 1"},
 		{[]any{frameImport, feedback, frameImport, feedback}, "as an earlier one is"},
@@ -74,7 +74,7 @@ func TestMalformedBlocksAreRefused(t *testing.T) {
 
 // A backup of the first version gives the parts that its digest deals, and its answers.
 func TestOldBackupIsRestored(t *testing.T) {
-	row, err := nodetest.Schema(t).EncodeRow(data.Row{1, 1, 0, 1, 1})
+	row, err := nodetest.Schema(t).EncodeRow(schemas.Row{1, 1, 0, 1, 1})
 	must(t, err)
 	frames := []any{frameImport, []byte(`{"file":"a","sha256":"aa","time":"2026-01-02T03:04:05Z",` +
 		`"rows":50,"shares":{"train":80,"validation":20}}`)}
@@ -93,7 +93,7 @@ func TestOldBackupIsRestored(t *testing.T) {
 			t.Errorf("row %d has %+v", i+1, r.meta)
 		}
 	}
-	if err := s.AddExample("p", data.Row{1, 1, 0, 1, 1}, time.Now()); !errors.Is(err, ErrAnswered) {
+	if err := s.AddExample("p", schemas.Row{1, 1, 0, 1, 1}, time.Now()); !errors.Is(err, ErrAnswered) {
 		t.Errorf("answered twice: %v", err)
 	}
 }
@@ -115,7 +115,7 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 	tier.Long.Require(t)
 	from, dir := bulkyStore(t, t.TempDir(), 2500), t.TempDir()
-	addExample(t, from, "p", make(data.Row, 129))
+	addExample(t, from, "p", make(schemas.Row, 129))
 	var plain bytes.Buffer
 	writePlainBackup(t, from, &plain)
 	empty := openTestStore(t, dir)
@@ -128,7 +128,7 @@ func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 				return
 			}
 			wantCount(t, s, Train, 2501)
-			if err := s.AddExample("p", make(data.Row, 129), time.Now()); !errors.Is(err, ErrAnswered) {
+			if err := s.AddExample("p", make(schemas.Row, 129), time.Now()); !errors.Is(err, ErrAnswered) {
 				t.Errorf("answered twice: %v", err)
 			}
 		})
@@ -137,7 +137,7 @@ func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 // Whatever a backup holds, reading it does not panic, and what it accepts can be read again.
 func FuzzBackupStream(f *testing.F) {
 	f.Add(streamOf(f, frameValue, []byte("\x01ab"), frameImport, []byte(`{"file":"a","rows":1}`),
-		frameBlock, blockFrame(1, data.Row{1, 0.1, 0, 1, 1}, Meta{Part: Train}), frameEnd, []byte{1}))
+		frameBlock, blockFrame(1, schemas.Row{1, 0.1, 0, 1, 1}, Meta{Part: Train}), frameEnd, []byte{1}))
 	s := openTestStore(f, f.TempDir())
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		for _, old := range []bool{false, true} {

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Rows decrypts all rows of a part, in the order of import. Histories are gathered from the rows of
 // all parts and imports. Its errors name rows by number and contain no values.
-func (s *Store) Rows(part Part) ([]data.Row, error) {
+func (s *Store) Rows(part Part) ([]schemas.Row, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
 	return sn.rowsIn(sn.Schema(), nil, part)
@@ -17,11 +17,11 @@ func (s *Store) Rows(part Part) ([]data.Row, error) {
 
 // rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
 // before it gathers histories, so that these hold the newest known items, as in predictions.
-func (sn *Snapshot) rowsIn(schema *data.Schema, terms *data.Terms, part Part) ([]data.Row, error) {
+func (sn *Snapshot) rowsIn(schema *schemas.Schema, terms *schemas.Terms, part Part) ([]schemas.Row, error) {
 	gathers := schema != nil && schema.Gathers()
 	var mine []bool
 	err := part.check()
-	var rows []data.Row
+	var rows []schemas.Row
 	if err == nil {
 		rows, err = sn.copyRows(func(i int) bool { return gathers || sn.CountIn(i, part) > 0 },
 			func(m *Meta) bool {
@@ -51,8 +51,8 @@ func (sn *Snapshot) rowsIn(schema *data.Schema, terms *data.Terms, part Part) ([
 
 // convert turns rows into those of another schema, in their own memory if that is large enough. It
 // calls invalid for each row that then lacks the label or a required value.
-func convert(rows []data.Row, terms *data.Terms, to *data.Schema, invalid func(i int)) {
-	out := make(data.Row, to.Values())
+func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, invalid func(i int)) {
+	out := make(schemas.Row, to.Values())
 	for i, row := range rows {
 		if !terms.Into(out, row) {
 			invalid(i)
@@ -62,8 +62,8 @@ func convert(rows []data.Row, terms *data.Terms, to *data.Schema, invalid func(i
 }
 
 // copyRows returns the wanted rows of the wanted blocks. A nil function wants all.
-func (sn *Snapshot) copyRows(block func(i int) bool, row func(*Meta) bool) ([]data.Row, error) {
-	rows := []data.Row{}
+func (sn *Snapshot) copyRows(block func(i int) bool, row func(*Meta) bool) ([]schemas.Row, error) {
+	rows := []schemas.Row{}
 	var batch Batch
 	for i := range sn.Blocks() {
 		if block != nil && !block(i) {

@@ -11,7 +11,7 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/privacy/seal"
 )
 
@@ -136,7 +136,7 @@ func (r *remains) state() *state {
 	slices.SortStableFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 	st.values = slices.CompactFunc(st.values, func(a, b *value) bool { return a.name == b.name })
 	st.sort()
-	if schema, err := data.ParseSchema(r.schema); err == nil {
+	if schema, err := schemas.ParseSchema(r.schema); err == nil {
 		st.schema, st.shape = schema, shapeOf(schema)
 	}
 	return st

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // columnDelta is how a column has grown, for the journal. A single row may bring a new item, and a
@@ -20,7 +20,7 @@ type columnDelta struct {
 
 // schemaDelta returns what leads from one schema to the next. ok is false if that is more than
 // growth.
-func schemaDelta(before, after *data.Schema) (grown []columnDelta, ok bool) {
+func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
 	if before == nil || len(before.Columns) != len(after.Columns) {
 		return nil, false
 	}
@@ -35,7 +35,7 @@ func schemaDelta(before, after *data.Schema) (grown []columnDelta, ok bool) {
 }
 
 // grownBy returns a copy of a schema with the growth of some of its columns.
-func grownBy(before *data.Schema, grown []columnDelta) *data.Schema {
+func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 	after := *before
 	after.Columns = slices.Clone(before.Columns)
 	for _, d := range grown {

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // SchemaDifference describes the first difference between a node's schema and the one that a job or
 // store wants. Who is "job" or "store". Differences that come from growth do not count. The text
 // may tell about a single row, because schemas are often drafted from rows.
-func SchemaDifference(own, want *data.Schema, who string) string {
+func SchemaDifference(own, want *schemas.Schema, who string) string {
 	held := columnsOf(own)
 	for i := range want.Columns {
 		c := &want.Columns[i]
@@ -35,8 +35,8 @@ func SchemaDifference(own, want *data.Schema, who string) string {
 }
 
 // columnsOf returns a schema's columns by name.
-func columnsOf(s *data.Schema) map[string]*data.Column {
-	columns := make(map[string]*data.Column, len(s.Columns))
+func columnsOf(s *schemas.Schema) map[string]*schemas.Column {
+	columns := make(map[string]*schemas.Column, len(s.Columns))
 	for i := range s.Columns {
 		columns[s.Columns[i].Name] = &s.Columns[i]
 	}
@@ -44,7 +44,7 @@ func columnsOf(s *data.Schema) map[string]*data.Column {
 }
 
 // otherRows describes a difference between schemas that is not in a column. It may be empty.
-func otherRows(own, want *data.Schema, who string) string {
+func otherRows(own, want *schemas.Schema, who string) string {
 	switch {
 	case own.Label != want.Label:
 		return fmt.Sprintf("the label is %s, the %s wants %s", short(own.Label), who, short(want.Label))
@@ -59,12 +59,12 @@ func otherRows(own, want *data.Schema, who string) string {
 }
 
 // mayBeAdded reports whether a schema may gain a column: an optional one, a key or an owner.
-func mayBeAdded(s *data.Schema, c *data.Column) bool {
-	return c.Kind == data.Key || c.Owner || !c.Required && s.Image == nil
+func mayBeAdded(s *schemas.Schema, c *schemas.Column) bool {
+	return c.Kind == schemas.Key || c.Owner || !c.Required && s.Image == nil
 }
 
 // otherColumn describes how a column differs from the wanted one, which it does not cover.
-func otherColumn(own, want *data.Column, who string) string {
+func otherColumn(own, want *schemas.Column, who string) string {
 	if own.Kind != want.Kind {
 		return fmt.Sprintf("is %s, the %s wants %s", own.Kind, who, want.Kind)
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/data"
 )
 
 // A node without a table answers in the release's zone, and from then on in the table's. So a table
@@ -14,7 +14,7 @@ import (
 
 // SetServed tells the tables where to find the schemas of the releases that the node serves. They
 // ask only until a table has its first file. Call it before the tables are used.
-func (t *Tables) SetServed(schemas func() []*data.Schema) { t.served = schemas }
+func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
 
 // servedZone returns the zone of the first served release that takes hours or days from the times
 // of a table. ok is false if there is no such release.
@@ -30,14 +30,14 @@ func (t *Tables) servedZone(table string) (zone string, ok bool) {
 	return "", false
 }
 
-func hasParts(schema *data.Schema) bool {
-	return slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Part != "" })
+func hasParts(schema *schemas.Schema) bool {
+	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
 // inPresentZone returns the schema for a table without rows. If it names no zone, it gets the one
 // in which requests are read now. held is nil for a new table. That takes the zone of a served
 // release in place of UTC too, which a draft writes if it knows no other.
-func (s *Store) inPresentZone(held, given *data.Schema) *data.Schema {
+func (s *Store) inPresentZone(held, given *schemas.Schema) *schemas.Schema {
 	switch named := given.Zone() != ""; {
 	case !hasParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):
 		return given

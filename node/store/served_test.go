@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -26,7 +27,7 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 	} {
 		f, other := newForgetful(t), timedSchema(t, "+03:00")
 		other.Name = "visits"
-		f.SetServed(func() []*data.Schema { return []*data.Schema{other, timedSchema(t, c.release)} })
+		f.SetServed(func() []*schemas.Schema { return []*schemas.Schema{other, timedSchema(t, c.release)} })
 		const file = "at,price,back\n2025-12-01T12:00:00Z,1,1\n"
 		src := Source{Name: "day.csv", Part: Train, CSV: data.CSV{Zone: c.flag}}
 		schema := timedSchema(t, c.schema)
@@ -64,7 +65,7 @@ func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
 	for release, want := range zones {
 		f := newForgetful(t)
 		if release != "no release" {
-			f.SetServed(func() []*data.Schema { return []*data.Schema{schema.WithZone(release)} })
+			f.SetServed(func() []*schemas.Schema { return []*schemas.Schema{schema.WithZone(release)} })
 		}
 		s, err := f.SetSchema("", schema)
 		must(t, err)
@@ -82,7 +83,7 @@ func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
 	must(t, err)
 	for _, first := range []bool{true, false} {
 		f, schema := newForgetful(t), timedSchema(t, "")
-		f.SetServed(func() []*data.Schema { return []*data.Schema{schema} })
+		f.SetServed(func() []*schemas.Schema { return []*schemas.Schema{schema} })
 		s, err := f.SetSchema("", schema)
 		must(t, err)
 		if !first {
@@ -101,7 +102,7 @@ func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
 func TestTheFirstFileSaysThatAnswersMoveAlsoAfterOtherRows(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
-	f.SetServed(func() []*data.Schema { return []*data.Schema{timedSchema(t, "Asia/Tokyo")} })
+	f.SetServed(func() []*schemas.Schema { return []*schemas.Schema{timedSchema(t, "Asia/Tokyo")} })
 	s, err := f.SetSchema("", timedSchema(t, "Europe/Berlin"))
 	must(t, err)
 	_, err = s.Append(t.Context(), strings.NewReader("at,price,back\n2025-12-01T12:00:00Z,1,1\n"),

@@ -5,14 +5,14 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
 // one that has grown from it. Known categories then keep their numbers. A table with Grow also
 // accepts a schema that has less than the table, and keeps the rest; see data.Schema.Join. A
 // schema without a zone keeps that of the table, or takes that of a served release.
-func (s *Store) SetSchema(schema *data.Schema) error {
+func (s *Store) SetSchema(schema *schemas.Schema) error {
 	if err := schema.Validate(); err != nil {
 		return err
 	}
@@ -40,12 +40,12 @@ func (s *Store) SetSchema(schema *data.Schema) error {
 
 // schemaChange is what SetSchema stores.
 type schemaChange struct {
-	schema   *data.Schema // the store's own copy; nil if it has that schema already
-	declared *declared    // nil if the table needs no such record
+	schema   *schemas.Schema // the store's own copy; nil if it has that schema already
+	declared *declared       // nil if the table needs no such record
 }
 
 // nextSchema returns nil if there is nothing to change. The caller holds mu.
-func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
+func (s *Store) nextSchema(given *schemas.Schema) (_ *schemaChange, err error) {
 	given = withoutDigests(given)
 	st, record := s.state.Load(), s.declared()
 	held, schema, next := st.schema, given, &schemaChange{}
@@ -65,7 +65,7 @@ func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
 			next.declared = next.declared.with(given)
 		}
 	}
-	own, err := data.ParseSchema(schema.Encode()) // a copy that the caller cannot change
+	own, err := schemas.ParseSchema(schema.Encode()) // a copy that the caller cannot change
 	same := err == nil && held != nil && held.Digest() == own.Digest()
 	switch {
 	case err != nil, same && next.declared.equal(record):
@@ -81,7 +81,7 @@ func (s *Store) nextSchema(given *data.Schema) (_ *schemaChange, err error) {
 }
 
 // successor returns the schema that a table with rows has after it was given one.
-func (s *Store) successor(held, given *data.Schema, record *declared) (*data.Schema, error) {
+func (s *Store) successor(held, given *schemas.Schema, record *declared) (*schemas.Schema, error) {
 	schema, older := given, held
 	if held.Grow || given.Grow || record != nil {
 		schema, older = given.Join(held)

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 )
 
 // firstDraft returns the schema of a growing shop, after some edits of its text.
-func firstDraft(t *testing.T, edits ...string) *data.Schema {
+func firstDraft(t *testing.T, edits ...string) *schemas.Schema {
 	t.Helper()
 	return nodetest.ParseSchema(t, strings.NewReplacer(edits...).Replace(
 		`{"name":"shop","unit":"row","label":"y","grow":true,"ignore":["who"],"columns":[`+
@@ -29,7 +29,7 @@ var (
 	strict = []string{`"grow":true,`, ""}
 )
 
-func (f *forgetful) shop(schema *data.Schema, text string) (*Store, Imported) {
+func (f *forgetful) shop(schema *schemas.Schema, text string) (*Store, Imported) {
 	f.t.Helper()
 	s, err := f.SetSchema("", schema)
 	f.ok(err)
@@ -38,7 +38,7 @@ func (f *forgetful) shop(schema *data.Schema, text string) (*Store, Imported) {
 	return s, got
 }
 
-func wantRowsAs(t *testing.T, s *Store, job *data.Schema, want string) {
+func wantRowsAs(t *testing.T, s *Store, job *schemas.Schema, want string) {
 	t.Helper()
 	if rows, err := s.RowsAs(job.WithoutKeys(), Train); err != nil || fmt.Sprint(rows) != want {
 		t.Errorf("the job reads %v, %v; want %s", rows, err, want)
@@ -186,7 +186,7 @@ func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 }
 
 func TestWiderIDsNeedTheOwner(t *testing.T) {
-	upTo := func(most string) *data.Schema {
+	upTo := func(most string) *schemas.Schema {
 		return firstDraft(t, `"numeric","max":1000`, `"id","required":true,"min":1,"max":`+most)
 	}
 	s, _ := newForgetful(t).shop(upTo("100"), "n,pay,y\n5000,card,1\n")

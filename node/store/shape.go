@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
-	"choir.example/model/data"
 )
 
 // shape says where the rows of a schema have each column. A block names the shape in which it was
@@ -17,7 +17,7 @@ type shape struct {
 	id      uint64            // a hash of encoded
 	encoded []byte            // name and width of each column
 	columns map[string][2]int // start and width, by name
-	blank   data.Row          // a row whose values are all missing
+	blank   schemas.Row       // a row whose values are all missing
 	image   [2]int            // start and end of the packed pixels; zero if there are none
 	texts   map[int]int       // the end of each column that keeps texts, by its start
 }
@@ -27,23 +27,23 @@ const shapePrefix = "shape/"
 
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
 
-func shapeOf(schema *data.Schema) *shape {
+func shapeOf(schema *schemas.Schema) *shape {
 	sh := &shape{columns: map[string][2]int{}, texts: map[int]int{}}
 	var w canon.Writer
 	for i := range schema.Columns {
 		c, start := &schema.Columns[i], len(sh.blank)
 		switch c.Kind {
-		case data.Text, data.Sequence:
+		case schemas.Text, schemas.Sequence:
 			from, to := schema.Place(c.Name)
-			sh.blank = append(sh.blank, make(data.Row, to-from)...)
+			sh.blank = append(sh.blank, make(schemas.Row, to-from)...)
 			if c.KeepsText() {
 				sh.texts[from] = to
 			}
-		case data.Image:
+		case schemas.Image:
 			from, to := schema.Place(c.Name)
-			sh.blank = append(sh.blank, make(data.Row, to-from)...)
+			sh.blank = append(sh.blank, make(schemas.Row, to-from)...)
 			sh.image = [2]int{from, to}
-		case data.Key:
+		case schemas.Key:
 			sh.blank = append(sh.blank, math.NaN(), math.NaN())
 		default:
 			sh.blank = append(sh.blank, math.NaN())
@@ -61,9 +61,9 @@ func (sh *shape) width() int { return len(sh.blank) }
 
 // widening puts the values of an older shape into rows of a newer one.
 type widening struct {
-	from, to uint64   // ids of the shapes
-	places   []int    // for each older value, its index in the newer row
-	blank    data.Row // of the newer shape
+	from, to uint64      // ids of the shapes
+	places   []int       // for each older value, its index in the newer row
+	blank    schemas.Row // of the newer shape
 }
 
 // widen returns the widening from an older shape, given with its encoding.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
@@ -56,7 +57,7 @@ type sheetForms struct {
 	Hours   string `json:"hours,omitempty"` // the table's zone
 }
 
-func formsOf(read data.Skipped, schema *data.Schema) sheetForms {
+func formsOf(read data.Skipped, schema *schemas.Schema) sheetForms {
 	d := cmp.Or(read.Dialect, &data.Dialect{})
 	hours := cmp.Or(read.Zone, schema.Zone())
 	return sheetForms{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
@@ -247,8 +248,8 @@ func (f *importWriter) checkKeyedSheet(done *Imported) (repeats *record, err err
 
 // keysHaveForms reports whether a key has a time or a number, which can be read in several ways.
 func (f *importWriter) keysHaveForms() bool {
-	return slices.ContainsFunc(f.c.schema.Columns, func(c data.Column) bool {
-		return c.Key && (c.Kind == data.Time || c.Kind == data.Numeric)
+	return slices.ContainsFunc(f.c.schema.Columns, func(c schemas.Column) bool {
+		return c.Key && (c.Kind == schemas.Time || c.Kind == schemas.Numeric)
 	})
 }
 

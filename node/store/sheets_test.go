@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -216,7 +217,7 @@ func TestAKnownWorkbookIsOpenedToFindItsSheet(t *testing.T) {
 	must(t, s.SetDialect(t.Context(), data.Dialect{}))
 	s.src.CSV = data.CSV{} // now its dates cannot be read
 	s.want("a", 4, "already")
-	if _, err := s.try("b"); !errors.Is(err, data.ErrDates) {
+	if _, err := s.try("b"); !errors.Is(err, schemas.ErrDates) {
 		t.Errorf("a new sheet that cannot be read: %v", err)
 	}
 }
@@ -392,15 +393,15 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	t.Parallel()
 	s := newSheetTable(t, fourSheets)
 	s.Store = openTestStore(t, t.TempDir())
-	schema := &data.Schema{Name: "v", Unit: "row", Label: "y", Grow: true, Columns: []data.Column{
-		{Name: "y", Kind: data.Boolean}, {Name: "at", Kind: data.Time},
-		{Name: "hour", Part: data.PartHour, Of: "at"}}}
+	schema := &schemas.Schema{Name: "v", Unit: "row", Label: "y", Grow: true, Columns: []schemas.Column{
+		{Name: "y", Kind: schemas.Boolean}, {Name: "at", Kind: schemas.Time},
+		{Name: "hour", Part: schemas.PartHour, Of: "at"}}}
 	schema.Complete()
 	must(t, s.SetSchema(schema))
 	s.want("a", 3, "")
 	s.forgetSheets()
 	owned := *schema
-	owned.Columns = append(schema.Columns[:3:3], data.Column{Name: "id", Owner: true})
+	owned.Columns = append(schema.Columns[:3:3], schemas.Column{Name: "id", Owner: true})
 	owned.Complete()
 	must(t, s.SetSchema(&owned))
 	s.want("all", 5, "2 rows added, 3 recognised from before the owner column")

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 
 	"go.etcd.io/bbolt"
@@ -52,7 +52,7 @@ func TestStoreGivesSpaceBack(t *testing.T) {
 	if got := storeSize(t, s); got > before {
 		t.Errorf("after a deletion the store has %d bytes, want at most %d", got, before)
 	}
-	addExample(t, s, "p", make(data.Row, 129))
+	addExample(t, s, "p", make(schemas.Row, 129))
 	wantCount(t, s, Train, 101)
 	s = reopen(t, s)
 	wantCount(t, s, Train, 101)

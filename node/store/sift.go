@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -18,9 +18,9 @@ const (
 )
 
 // choice selects rows.
-type choice func(row data.Row, m *Meta) bool
+type choice func(row schemas.Row, m *Meta) bool
 
-func everyRow(data.Row, *Meta) bool { return true }
+func everyRow(schemas.Row, *Meta) bool { return true }
 
 // sieve passes over the rows of a change, hidden ones too. It goes on behind a damaged block, so
 // that damage keeps no other row from being forgotten.
@@ -63,7 +63,7 @@ func (v *sieve) each(blocks []*block, f func(b *block, rows *Batch) error) error
 }
 
 // scan calls f for each row.
-func (v *sieve) scan(f func(b *block, row data.Row, m *Meta)) error {
+func (v *sieve) scan(f func(b *block, row schemas.Row, m *Meta)) error {
 	return v.each(v.blocks(), func(b *block, rows *Batch) error {
 		for i := range rows.Len() {
 			f(b, rows.Row(i), &rows.Meta[i])

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/privacy/seal"
 )
 
@@ -100,7 +100,7 @@ func (sn *Snapshot) Box(purpose string) (box *seal.Box, err error) {
 func (sn *Snapshot) Now() time.Time { return sn.s.now() }
 
 // Schema returns the schema of the rows, nil if the store had none. Callers must not change it.
-func (sn *Snapshot) Schema() *data.Schema { return sn.state.schema }
+func (sn *Snapshot) Schema() *schemas.Schema { return sn.state.schema }
 
 // Revision returns the store's Revision at the time of the snapshot.
 func (sn *Snapshot) Revision() uint64 { return sn.state.revision }
@@ -158,7 +158,7 @@ func (sn *Snapshot) Read(i int, into *Batch) error {
 
 // Scan calls each for every row, in order, until it returns an error. Both arguments are valid only
 // during the call.
-func (sn *Snapshot) Scan(each func(row data.Row, m *Meta) error) error {
+func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
 	var rows Batch
 	for i := range sn.Blocks() {
 		if err := sn.Read(i, &rows); err != nil {

@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // sessionStore returns a store with 100,000 web-shop sessions.
@@ -25,7 +25,7 @@ func BenchmarkScan(b *testing.B) {
 	sn, rows := sessionStore(b).Snapshot(), 0
 	defer sn.Close()
 	for b.Loop() {
-		must(b, sn.Scan(func(data.Row, *Meta) error { rows++; return nil }))
+		must(b, sn.Scan(func(schemas.Row, *Meta) error { rows++; return nil }))
 	}
 	b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
 }

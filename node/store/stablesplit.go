@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // ErrUnstableSplit says that an import was split by its file's digest, so that one row more would
@@ -37,7 +37,7 @@ func (sn *Snapshot) TrainsPrivately(i int) bool {
 // PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
 // by the digest of their file, so one row more would split all others anew. An import with training
 // rows therefore counts whole, with its validation rows. Only keys can hold some of its rows back.
-func (s *Store) PrivateRows(schema *data.Schema) ([]data.Row, error) {
+func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	sn := s.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
@@ -54,7 +54,7 @@ func (s *Store) PrivateRows(schema *data.Schema) ([]data.Row, error) {
 		for _, i := range invalid {
 			rows[i] = nil
 		}
-		rows = slices.DeleteFunc(rows, func(row data.Row) bool { return row == nil })
+		rows = slices.DeleteFunc(rows, func(row schemas.Row) bool { return row == nil })
 	}
 	schema.Gather(rows)
 	return rows, err

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -48,7 +48,7 @@ func (f *stagedRows) numbers() func() int {
 	}
 }
 
-func (f *stagedRows) add(row data.Row, part Part) error {
+func (f *stagedRows) add(row schemas.Row, part Part) error {
 	place, err := f.to.add(row, Meta{Part: part})
 	if n := len(f.places); n == 0 || f.places[n-1] != place {
 		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
@@ -67,7 +67,7 @@ func (f *stagedRows) find(n int) (place uint64, i int) {
 }
 
 // row returns row n, valid until the next call.
-func (f *stagedRows) row(n int) (data.Row, error) {
+func (f *stagedRows) row(n int) (schemas.Row, error) {
 	place, i := f.find(n)
 	if f.batch.place != place {
 		if err := f.to.c.read(place, &f.batch); err != nil {
@@ -77,7 +77,7 @@ func (f *stagedRows) row(n int) (data.Row, error) {
 	return f.batch.Row(i), nil
 }
 
-func (f *stagedRows) each(each func(n int, row data.Row) error) error {
+func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
 	for n := range f.rows {
 		row, err := f.row(n)
 		if err == nil {
@@ -92,8 +92,8 @@ func (f *stagedRows) each(each func(n int, row data.Row) error) error {
 
 // without yields the rows that are not marked.
 func (f *stagedRows) without(marked marks) arriving {
-	return func(each func(n int, row data.Row) error) error {
-		return f.each(func(n int, row data.Row) error {
+	return func(each func(n int, row schemas.Row) error) error {
+		return f.each(func(n int, row schemas.Row) error {
 			if marked.has(uint64(n)) {
 				return nil
 			}

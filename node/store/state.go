@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // state is the contents of a store at one moment. It never changes; a commit makes the next one.
@@ -17,11 +17,11 @@ type state struct {
 	revision uint64 // counts those that changed rows or schema
 	restores int    // counts restores
 
-	schema  *data.Schema // nil until set
-	shape   *shape       // of schema
-	imports []*record    // oldest first
-	blocks  []*block     // by place
-	values  []*value     // by name
+	schema  *schemas.Schema // nil until set
+	shape   *shape          // of schema
+	imports []*record       // oldest first
+	blocks  []*block        // by place
+	values  []*value        // by name
 
 	once    sync.Once
 	ordered []*block // see inOrder

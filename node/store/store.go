@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/diskspace"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 
 	"go.etcd.io/bbolt"
@@ -228,7 +228,7 @@ func (s *Store) Close() error {
 }
 
 // Schema returns the store's schema, nil before SetSchema. Callers must not change it.
-func (s *Store) Schema() *data.Schema { return s.state.Load().schema }
+func (s *Store) Schema() *schemas.Schema { return s.state.Load().schema }
 
 // Revision counts the changes of rows and schema since the store was opened.
 func (s *Store) Revision() uint64 { return s.state.Load().revision }

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -109,7 +110,7 @@ func TestStoreKeepsRows(t *testing.T) {
 	}
 	nan := math.NaN()
 	if got, want := fmt.Sprint(rows),
-		fmt.Sprint([]data.Row{{nan, 12.25, 2, 0, 1}, {99, 0, nan, nan, 0}}); got != want {
+		fmt.Sprint([]schemas.Row{{nan, 12.25, 2, 0, 1}, {99, 0, nan, nan, 0}}); got != want {
 		t.Errorf("rows are %v, want %v", got, want)
 	}
 }
@@ -628,7 +629,7 @@ func TestFlippedBitsNeverPassSilently(t *testing.T) {
 var errWrongRows = errors.New("other rows than were imported")
 
 // survives opens a store, reads it and imports into it. It returns the first error.
-func survives(path string, box *seal.Box, want []data.Row) error {
+func survives(path string, box *seal.Box, want []schemas.Row) error {
 	s, err := openStore(path, box, nil)
 	if err != nil {
 		return err
@@ -743,7 +744,7 @@ func BenchmarkImport(b *testing.B) {
 }
 
 // sessions returns the built-in data repeated to n rows.
-func sessions(t testing.TB, n int) (*data.Schema, []byte) {
+func sessions(t testing.TB, n int) (*schemas.Schema, []byte) {
 	t.Helper()
 	schema, err := data.ShoppersSchema()
 	if err != nil {

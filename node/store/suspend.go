@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -62,18 +62,18 @@ func (s *Store) withKept(bit uint8, hidden choice) choice {
 	if !s.forgetting.keepSuspended.Load() {
 		return hidden
 	}
-	return func(row data.Row, m *Meta) bool {
+	return func(row schemas.Row, m *Meta) bool {
 		return m.Hidden&bit&hiddenSuspended != 0 || hidden(row, m)
 	}
 }
 
 // Suspended returns a test for the rows of a schema whose owners Tables.Suspend hides now.
-func (s *Store) Suspended(schema *data.Schema) func(data.Row) bool {
+func (s *Store) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 	if owners := *s.forgetting.suspended.Load(); len(owners) > 0 {
 		suspended := erasedBy(schema, owners)
-		return func(row data.Row) bool { return suspended(row, &Meta{}) }
+		return func(row schemas.Row) bool { return suspended(row, &Meta{}) }
 	}
-	return func(data.Row) bool { return false }
+	return func(schemas.Row) bool { return false }
 }
 
 func (b *block) hasHidden() bool { return b.hidden > 0 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/privacy/seal"
 )
 
@@ -15,7 +15,7 @@ func TestSuspendedRowsAreHiddenAndComeBack(t *testing.T) {
 	f.add("d", "77@-3=1")
 	f.ok(f.Suspend(t.Context(), []string{"77", "nobody"}))
 	f.add("a", "77@0=5 5@0=6")
-	f.ok(f.named("b").AddExample("p1", data.Row{77, 0, 7, 1}, f.now))
+	f.ok(f.named("b").AddExample("p1", schemas.Row{77, 0, 7, 1}, f.now))
 	for range 2 {
 		f.want("a", "2 4 6")
 		f.want("b", "2 4")

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/errkind"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
 
@@ -78,7 +78,7 @@ func (b *tableBackup) readSchema(magic string) error {
 	if err != nil || kind != frameSchema {
 		return malformed(err)
 	}
-	schema, err := data.ParseSchema(body)
+	schema, err := schemas.ParseSchema(body)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
@@ -34,8 +35,8 @@ type Tables struct {
 	first   atomic.Pointer[Store]   // in dir itself; nil if it could not be opened
 	latest  atomic.Pointer[string]  // see Find
 
-	forgetting *forgetting           // of all stores
-	served     func() []*data.Schema // see SetServed; may be nil
+	forgetting *forgetting              // of all stores
+	served     func() []*schemas.Schema // see SetServed; may be nil
 
 	mu sync.Mutex // held while tables are made, dropped or restored
 }
@@ -160,7 +161,7 @@ func (t *Tables) Main() *Store {
 
 // For returns the table with the name of a schema. The error matches ErrNoTable only if there
 // surely is none: the name of a damaged first table is unknown.
-func (t *Tables) For(schema *data.Schema) (*Store, error) {
+func (t *Tables) For(schema *schemas.Schema) (*Store, error) {
 	if s := cmp.Or(t.named(schema.Name), t.nameless()); s != nil {
 		return s.open()
 	}
@@ -262,7 +263,7 @@ func (t *Tables) noteChange() {
 // The schema takes the table's name. Without a name it keeps its own; it then starts no table with
 // the columns of another one, because tomorrow's draft of an export has another name than today's.
 // The error is ErrWhichTable in that case.
-func (t *Tables) SetSchema(name string, schema *data.Schema) (*Store, error) {
+func (t *Tables) SetSchema(name string, schema *schemas.Schema) (*Store, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	known, renamed, err := t.target(name, schema)
@@ -279,7 +280,7 @@ func (t *Tables) SetSchema(name string, schema *data.Schema) (*Store, error) {
 
 // target returns the table that a schema is for, nil if it would be new, and the schema under that
 // table's name. The caller holds mu.
-func (t *Tables) target(name string, schema *data.Schema) (*slot, *data.Schema, error) {
+func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Schema, error) {
 	renamed := *schema
 	renamed.Name = cmp.Or(name, schema.Name)
 	if err := renamed.Validate(); err != nil {
@@ -299,7 +300,7 @@ func (t *Tables) target(name string, schema *data.Schema) (*slot, *data.Schema, 
 }
 
 // set sets the schema of a table. It makes one if known is nil. The caller holds mu.
-func (t *Tables) set(known *slot, schema *data.Schema) (*Store, error) {
+func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
 		return nil, fmt.Errorf("make table %s: %s may have this name; repair or drop it first: %w",
 			short(schema.Name), s.name(), s.err)
@@ -318,7 +319,7 @@ func (t *Tables) set(known *slot, schema *data.Schema) (*Store, error) {
 	return s, nil
 }
 
-func (t *Tables) make(schema *data.Schema) (_ *Store, err error) {
+func (t *Tables) make(schema *schemas.Schema) (_ *Store, err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return nil, err
@@ -345,7 +346,7 @@ func (t *Tables) unused() *slot {
 }
 
 // twinsOf returns the tables that read files with the same columns as a schema.
-func twinsOf(schema *data.Schema, all []*slot) (twins []*slot) {
+func twinsOf(schema *schemas.Schema, all []*slot) (twins []*slot) {
 	for _, s := range all {
 		if s.store != nil && SameColumns(s.store.Schema(), schema) {
 			twins = append(twins, s)
@@ -356,9 +357,9 @@ func twinsOf(schema *data.Schema, all []*slot) (twins []*slot) {
 
 // SameColumns reports whether two schemas describe files with the same columns, whether they read
 // or ignore them.
-func SameColumns(a, b *data.Schema) bool { return maps.Equal(fileColumns(a), fileColumns(b)) }
+func SameColumns(a, b *schemas.Schema) bool { return maps.Equal(fileColumns(a), fileColumns(b)) }
 
-func fileColumns(schema *data.Schema) map[string]bool {
+func fileColumns(schema *schemas.Schema) map[string]bool {
 	names := map[string]bool{}
 	for _, name := range schema.Ignore {
 		names[strings.ToLower(name)] = true

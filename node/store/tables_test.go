@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -90,7 +90,7 @@ func (s *shop) dirs(pattern string) []string {
 	return found
 }
 
-func named(t *testing.T, name string) *data.Schema {
+func named(t *testing.T, name string) *schemas.Schema {
 	schema := nodetest.Schema(t)
 	schema.Name = name
 	return schema

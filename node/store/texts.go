@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/encoding/canon"
-	"choir.example/model/data"
 )
 
 // formTexts stands for all values of a column that keeps its texts. Their number follows. Each row
@@ -59,14 +59,14 @@ func (b *Batch) readTexts(r *canon.Reader, from, most int) int {
 }
 
 // keepsTexts reports whether some column of a schema does. The schema may be nil.
-func keepsTexts(schema *data.Schema) bool {
+func keepsTexts(schema *schemas.Schema) bool {
 	return schema != nil &&
-		slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.KeepsText() })
+		slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.KeepsText() })
 }
 
 // withoutDigests returns a schema as a table has it. A table names an encoder only as a hint. With
 // a digest it would take a vector in place of a text.
-func withoutDigests(schema *data.Schema) *data.Schema {
+func withoutDigests(schema *schemas.Schema) *schemas.Schema {
 	if !keepsTexts(schema) {
 		return schema
 	}
@@ -79,11 +79,11 @@ func withoutDigests(schema *data.Schema) *data.Schema {
 }
 
 // hashedWhereNeeded says which column a job wants as texts, of which a table has only hashes.
-func hashedWhereNeeded(own, job *data.Schema) string {
+func hashedWhereNeeded(own, job *schemas.Schema) string {
 	for i := range job.Columns {
 		want := &job.Columns[i]
-		if want.KeepsText() && slices.ContainsFunc(own.Columns, func(c data.Column) bool {
-			return c.Name == want.Name && c.Kind == data.Text && !c.KeepsText()
+		if want.KeepsText() && slices.ContainsFunc(own.Columns, func(c schemas.Column) bool {
+			return c.Name == want.Name && c.Kind == schemas.Text && !c.KeepsText()
 		}) {
 			return "column " + short(want.Name) + " has only hashes of its texts; give it keep: true " +
 				"with choir data schema, and import the files again"

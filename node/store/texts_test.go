@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectorcache"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 
 	"go.etcd.io/bbolt"
@@ -24,7 +24,7 @@ const (
 )
 
 // textSchema has the columns of forgetful.schema, with a text as n.
-func textSchema(t testing.TB, text, who string) *data.Schema {
+func textSchema(t testing.TB, text, who string) *schemas.Schema {
 	return nodetest.ParseSchema(t, `{"name":"a","unit":"row","label":"y",
 		"columns":[{"name":"who","kind":"id",`+who+`},{"name":"at","kind":"time"},
 		{"name":"n","kind":"text",`+text+`},{"name":"y","kind":"boolean"}]}`)

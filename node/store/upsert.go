@@ -9,10 +9,10 @@ import (
 	"sort"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
@@ -30,7 +30,7 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 type upsert struct {
 	c       *change
 	name    string // of the file, for errors
-	keys    *data.Keys
+	keys    *schemas.Keys
 	content *content
 	times   forget.Times
 	// Rows are stored without these. A copy in another row would outlive a replaced row.
@@ -45,10 +45,10 @@ type upsert struct {
 
 	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
 	// rising numbers.
-	row      func(n int) (data.Row, error)
-	replaced func(before, after data.Row, wasHidden bool) // may be nil
-	place    *func(line int) (part string, own int)       // see data.CSV; may be nil
-	onlyAdds bool                                         // stored rows count as unchanged
+	row      func(n int) (schemas.Row, error)
+	replaced func(before, after schemas.Row, wasHidden bool) // may be nil
+	place    *func(line int) (part string, own int)          // see data.CSV; may be nil
+	onlyAdds bool                                            // stored rows count as unchanged
 
 	byKey     *sorter.Sorter // key and number, hash of the content, line, absent columns
 	had       []uint64       // a bit for each arriving row that the table has
@@ -59,11 +59,11 @@ type upsert struct {
 
 func (c *change) newUpsert(src *Source) *upsert {
 	return &upsert{c: c, name: src.Name, review: src.CSV.Review,
-		keys: data.NewKeys(c.schema), byKey: c.newSorter(),
+		keys: schemas.NewKeys(c.schema), byKey: c.newSorter(),
 		times: forget.TimesOf(c.schema), histories: forget.HistoriesOf(c.schema),
 		moved:     newMovedTimes(c.schema, c.shape),
 		absences:  absences{shape: c.shape, schema: c.schema},
-		returning: c.newSorter(), content: newContent(c.schema, func(*data.Column) bool { return true })}
+		returning: c.newSorter(), content: newContent(c.schema, func(*schemas.Column) bool { return true })}
 }
 
 func (u *upsert) close() {
@@ -76,7 +76,7 @@ func (u *upsert) close() {
 
 // arrive notes the next row, empties its gathered histories, and returns its key. absent are the
 // columns that the row does not have.
-func (u *upsert) arrive(line int, row data.Row, absent []int) (keyindex.Key, error) {
+func (u *upsert) arrive(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
 	key, ok := rowKeyOf(u.keys, row)
 	if !ok {
 		return key, errors.New("the key is missing")
@@ -225,7 +225,7 @@ func (u *upsert) revives(rows *Batch, i int) bool {
 type replacement struct {
 	place  uint64
 	i, n   int
-	row    data.Row
+	row    schemas.Row
 	absent uint16 // see absences
 }
 

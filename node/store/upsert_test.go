@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -18,11 +19,11 @@ import (
 
 // ordersSchema has an order's number as a feature too, so that tests can tell rows. It ignores id
 // and customer, unless they are among the further columns.
-func ordersSchema(more ...data.Column) *data.Schema {
-	s := &data.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: append(more,
-		data.Column{Name: "n", Kind: data.Numeric, Max: 1e9},
-		data.Column{Name: "total", Kind: data.Numeric, Max: 1000},
-		data.Column{Name: "paid", Kind: data.Boolean, Required: true})}
+func ordersSchema(more ...schemas.Column) *schemas.Schema {
+	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: append(more,
+		schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 1e9},
+		schemas.Column{Name: "total", Kind: schemas.Numeric, Max: 1000},
+		schemas.Column{Name: "paid", Kind: schemas.Boolean, Required: true})}
 	for _, name := range []string{"id", "customer"} {
 		if _, end := s.Place(name); end == 0 {
 			s.Ignore = append(s.Ignore, name)
@@ -33,11 +34,11 @@ func ordersSchema(more ...data.Column) *data.Schema {
 }
 
 var (
-	orderKey   = data.Column{Name: "id", Key: true}
-	orderOwner = data.Column{Name: "customer", Owner: true}
+	orderKey   = schemas.Column{Name: "id", Key: true}
+	orderOwner = schemas.Column{Name: "customer", Owner: true}
 )
 
-func ordersStore(t testing.TB, more ...data.Column) *Store {
+func ordersStore(t testing.TB, more ...schemas.Column) *Store {
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(ordersSchema(more...)))
 	return s
@@ -94,7 +95,7 @@ func ordersIn(t testing.TB, s *Store) map[int]storedOrder {
 	sn, all := s.Snapshot(), map[int]storedOrder{}
 	defer sn.Close()
 	at, _ := sn.Schema().Place("n")
-	must(t, sn.Scan(func(row data.Row, m *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, m *Meta) error {
 		if _, twice := all[int(row[at])]; twice {
 			return fmt.Errorf("order %v is there twice", row[at])
 		}
@@ -252,7 +253,7 @@ func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
 	if n, _ := s.CountAs(old, Train); err != nil || len(rows) != n || n < 1200 || len(rows[0]) != 3 {
 		t.Errorf("a job of the old schema gets %d of %d rows: %v", len(rows), n, err)
 	}
-	owned := ordersSchema(data.Column{Name: "customer", Owner: true, Required: true})
+	owned := ordersSchema(schemas.Column{Name: "customer", Owner: true, Required: true})
 	if n, err := s.CountAs(owned, Train); n != len(rows) {
 		t.Errorf("%d of %d rows have got their owner: %v", n, len(rows), err)
 	}
@@ -317,17 +318,17 @@ func TestOverlapWithoutKeyIsNamed(t *testing.T) {
 
 func TestGatheredHistoriesAreNoChange(t *testing.T) {
 	s := openTestStore(t, t.TempDir())
-	schema := &data.Schema{Name: "log", Unit: "purchase", Label: "item", Columns: []data.Column{
-		{Name: "customer", Owner: true, Key: true}, {Name: "at", Kind: data.Time, Key: true},
-		{Name: "history", Kind: data.Sequence, Length: 3, Max: 9, Of: "item", By: "customer"},
-		{Name: "item", Kind: data.ID, Min: 1, Max: 9, Key: true}}}
+	schema := &schemas.Schema{Name: "log", Unit: "purchase", Label: "item", Columns: []schemas.Column{
+		{Name: "customer", Owner: true, Key: true}, {Name: "at", Kind: schemas.Time, Key: true},
+		{Name: "history", Kind: schemas.Sequence, Length: 3, Max: 9, Of: "item", By: "customer"},
+		{Name: "item", Kind: schemas.ID, Min: 1, Max: 9, Key: true}}}
 	schema.Complete()
 	must(t, s.SetSchema(schema))
 	const header = "customer,at,item\n"
 	importOrders(t, s, header+"ann,1,1\nann,2,2\n", Source{Part: Train})
 	wantImported(t, importOrders(t, s, header+"ann,2,2\nann,2,3\n", Source{Part: Train}), 1, 0, 1, 0)
 	rows, err := s.RowsAs(schema.WithoutKeys(), Train)
-	if err != nil || len(rows) != 3 || !slices.Equal(rows[2][2:], data.Row{0, 1, 2, 3}) {
+	if err != nil || len(rows) != 3 || !slices.Equal(rows[2][2:], schemas.Row{0, 1, 2, 3}) {
 		t.Errorf("%v, %v", rows, err)
 	}
 }
@@ -342,9 +343,9 @@ func TestPrivateJobsTakeRowsThatKeysDeal(t *testing.T) {
 }
 
 // orderRow returns the row of order n, as feedback has it.
-func orderRow(t *testing.T, s *Store, n int, paid bool) (row data.Row) {
+func orderRow(t *testing.T, s *Store, n int, paid bool) (row schemas.Row) {
 	err := data.ReadCSV(strings.NewReader(ordersFrom(n, n+1)), "", s.Schema(),
-		func(_ int, r data.Row) (err error) {
+		func(_ int, r schemas.Row) (err error) {
 			row, err = s.Schema().WithLabel(r, paid)
 			return err
 		})
@@ -355,7 +356,7 @@ func orderRow(t *testing.T, s *Store, n int, paid bool) (row data.Row) {
 func TestFeedbackAndExportAreOneRow(t *testing.T) {
 	s := ordersStore(t, orderKey)
 	answer := func(id string, n int, paid, replace bool) (Taken, error) {
-		rows := []data.Row{orderRow(t, s, n, paid)}
+		rows := []schemas.Row{orderRow(t, s, n, paid)}
 		return s.AddOutcomes([]Outcome{{ID: id, Rows: rows}}, replace, s.now())
 	}
 	first := onDay(s, 0)

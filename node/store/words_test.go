@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/placeholder"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
@@ -39,7 +40,7 @@ func wantWords(t *testing.T, s *Store, want string) {
 	must(t, sn.Schema().Validate())
 	words := dashed(sn.Schema().Columns[2].Categories)
 	var rows []string
-	must(t, sn.Scan(func(row data.Row, _ *Meta) error {
+	must(t, sn.Scan(func(row schemas.Row, _ *Meta) error {
 		if err := sn.Schema().Check(row); err != nil {
 			return err
 		}
@@ -157,7 +158,7 @@ func TestRowsUnderWayKeepABlankedWord(t *testing.T) {
 		s, _ := f.shop(firstDraft(t, withOwner...), annAndBob)
 		g := data.NewGrowth(s.Schema())
 		f.erase("ann")
-		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []data.Row{{7, 6, 2, 1}}}}, false, f.now)
+		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []schemas.Row{{7, 6, 2, 1}}}}, false, f.now)
 		f.ok(err)
 		wantWords(t, s, want)
 	})
@@ -177,7 +178,7 @@ func TestHistoriesKeepTheirIDs(t *testing.T) {
 	got := fmt.Sprint(dashed(s.Schema().Columns[1].Categories), s.Schema().Columns[2].Max)
 	sn := s.Snapshot()
 	defer sn.Close()
-	f.ok(sn.Scan(func(row data.Row, _ *Meta) error {
+	f.ok(sn.Scan(func(row schemas.Row, _ *Meta) error {
 		got += fmt.Sprint(row[1:])
 		return nil
 	}))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
@@ -19,18 +20,18 @@ const singleRows = 3000
 //
 //	go test ./node/store -run '^$' -bench SingleRows -benchtime 1x
 func BenchmarkSingleRows(b *testing.B) {
-	at := data.Column{Name: "at", Kind: data.Time}
+	at := schemas.Column{Name: "at", Kind: schemas.Time}
 	for _, c := range []struct {
 		name string
-		more []data.Column
-	}{{"plain", nil}, {"key,owner,time", []data.Column{orderKey, orderOwner, at}}} {
+		more []schemas.Column
+	}{{"plain", nil}, {"key,owner,time", []schemas.Column{orderKey, orderOwner, at}}} {
 		for _, held := range []int{0, tier.Size(1_000_000)} {
 			b.Run(fmt.Sprint(c.name, "/", held), func(b *testing.B) { singleRowsInto(b, c.more, held) })
 		}
 	}
 }
 
-func singleRowsInto(b *testing.B, more []data.Column, held int) {
+func singleRowsInto(b *testing.B, more []schemas.Column, held int) {
 	s, next := ordersStore(b, more...), 0
 	file := func(rows int) string {
 		next += rows
@@ -45,8 +46,8 @@ func singleRowsInto(b *testing.B, more []data.Column, held int) {
 		var all []Outcome
 		first := next
 		must(b, data.ReadCSV(strings.NewReader(file(rows)), "", s.Schema(),
-			func(line int, row data.Row) error {
-				all = append(all, Outcome{ID: fmt.Sprint(first, "/", line), Rows: []data.Row{row}})
+			func(line int, row schemas.Row) error {
+				all = append(all, Outcome{ID: fmt.Sprint(first, "/", line), Rows: []schemas.Row{row}})
 				return nil
 			}))
 		_, err := s.AddOutcomes(all, false, time.Now())

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"
 )
@@ -97,12 +98,12 @@ type Dataset struct {
 	TestHas    [][]int32
 	TestOwners []int32 // each test example's group in the natural column; nil if unknown
 
-	Schema              *data.Schema     // of rows; nil for other data
-	TrainRows, TestRows []data.Row       // that the examples were made from; nil if there are none
-	Statistics          *data.Statistics // of rows: standardised the features
+	Schema              *schemas.Schema     // of rows; nil for other data
+	TrainRows, TestRows []schemas.Row       // that the examples were made from; nil if there are none
+	Statistics          *schemas.Statistics // of rows: standardised the features
 
 	// rows on which nodes compare the models of their rounds; nil if the data set has none
-	ValidationRows   []data.Row
+	ValidationRows   []schemas.Row
 	ValidationHas    [][]int32 // as TestHas
 	ValidationOwners []int32   // as TestOwners
 
@@ -116,7 +117,7 @@ type Dataset struct {
 }
 
 // LabelKind is the kind of the label's column; empty if the examples are not rows.
-func (d *Dataset) LabelKind() data.Kind {
+func (d *Dataset) LabelKind() schemas.Kind {
 	if d.Schema == nil {
 		return ""
 	}
@@ -249,7 +250,7 @@ func exists(path string) bool {
 func (d *Dataset) Examples() partition.Examples {
 	x := partition.Examples{Labels: make([]int32, d.Train.Len()), Classes: 1, Columns: d.Columns,
 		Natural: d.Natural}
-	if d.Train.Targets == 1 && d.LabelKind() != data.Numeric {
+	if d.Train.Targets == 1 && d.LabelKind() != schemas.Numeric {
 		x.Classes = max(d.Train.Classes, 2)
 		for i, y := range d.Train.Y {
 			x.Labels[i] = int32(y)

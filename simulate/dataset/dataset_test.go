@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/internal/fixture"
 )
@@ -32,10 +33,10 @@ func TestOwnersFollowRows(t *testing.T) {
 		}
 		return 1
 	})
-	schema, _ := data.ParseSchema([]byte(fixture.VisitSchema))
-	var rows []data.Row
+	schema, _ := schemas.ParseSchema([]byte(fixture.VisitSchema))
+	var rows []schemas.Row
 	if err := data.ReadCSV(strings.NewReader(csv), "v.csv", schema,
-		func(_ int, r data.Row) error { rows = append(rows, r); return nil }); err != nil {
+		func(_ int, r schemas.Row) error { rows = append(rows, r); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	prices := []float64{}

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/filedigest"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Files are hashed before they are read. If one changes in between, the next comparison then
@@ -66,7 +66,7 @@ func copyUnzipped(w io.Writer, path string) (int64, error) {
 
 // fileDigests returns the digests of a schema, of its encoders, and of the files of rows. It leaves
 // out what is spread over several files, such as images; addRowDigests adds that.
-func fileDigests(s DataSettings, schema *data.Schema) map[string]string {
+func fileDigests(s DataSettings, schema *schemas.Schema) map[string]string {
 	digests, encoders := map[string]string{}, ""
 	plain := *schema
 	plain.Columns = slices.Clone(schema.Columns)
@@ -91,7 +91,7 @@ func fileDigests(s DataSettings, schema *data.Schema) map[string]string {
 // addRowDigests adds the digests that fileDigests left out, from the rows and their owners.
 func (r *rowsWithOwners) addRowDigests(digests map[string]string) {
 	split := min(len(r.all), len(r.owners))
-	add := func(key string, rows []data.Row, owners []int32) {
+	add := func(key string, rows []schemas.Row, owners []int32) {
 		if rows == nil || digests[key] != "" {
 			return
 		}

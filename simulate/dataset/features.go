@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -16,12 +17,12 @@ type features struct {
 }
 
 // labels returns the examples of the training and test rows without their features.
-func labels(s *data.Schema, parts data.Parts) (train, test data.Set, err error) {
+func labels(s *schemas.Schema, parts data.Parts) (train, test data.Set, err error) {
 	if len(parts.Train) == 0 {
 		_, _, _, _, err = parts.Sets(s) // it words the error
 		return train, test, err
 	}
-	set := func(rows []data.Row) data.Set {
+	set := func(rows []schemas.Row) data.Set {
 		y := make([]float32, len(rows))
 		for i, row := range rows {
 			y[i] = row.Label(s)
@@ -94,7 +95,7 @@ func (d *Dataset) with(inputs string, mayBatch bool) (*Dataset, error) {
 }
 
 // again is WithInputs for a data set that no loader shares.
-func (d *Dataset) again(view *data.Schema) (*Dataset, error) {
+func (d *Dataset) again(view *schemas.Schema) (*Dataset, error) {
 	switch {
 	case view.Inputs() == d.Schema.Inputs() && (d.Train.Len() > 0 || d.TrainRows == nil):
 		return d, nil
@@ -109,7 +110,7 @@ func (d *Dataset) again(view *data.Schema) (*Dataset, error) {
 }
 
 // expand returns a copy of the data set with the features of its rows.
-func (d *Dataset) expand(view *data.Schema) (_ *Dataset, err error) {
+func (d *Dataset) expand(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
 	e.Train, _, e.Test, e.Statistics, err = data.Parts{Train: d.TrainRows, Held: d.TestRows}.Sets(view)
@@ -120,10 +121,10 @@ func (d *Dataset) expand(view *data.Schema) (_ *Dataset, err error) {
 }
 
 // unexpanded returns a copy of the data set with the statistics and labels of its rows.
-func (d *Dataset) unexpanded(view *data.Schema) (_ *Dataset, err error) {
+func (d *Dataset) unexpanded(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
-	if e.Statistics, err = data.NewStatistics(view, data.Collect(view, d.TrainRows)); err != nil {
+	if e.Statistics, err = schemas.NewStatistics(view, schemas.Collect(view, d.TrainRows)); err != nil {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
 	}
 	e.Train, e.Test, err = labels(view, data.Parts{Train: d.TrainRows, Held: d.TestRows})

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -15,11 +16,11 @@ import (
 // safe for concurrent use. The zero value is ready.
 type Loader struct {
 	// Schema reads the schema file of a data set of rows. If it is nil, the file is JSON.
-	Schema func(path string) (*data.Schema, error)
+	Schema func(path string) (*schemas.Schema, error)
 
 	// Encode puts vectors in place of the rows' texts. Only a schema with an encoder needs it, and
 	// Schema must then fill in the encoder's digest and dim. It must be safe for concurrent use.
-	Encode func(s *data.Schema, rows []data.Row) error
+	Encode func(s *schemas.Schema, rows []schemas.Row) error
 
 	// Doubtful is called for each file of which rows were skipped or whose numbers may be misread. It
 	// must be safe for concurrent use. It may be nil.
@@ -54,7 +55,7 @@ func (l *Loader) Load(s DataSettings, seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.WithInputs(data.InputsStandard)
+	return d.WithInputs(schemas.InputsStandard)
 }
 
 // LoadRows is Load, but rows may have no features and statistics until WithInputs makes them.
@@ -104,7 +105,7 @@ func (l *Loader) loading(key load) *loading {
 }
 
 // schema reads a schema file.
-func (l *Loader) schema(path string) (*data.Schema, error) {
+func (l *Loader) schema(path string) (*schemas.Schema, error) {
 	if l.Schema != nil {
 		return l.Schema(path)
 	}
@@ -115,7 +116,7 @@ func (l *Loader) schema(path string) (*data.Schema, error) {
 	if !json.Valid(b) {
 		return nil, fmt.Errorf("schema: %s is not JSON", path)
 	}
-	s, err := data.ParseSchema(b)
+	s, err := schemas.ParseSchema(b)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -57,8 +58,8 @@ func rows(l *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 }
 
 // encode puts vectors in place of the texts of columns with an encoder.
-func (l *Loader) encode(s *data.Schema, rows []data.Row) error {
-	i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Encoder != "" })
+func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) error {
+	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Encoder != "" })
 	switch {
 	case i < 0:
 		return nil
@@ -71,7 +72,7 @@ func (l *Loader) encode(s *data.Schema, rows []data.Row) error {
 
 // rowReader reads files in the format that the settings describe.
 type rowReader struct {
-	schema *data.Schema
+	schema *schemas.Schema
 	format data.Format
 	how    data.CSV
 }
@@ -88,10 +89,10 @@ func (o *rowReader) opened(key, path string, read func(io.Reader, data.CSV) erro
 }
 
 // read returns the rows of a file with their line numbers, and reports doubtful ones.
-func (o *rowReader) read(l *Loader, key, path string) (all []data.Row, lines []int, err error) {
-	all = []data.Row{} // an empty file has rows, too: none
+func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines []int, err error) {
+	all = []schemas.Row{} // an empty file has rows, too: none
 	err = o.opened(key, path, func(f io.Reader, how data.CSV) error {
-		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row data.Row) error {
+		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row schemas.Row) error {
 			all, lines = append(all, row), append(lines, line)
 			return nil
 		})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
@@ -30,7 +31,7 @@ func otherMNIST(s DataSettings, train *data.Set) error {
 // banking reads customers' questions as bags of hashed n-grams.
 func banking(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	// in 65,536 buckets n-grams of ten thousand short texts seldom collide
-	tokeniser := data.Tokeniser{Buckets: cmp.Or(s.Buckets, 1<<16), Words: cmp.Or(s.Words, 2),
+	tokeniser := schemas.Tokeniser{Buckets: cmp.Or(s.Buckets, 1<<16), Words: cmp.Or(s.Words, 2),
 		Characters: cmp.Or(s.Characters, 4)}
 	train, test, _, err := data.BANKING77(s.Path, tokeniser, cmp.Or(s.Length, 192))
 	return &Dataset{Train: train, Test: test, Tables: []int{tokeniser.Buckets + 1}}, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -30,7 +31,7 @@ func purchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	d := &Dataset{Train: h.Windows(length), Schema: p.Schema(length), Natural: "customer",
 		Columns: map[string][]int32{"customer": perWindow(h, h.User)}, Tables: []int{h.MaxItem + 1}}
 	d.Test, d.TestHas = h.Queries(length, !s.Validate)
-	d.Statistics, err = data.NewStatistics(d.Schema, []int64{int64(d.Train.Len())})
+	d.Statistics, err = schemas.NewStatistics(d.Schema, []int64{int64(d.Train.Len())})
 	return d, err
 }
 

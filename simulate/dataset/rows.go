@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -66,12 +67,12 @@ const maxExamples = 5_000_000
 
 // rowsWithOwners are rows of a schema, each with its owner.
 type rowsWithOwners struct {
-	schema    *data.Schema
-	all, test []data.Row // test is nil if a part of all is for testing
-	natural   string     // column that names the owners; empty if there are none
-	owners    []int32    // owner's group for each row in all, and perhaps for each in test
-	validate  bool       // whether the validation part replaces the test part
-	names     []string   // of the groups; nil if they have none
+	schema    *schemas.Schema
+	all, test []schemas.Row // test is nil if a part of all is for testing
+	natural   string        // column that names the owners; empty if there are none
+	owners    []int32       // owner's group for each row in all, and perhaps for each in test
+	validate  bool          // whether the validation part replaces the test part
+	names     []string      // of the groups; nil if they have none
 }
 
 // divide splits the rows as nodes do, and computes statistics from the training part. Partitions
@@ -89,7 +90,7 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	owned := data.NewHoldings(r.schema, rows)
+	owned := schemas.NewHoldings(r.schema, rows)
 	d := &Dataset{
 		Train: train, Test: test, Columns: r.schema.Groups(parts.Train), Natural: r.natural,
 		Tables: r.schema.Tables(), Schema: r.schema, features: &features{}, names: r.names,
@@ -112,7 +113,7 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 }
 
 // ownersOf returns the owners of a part's rows. It relies on Split not copying rows.
-func ownersOf(all []data.Row, owners []int32, part []data.Row) ([]int32, error) {
+func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, error) {
 	of := make(map[*float64]int32, len(all))
 	for i := range all {
 		of[&all[i][0]] = owners[i]

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
@@ -21,22 +22,22 @@ import (
 // Baseline trains the job's model on rows in one place. It uses statistics of these rows alone, and
 // takes a pass for each of the job's rounds, so it visits each row as often as the federation does.
 func Baseline(
-	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, rows []data.Row, name string,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row, name string,
 ) (*model.Model, error) {
 	return trainBaseline(ctx, spec, schema, nil, data.Parts{Train: rows}, name)
 }
 
 // trainBaseline trains the job's baseline on one part. If statistics is nil, it uses the part's
 // own. It takes no more passes than the federation has rounds, which a demo cuts short.
-func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema,
-	statistics *data.Statistics, rows data.Parts, name string) (_ *model.Model, err error) {
+func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema,
+	statistics *schemas.Statistics, rows data.Parts, name string) (_ *model.Model, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("train %s: %w", name, err)
 		}
 	}()
 	if statistics == nil {
-		if statistics, err = data.NewStatistics(schema, data.Collect(schema, rows.Train)); err != nil {
+		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, rows.Train)); err != nil {
 			return nil, err
 		}
 	}
@@ -52,7 +53,7 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *data.Sche
 	}
 	from.X, from.Y = statistics.Matrix(rows.Train)
 	x, y := statistics.Matrix(rows.Validation)
-	has := data.NewHoldings(schema, slices.Concat(rows.Train, rows.Validation)).Before(rows.Validation)
+	has := schemas.NewHoldings(schema, slices.Concat(rows.Train, rows.Validation)).Before(rows.Validation)
 	from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
 		return task.Evaluate(from.Task, p, a.Network.Outputs(), x, y, has...), nil
 	}
@@ -75,7 +76,7 @@ type Compared struct {
 // Baselines trains one model on each part and one on all of them, and measures them on the rows of
 // all parts. It returns the mean over the parts' models, and the central model.
 func Baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, parts []data.Parts,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
 ) (local, central Compared, err error) {
 	alone, together, err := descriptions[0].baselines(ctx, spec, schema, parts)
 	return alone.compared(), together.compared(), err
@@ -84,12 +85,12 @@ func Baselines(
 // baselines trains one model on each part and one on all of them. It returns how good the parts'
 // models are together, and the central model.
 func (d *Description) baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *data.Schema, parts []data.Parts,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
 ) (local, central Training, err error) {
 	all := pool(parts)
-	var statistics *data.Statistics // figures of models with the same statistics add up
+	var statistics *schemas.Statistics // figures of models with the same statistics add up
 	if d.atHome {
-		if statistics, err = data.NewStatistics(schema, data.Collect(schema, all.Train)); err != nil {
+		if statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, all.Train)); err != nil {
 			return local, central, fmt.Errorf("train the baselines: %w", err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"choir.example/coordinator"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -83,9 +84,9 @@ func (d *demo) run(ctx context.Context) (_ *DemoResult, err error) {
 type demo struct {
 	cfg      DemoConfig
 	about    *Description
-	schema   *data.Schema
+	schema   *schemas.Schema
 	parts    []data.Parts
-	writeCSV func(io.Writer, []data.Row) error
+	writeCSV func(io.Writer, []schemas.Row) error
 	spec     *choirv1.JobSpec
 	plain    *choirv1.JobSpec // spec without privacy and masks
 	net      *federation.Network

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -23,7 +24,7 @@ type Description struct {
 	Rounds uint64 // usual number
 
 	read    func() (*source, error)
-	job     func(schema *data.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec
+	job     func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec
 	figures []Figure // shown in this order, without values
 	// Nodes alone are judged on their own rows. Otherwise each is judged on the rows of all nodes.
 	atHome  bool
@@ -146,8 +147,8 @@ func Find(name string) (*Description, error) {
 // job returns a job for a schema. adjust changes what is not in its settings.
 func job(
 	name string, settings fedavg.Settings, adjust func(*choirv1.JobSpec),
-) func(*data.Schema, int, uint64, uint64) *choirv1.JobSpec {
-	return func(schema *data.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
+) func(*schemas.Schema, int, uint64, uint64) *choirv1.JobSpec {
+	return func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 		spec := federation.Job(name, schema, &settings, nodes, rounds, seed)
 		spec.Protocol = protocol.V2
 		adjust(spec)
@@ -161,11 +162,11 @@ func anyStudent(spec *choirv1.JobSpec) { spec.GateStudentPpm = 50_000 }
 
 // source has the rows of a demo.
 type source struct {
-	schema   *data.Schema
-	rows     []data.Row
-	owners   []int                             // the number of each row's owner
-	writeCSV func(io.Writer, []data.Row) error // see federation.FederationConfig
-	names    map[any]string                    // of answers that are only numbers; may be nil
+	schema   *schemas.Schema
+	rows     []schemas.Row
+	owners   []int                                // the number of each row's owner
+	writeCSV func(io.Writer, []schemas.Row) error // see federation.FederationConfig
+	names    map[any]string                       // of answers that are only numbers; may be nil
 }
 
 func shoppers() (*source, error) {

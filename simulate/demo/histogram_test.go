@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
@@ -52,11 +53,11 @@ func TestSummedHistogramsAreNearlyExact(t *testing.T) {
 // averaged trains a job by calling clients and algorithm directly. It calls each with the model
 // before the first round and after every round.
 func averaged(
-	t *testing.T, spec *choirv1.JobSpec, schema *data.Schema, parts []data.Parts,
+	t *testing.T, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
 	each func(uint64, *model.Model),
 ) {
 	t.Helper()
-	statistics, err := data.NewStatistics(schema, data.Collect(schema, pool(parts).Train))
+	statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, pool(parts).Train))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -23,14 +24,14 @@ type Score struct {
 }
 
 // Measure computes the exact AUC and accuracy on rows of a model for a yes-or-no label.
-func Measure(m *model.Model, rows []data.Row) Score {
+func Measure(m *model.Model, rows []schemas.Row) Score {
 	outputs, y := predict(m, rows)
 	return Score{AUC: model.ExactAUC(outputs, y),
 		Accuracy: model.Measure(outputs, 1, y).Accuracy()}
 }
 
 // predict returns a model's outputs for rows, and their labels.
-func predict(m *model.Model, rows []data.Row) (outputs, y []float32) {
+func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 	x, y := m.Statistics.Matrix(rows)
 	outputs = make([]float32, len(y)*m.Network.Outputs())
 	in, out, share := m.Network.Inputs(), m.Network.Outputs(), len(y)/runtime.GOMAXPROCS(0)+1
@@ -53,7 +54,7 @@ func (d *Description) judge(models []*model.Model, parts []data.Parts) (t Traini
 	var sum model.Evaluation
 	for i, m := range models {
 		p := parts[i]
-		owned := data.NewHoldings(m.Schema, slices.Concat(p.Train, p.Validation, p.Held))
+		owned := schemas.NewHoldings(m.Schema, slices.Concat(p.Train, p.Validation, p.Held))
 		out, labels := predict(m, p.Held)
 		task.LeaveOut(out, task.RuledOut(asked, owned.Before(p.Held)))
 		outputs, y = append(outputs, out...), append(y, labels...)
@@ -168,7 +169,7 @@ func (d *demo) measure(ctx context.Context) error {
 }
 
 // sumsGap is the difference between a model's exact first figure and the one from sums, on rows.
-func sumsGap(m *model.Model, rows []data.Row) (float64, error) {
+func sumsGap(m *model.Model, rows []schemas.Row) (float64, error) {
 	asked, err := task.OfModel(m)
 	if err != nil {
 		return 0, err
@@ -192,7 +193,7 @@ func sumsGap(m *model.Model, rows []data.Row) (float64, error) {
 type Latency struct{ P50, P99 float64 }
 
 // latency times single predictions, including the computation of features, in this goroutine.
-func latency(m *model.Model, rows []data.Row) Latency {
+func latency(m *model.Model, rows []schemas.Row) Latency {
 	p := m.Predictor()
 	x, z := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
 	times := make([]time.Duration, 0, 4000)

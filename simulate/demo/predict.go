@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // predict waits until a node serves the release, and asks it for a prediction over HTTP.
@@ -80,7 +80,7 @@ func latencyHTTP(
 }
 
 // inferBody makes a request of the Open Inference Protocol for one row.
-func inferBody(schema *data.Schema, row data.Row) ([]byte, error) {
+func inferBody(schema *schemas.Schema, row schemas.Row) ([]byte, error) {
 	type input struct {
 		Name     string `json:"name"`
 		Datatype string `json:"datatype"`
@@ -91,9 +91,9 @@ func inferBody(schema *data.Schema, row data.Row) ([]byte, error) {
 	for i, c := range schema.Columns {
 		switch x := row[i]; {
 		case c.Name == schema.Label || x != x:
-		case c.Kind == data.Numeric:
+		case c.Kind == schemas.Numeric:
 			inputs = append(inputs, input{c.Name, "FP64", []int{1}, []any{x}})
-		case c.Kind == data.Category:
+		case c.Kind == schemas.Category:
 			inputs = append(inputs, input{c.Name, "BYTES", []int{1}, []any{c.Categories[int(x)]}})
 		default:
 			inputs = append(inputs, input{c.Name, "BOOL", []int{1}, []any{x == 1}})

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
@@ -44,13 +45,13 @@ func TestCatalogueIsNotFetchedWithEveryTask(t *testing.T) {
 func shopsWithCatalogue(t *testing.T, ids int) *shops {
 	s := &shops{t: t, lines: map[string]*slowline.Line{}, rng: rand.New(rand.NewPCG(1, 0))}
 	schema := visits(t)
-	listed := data.Column{Name: "card", Kind: data.ID, Owner: true, Required: true, Min: 1,
+	listed := schemas.Column{Name: "card", Kind: schemas.ID, Owner: true, Required: true, Min: 1,
 		Max: float64(ids)}
 	for i := range ids {
 		listed.Categories = append(listed.Categories, fmt.Sprintf("%032d", i))
 	}
 	schema.Columns = append(schema.Columns, listed)
-	rows := func() (out []data.Row) {
+	rows := func() (out []schemas.Row) {
 		for i, row := range noisyRows(s.rng, 20, false) {
 			out = append(out, append(row, float64(i+1)))
 		}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -65,7 +65,7 @@ func withBooleans(s *shops, cfg *FederationConfig) {
 // withNumbers is withBooleans with a numeric label.
 func withNumbers(s *shops, cfg *FederationConfig) {
 	withBooleans(s, cfg)
-	schema, err := data.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "spent",
+	schema, err := schemas.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "spent",
 		"columns": [{"name": "x", "kind": "numeric", "max": 1}, {"name": "z", "kind": "numeric", "max": 1},
 		{"name": "spent", "kind": "numeric", "max": 100, "required": true}]}`))
 	s.must(err)

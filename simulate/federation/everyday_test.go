@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -25,21 +26,21 @@ import (
 
 // noisyRows makes rows whose label mostly says whether x is above z, or the opposite if wrong is
 // set.
-func noisyRows(rng *rand.Rand, n int, wrong bool) (rows []data.Row) {
+func noisyRows(rng *rand.Rand, n int, wrong bool) (rows []schemas.Row) {
 	for range n {
 		x, z, y := rng.Float64(), rng.Float64(), 0.0
 		if (x > z) == (rng.Float64() < .8) != wrong {
 			y = 1
 		}
-		rows = append(rows, data.Row{x, z, y})
+		rows = append(rows, schemas.Row{x, z, y})
 	}
 	return rows
 }
 
 // visits is the schema of noisyRows.
-func visits(t *testing.T) *data.Schema {
+func visits(t *testing.T) *schemas.Schema {
 	t.Helper()
-	schema, err := data.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "bought", "columns": [
+	schema, err := schemas.ParseSchema([]byte(`{"name": "visits", "unit": "visit", "label": "bought", "columns": [
 		{"name": "x", "kind": "numeric", "max": 1}, {"name": "z", "kind": "numeric", "max": 1}, {"name": "bought", "kind": "boolean", "required": true}]}`))
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +49,7 @@ func visits(t *testing.T) *data.Schema {
 }
 
 // visitsJob trains on visits for one round.
-func visitsJob(t *testing.T, schema *data.Schema) *choirv1.JobSpec {
+func visitsJob(t *testing.T, schema *schemas.Schema) *choirv1.JobSpec {
 	t.Helper()
 	algorithm, err := jobspec.Encode(&fedavg.Settings{Architecture: model.Architecture{Name: "logistic"}, Local: fedavg.LocalSettings{Epochs: 1}})
 	if err != nil {
@@ -120,7 +121,7 @@ func TestSevenDaysOfShops(t *testing.T) {
 			if _, err := store.Import(ctx, file, node.Source{Name: label, Part: node.Train}); err != nil {
 				t.Fatal(err)
 			}
-			if err := store.AddExample(fmt.Sprint("prediction of day ", day), data.Row{1, 0, 1},
+			if err := store.AddExample(fmt.Sprint("prediction of day ", day), schemas.Row{1, 0, 1},
 				f.cfg.Now()); err != nil {
 				t.Fatal(err)
 			}

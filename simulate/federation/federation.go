@@ -25,6 +25,7 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/entropy"
 	"choir.example/internal/platform/osfile"
@@ -41,10 +42,10 @@ type FederationConfig struct {
 	Dir          string
 	Cluster      string // name of the federation
 	Coordinators int
-	Schema       *data.Schema
+	Schema       *schemas.Schema
 	Parts        []data.Parts // the data of each node, one entry for each
 	// writes rows of Parts as a file that nodes import; nil: data.WriteCSV, which cannot write texts
-	WriteCSV  func(w io.Writer, rows []data.Row) error
+	WriteCSV  func(w io.Writer, rows []schemas.Row) error
 	Heartbeat time.Duration // of raft; 0: the value of coordinator.DefaultConfig
 	// most updates that a coordinator commits together; 0: the value of coordinator.DefaultConfig
 	BatchUpdates int

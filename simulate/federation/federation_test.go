@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/testseed"
@@ -165,7 +166,7 @@ func TestStartFails(t *testing.T) {
 	if err := start(dir, parts); err == nil || !strings.Contains(err.Error(), "c2") {
 		t.Errorf("start over a file: %v", err)
 	}
-	parts[1].Train = append(parts[1].Train, data.Row{1})
+	parts[1].Train = append(parts[1].Train, schemas.Row{1})
 	if err := start(t.TempDir(), parts); err == nil || !strings.Contains(err.Error(), "node-02") {
 		t.Errorf("start with a broken row: %v", err)
 	}

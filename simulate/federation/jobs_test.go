@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -135,9 +136,9 @@ func TestJobsShareAFleet(t *testing.T) {
 }
 
 // bands makes rows with three classes, which depend on thresholds of one column.
-func bands(t *testing.T, nodes, each int) (*data.Schema, []data.Parts) {
+func bands(t *testing.T, nodes, each int) (*schemas.Schema, []data.Parts) {
 	t.Helper()
-	schema, err := data.ParseSchema([]byte(`{"name":"bands","unit":"row","label":"band","columns":[
+	schema, err := schemas.ParseSchema([]byte(`{"name":"bands","unit":"row","label":"band","columns":[
 		{"name":"x","kind":"numeric","max":1},{"name":"band","kind":"category","categories":["low","middle","high"]}]}`))
 	if err != nil {
 		t.Fatal(err)
@@ -145,10 +146,10 @@ func bands(t *testing.T, nodes, each int) (*data.Schema, []data.Parts) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var parts []data.Parts
 	for range nodes {
-		var rows []data.Row
+		var rows []schemas.Row
 		for range each {
 			x := rng.Float64()
-			rows = append(rows, data.Row{x, math.Floor(3 * x)})
+			rows = append(rows, schemas.Row{x, math.Floor(3 * x)})
 		}
 		parts = append(parts, data.Split(schema, rows, 1))
 	}

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -214,20 +214,20 @@ func TestMaskedRecommender(t *testing.T) {
 
 // withPurchases gives the shops purchases of twelve items.
 func withPurchases(s *shops, cfg *FederationConfig) {
-	schema, err := data.ParseSchema([]byte(`{"name": "purchases", "unit": "purchase", "label": "item",
+	schema, err := schemas.ParseSchema([]byte(`{"name": "purchases", "unit": "purchase", "label": "item",
 		"columns": [
 		{"name": "customer", "kind": "id", "hashed": true, "max": 9999, "owner": true, "required": true},
 		{"name": "at", "kind": "time", "required": true},
 		{"name": "history", "kind": "sequence", "length": 4, "max": 12, "of": "item", "by": "customer"},
 		{"name": "item", "kind": "id", "min": 1, "max": 12, "required": true}]}`))
 	s.must(err)
-	before := map[*data.Row]int64{} // customers before a file's own, in whatever order nodes import
+	before := map[*schemas.Row]int64{} // customers before a file's own, in whatever order nodes import
 	for _, p := range cfg.Parts {
-		for _, rows := range [][]data.Row{p.Train, p.Validation, p.Held} {
+		for _, rows := range [][]schemas.Row{p.Train, p.Validation, p.Held} {
 			before[&rows[0]] = 10 * int64(len(before))
 		}
 	}
-	purchases := func(w io.Writer, rows []data.Row) error { // everybody buys items in their order
+	purchases := func(w io.Writer, rows []schemas.Row) error { // everybody buys items in their order
 		text := "customer,at,item\n"
 		for i := range int64(10) {
 			c := before[&rows[0]] + i + 1

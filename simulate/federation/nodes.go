@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/entropy"
 	"choir.example/model/data"
@@ -204,11 +205,11 @@ func (f *Federation) fill(s *node.Store, parts data.Parts, name string) error {
 	}
 	write := f.cfg.WriteCSV
 	if write == nil {
-		write = func(w io.Writer, rows []data.Row) error { return data.WriteCSV(w, f.cfg.Schema, rows) }
+		write = func(w io.Writer, rows []schemas.Row) error { return data.WriteCSV(w, f.cfg.Schema, rows) }
 	}
 	for _, p := range []struct {
 		part node.Part
-		rows []data.Row
+		rows []schemas.Row
 	}{{node.Train, parts.Train}, {node.Validation, parts.Validation}, {node.Held, parts.Held}} {
 		if len(p.rows) == 0 && p.part == node.Validation {
 			continue

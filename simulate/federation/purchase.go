@@ -2,15 +2,15 @@ package federation
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // PurchaseJob is the job of choir demo: predict whether a web-shop session ends in a purchase. It
 // trains a perceptron with one hidden layer of 32 units by federated averaging.
-func PurchaseJob(schema *data.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
+func PurchaseJob(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 	return Job("purchase", schema, &fedavg.Settings{
 		Architecture: model.Architecture{Name: "mlp", Hidden: []int{32}},
 		Local:        fedavg.LocalSettings{Epochs: 2},
@@ -20,7 +20,7 @@ func PurchaseJob(schema *data.Schema, nodes int, rounds, seed uint64) *choirv1.J
 // Job is a job of a demo. Each round needs all nodes, and is tried again if one is missing, so that
 // the model depends only on the seed.
 func Job(
-	name string, schema *data.Schema, settings *fedavg.Settings, nodes int, rounds, seed uint64,
+	name string, schema *schemas.Schema, settings *fedavg.Settings, nodes int, rounds, seed uint64,
 ) *choirv1.JobSpec {
 	algorithm, err := jobspec.Encode(settings)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/tier"
@@ -445,7 +446,7 @@ func TestPushedModelIsMeasuredByNodes(t *testing.T) {
 	schema.Columns = slices.Clone(schema.Columns)
 	schema.Columns[0].Max = .5
 	foreign.Schema = &schema
-	if foreign.Statistics, err = data.DecodeStatistics(&schema, m.Statistics.Encode()); err != nil {
+	if foreign.Statistics, err = schemas.DecodeStatistics(&schema, m.Statistics.Encode()); err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
@@ -26,17 +27,17 @@ import (
 const updatedEvery = time.Minute
 
 // sales has the amounts of days without an offer, and if top allows, of those with one.
-func sales(top float64) *data.Schema {
-	return &data.Schema{Name: "sales", Unit: "day", Label: "sold", Columns: []data.Column{
-		{Name: "offer", Kind: data.Numeric, Max: 3},
-		{Name: "sold", Kind: data.Numeric, Max: top, Required: true}}}
+func sales(top float64) *schemas.Schema {
+	return &schemas.Schema{Name: "sales", Unit: "day", Label: "sold", Columns: []schemas.Column{
+		{Name: "offer", Kind: schemas.Numeric, Max: 3},
+		{Name: "sold", Kind: schemas.Numeric, Max: top, Required: true}}}
 }
 
 // tiers has a class for each third of x, of which it knows the first ones.
-func tiers(classes int) *data.Schema {
-	return &data.Schema{Name: "tiers", Unit: "day", Label: "tier", Columns: []data.Column{
-		{Name: "x", Kind: data.Numeric, Max: 1},
-		{Name: "tier", Kind: data.Category, Categories: []string{"a", "b", "c"}[:classes], Required: true}}}
+func tiers(classes int) *schemas.Schema {
+	return &schemas.Schema{Name: "tiers", Unit: "day", Label: "tier", Columns: []schemas.Column{
+		{Name: "x", Kind: schemas.Numeric, Max: 1},
+		{Name: "tier", Kind: schemas.Category, Categories: []string{"a", "b", "c"}[:classes], Required: true}}}
 }
 
 func soldWith(offer float64) float64 { return []float64{120, 420, 800, 600}[int(offer)] }
@@ -44,17 +45,20 @@ func soldWith(offer float64) float64 { return []float64{120, 420, 800, 600}[int(
 // saleNoise is less than a thousandth of the deviation of all sales.
 const saleNoise = .1
 
-func saleRow(rng *rand.Rand) data.Row {
+func saleRow(rng *rand.Rand) schemas.Row {
 	offer := float64(rng.IntN(2))
-	return data.Row{offer, soldWith(offer) + saleNoise*rng.NormFloat64()}
+	return schemas.Row{offer, soldWith(offer) + saleNoise*rng.NormFloat64()}
 }
 
-func tierRow(rng *rand.Rand) data.Row { x := rng.Float64(); return data.Row{x, math.Floor(3 * x)} }
+func tierRow(rng *rand.Rand) schemas.Row {
+	x := rng.Float64()
+	return schemas.Row{x, math.Floor(3 * x)}
+}
 
 // withTable gives the shops a table and rows.
-func withTable(schema *data.Schema, row func(*rand.Rand) data.Row) func(*shops, *FederationConfig) {
+func withTable(schema *schemas.Schema, row func(*rand.Rand) schemas.Row) func(*shops, *FederationConfig) {
 	return func(s *shops, cfg *FederationConfig) {
-		rows := func(n int) (out []data.Row) {
+		rows := func(n int) (out []schemas.Row) {
 			for range n {
 				out = append(out, row(s.rng))
 			}
@@ -68,7 +72,7 @@ func withTable(schema *data.Schema, row func(*rand.Rand) data.Row) func(*shops, 
 }
 
 // recurring returns the specification of the job "job", with the defaults of a job's file.
-func (s *shops) recurring(schema *data.Schema, changes ...func(*job.Description)) *choirv1.JobSpec {
+func (s *shops) recurring(schema *schemas.Schema, changes ...func(*job.Description)) *choirv1.JobSpec {
 	d := job.Defaults()
 	d.Name, d.Model, d.Every, d.Rounds, d.Protocol = "job", "job", updatedEvery, 6, 3
 	d.StudentRows, d.StudentEpochs = 64, 1
@@ -134,7 +138,7 @@ func (s *shops) leavesOut(status *choirv1.JobStatus, rows int64, want ...review.
 }
 
 // countRows counts the training and validation rows that the shops began with, of some sort.
-func (s *shops) countRows(such func(data.Row) bool) (n int64) {
+func (s *shops) countRows(such func(schemas.Row) bool) (n int64) {
 	for _, p := range s.cfg.Parts {
 		for _, row := range slices.Concat(p.Train, p.Validation) {
 			if such(row) {
@@ -196,7 +200,7 @@ func TestUpdateTakesAWiderLabel(t *testing.T) {
 			withShops(t, 1, 1, c.nodes, func(s *shops) {
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(sales(350), c.changes...)})
 				first := s.rests()
-				offers := s.countRows(func(row data.Row) bool { return row[0] > 0 })
+				offers := s.countRows(func(row schemas.Row) bool { return row[0] > 0 })
 				s.leavesOut(first, offers, review.Column{Name: "sold", LeftOutRows: offers})
 				same := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(sales(350), c.changes...)})
 				u := s.send(&choirv1.SubmitJobRequest{Update: s.recurring(sales(1000), c.changes...)})
@@ -322,20 +326,20 @@ func TestUpdateCuresAJob(t *testing.T) {
 // A recommender keeps what it has learnt about its items, and learns the new ones.
 func TestUpdateCarriesARecommenderOver(t *testing.T) {
 	tier.Long.Require(t)
-	catalogue := func(items float64) *data.Schema {
-		return &data.Schema{Name: "baskets", Unit: "purchase", Label: "item", Columns: []data.Column{
-			{Name: "user", Kind: data.ID, Min: 1, Max: 50, Owner: true, Required: true},
-			{Name: "item", Kind: data.ID, Min: 1, Max: items, Required: true},
-			{Name: "at", Kind: data.Time, Required: true},
-			{Name: "history", Kind: data.Sequence, Of: "item", By: "user", Length: 4, Max: items}}}
+	catalogue := func(items float64) *schemas.Schema {
+		return &schemas.Schema{Name: "baskets", Unit: "purchase", Label: "item", Columns: []schemas.Column{
+			{Name: "user", Kind: schemas.ID, Min: 1, Max: 50, Owner: true, Required: true},
+			{Name: "item", Kind: schemas.ID, Min: 1, Max: items, Required: true},
+			{Name: "at", Kind: schemas.Time, Required: true},
+			{Name: "history", Kind: schemas.Sequence, Of: "item", By: "user", Length: 4, Max: items}}}
 	}
 	repeats := func(d *job.Description) { d.Repeats = true }
 	purchases := func(s *shops, cfg *FederationConfig) {
-		withTable(catalogue(30), func(rng *rand.Rand) data.Row {
+		withTable(catalogue(30), func(rng *rand.Rand) schemas.Row {
 			user := rng.IntN(10)
-			return data.Row{float64(user + 1), float64(3*user + 1 + rng.IntN(3))}
+			return schemas.Row{float64(user + 1), float64(3*user + 1 + rng.IntN(3))}
 		})(s, cfg)
-		cfg.WriteCSV = func(w io.Writer, rows []data.Row) error {
+		cfg.WriteCSV = func(w io.Writer, rows []schemas.Row) error {
 			fmt.Fprintln(w, "user,item,at")
 			for i, r := range rows {
 				fmt.Fprintf(w, "%v,%v,1999-12-01T%02d:%02d:00Z\n", r[0], r[1], i/60, i%60)
@@ -354,7 +358,7 @@ func TestUpdateCarriesARecommenderOver(t *testing.T) {
 			withShops(t, 1, 1, c.nodes, func(s *shops) {
 				s.send(&choirv1.SubmitJobRequest{Spec: s.recurring(catalogue(20), c.changes...)})
 				first := s.rests()
-				unknown := s.countRows(func(row data.Row) bool { return row[1] > 20 })
+				unknown := s.countRows(func(row schemas.Row) bool { return row[1] > 20 })
 				r := review.Of(first.Review)
 				if len(r.Columns) != 2 || r.Columns[1].LeftOutValues == 0 ||
 					r.Columns[0] != (review.Column{Name: "item", LeftOutRows: unknown}) {
@@ -385,9 +389,9 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 	var id atomic.Int64
 	keyed := func(s *shops, cfg *FederationConfig) {
 		withTable(sales(1000), saleRow)(s, cfg)
-		cfg.Schema.Columns = append(cfg.Schema.Columns, data.Column{Name: "id", Key: true})
+		cfg.Schema.Columns = append(cfg.Schema.Columns, schemas.Column{Name: "id", Key: true})
 		cfg.Schema.Complete()
-		cfg.WriteCSV = func(w io.Writer, rows []data.Row) error {
+		cfg.WriteCSV = func(w io.Writer, rows []schemas.Row) error {
 			fmt.Fprintln(w, "offer,sold,id")
 			for _, r := range rows {
 				fmt.Fprintf(w, "%v,%.1f,k%d\n", r[0], r[1], id.Add(1))
@@ -399,7 +403,7 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 		request := func(top, epsilon float64) *choirv1.SubmitJobRequest {
 			var public bytes.Buffer
 			rows := slices.DeleteFunc(slices.Clone(s.cfg.Parts[0].Validation),
-				func(r data.Row) bool { return r[1] > top })
+				func(r schemas.Row) bool { return r[1] > top })
 			s.must(data.WriteCSV(&public, sales(top), rows))
 			spec := s.recurring(sales(top), func(d *job.Description) {
 				d.Privacy.Protect, d.Privacy.Epsilon, d.Window, d.Rounds = "example", epsilon, "1d", 1

@@ -3,21 +3,21 @@ package partition
 import (
 	"math/rand/v2"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Rows gives each node the rows of one group, in order of group numbers. With fewer nodes than
 // groups it merges groups, with more it splits the largest ones, as the seed decides. Every row
 // goes to exactly one node. nodes must be from 1 to len(rows).
-func Rows(rows []data.Row, groups []int, nodes int, seed uint64) [][]data.Row {
+func Rows(rows []schemas.Row, groups []int, nodes int, seed uint64) [][]schemas.Row {
 	of := make([]int32, len(rows))
 	for i, g := range groups {
 		of[i] = int32(g)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x7061727469))
-	var parts [][]data.Row
+	var parts [][]schemas.Row
 	for _, places := range Regroup(of, nodes, rng) {
-		var part []data.Row
+		var part []schemas.Row
 		for _, i := range places {
 			part = append(part, rows[i])
 		}

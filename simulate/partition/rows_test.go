@@ -5,14 +5,14 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // rowsOf makes distinct rows in groups of the given sizes.
-func rowsOf(sizes ...int) (rows []data.Row, groups []int) {
+func rowsOf(sizes ...int) (rows []schemas.Row, groups []int) {
 	for g, n := range sizes {
 		for range n {
-			rows, groups = append(rows, data.Row{float64(len(rows))}), append(groups, g+1)
+			rows, groups = append(rows, schemas.Row{float64(len(rows))}), append(groups, g+1)
 		}
 	}
 	return rows, groups
@@ -41,7 +41,7 @@ func TestRows(t *testing.T) {
 					t.Errorf("%d rows of %d, or some twice", len(all), len(rows))
 				}
 				if again := Rows(rows, groups, nodes, seed); !slices.EqualFunc(parts, again,
-					func(a, b []data.Row) bool {
+					func(a, b []schemas.Row) bool {
 						return slices.EqualFunc(a, b, slices.Equal)
 					}) {
 					t.Error("the same arguments gave other parts")

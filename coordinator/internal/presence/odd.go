@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/coordinator/state"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -38,7 +38,7 @@ func (p *Tracker) OddNodes(ctx context.Context, s *state.State, j *state.Job) []
 	if len(all) == 0 {
 		return nil
 	}
-	parsed, err := data.ParseSchema(schema)
+	parsed, err := schemas.ParseSchema(schema)
 	if err != nil {
 		return nil // no node has worked for such a job
 	}
@@ -46,14 +46,14 @@ func (p *Tracker) OddNodes(ctx context.Context, s *state.State, j *state.Job) []
 }
 
 // odd takes only the columns of numbers that the schema has, each once.
-func (s Statuses) odd(job string, schema *data.Schema) (nodes []*choirv1.OddNode) {
+func (s Statuses) odd(job string, schema *schemas.Schema) (nodes []*choirv1.OddNode) {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		node, told := &choirv1.OddNode{Node: name}, cleanOdd(s[name].Report.GetOddColumns())
 		for _, c := range schema.Columns {
 			at := slices.IndexFunc(told, func(odd *choirv1.OddColumn) bool {
 				return odd.Job == job && odd.Column == printable(c.Name)
 			})
-			if at >= 0 && c.Kind == data.Numeric {
+			if at >= 0 && c.Kind == schemas.Numeric {
 				node.Columns = append(node.Columns, told[at])
 			}
 		}

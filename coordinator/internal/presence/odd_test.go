@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/coordinator/state"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -21,8 +21,8 @@ func TestOddColumnsReachOtherCoordinatorsClean(t *testing.T) {
 		polled.NotePoll("harbour", &choirv1.PollRequest{})
 		polled.NoteReport(t.Context(), "harbour", &choirv1.NodeReport{OddColumns: columns},
 			now.Add(time.Hour))
-		schema := &data.Schema{Columns: []data.Column{{Name: "paid", Kind: data.Category},
-			{Name: "total", Kind: data.Numeric}}}
+		schema := &schemas.Schema{Columns: []schemas.Column{{Name: "paid", Kind: schemas.Category},
+			{Name: "total", Kind: schemas.Numeric}}}
 		var text string
 		for _, n := range asked.Fleet(t.Context(), state.New()).odd("daily", schema) {
 			for _, c := range n.Columns {

@@ -11,13 +11,13 @@ import (
 
 	"choir.example/coordinator/internal/blobs"
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/errkind"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"golang.org/x/sync/errgroup"
@@ -149,7 +149,7 @@ func (p *publicVectors) prune(s *state.State) {
 
 // putVectors replaces the texts in the rows of a public set by their vectors.
 func (rs *Rounds) putVectors(
-	ctx context.Context, spec *choirv1.JobSpec, set state.Digest, s *data.Schema, rows []data.Row,
+	ctx context.Context, spec *choirv1.JobSpec, set state.Digest, s *schemas.Schema, rows []schemas.Row,
 ) error {
 	for _, e := range jobspec.Encoders(spec) {
 		from, to := s.Place(e.Column)
@@ -162,7 +162,7 @@ func (rs *Rounds) putVectors(
 }
 
 func (rs *Rounds) putColumn(
-	ctx context.Context, known *setVectors, e jobspec.Encoder, rows []data.Row, from, to int,
+	ctx context.Context, known *setVectors, e jobspec.Encoder, rows []schemas.Row, from, to int,
 ) error {
 	known.mu.Lock()
 	defer known.mu.Unlock()

@@ -11,20 +11,20 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // textJob has a column whose encoder has these further keys.
 func (l *testLeader) textJob(keys string) *choirv1.JobSpec {
 	spec := l.trainingJob(1, fedavg.Settings{})
-	s, err := data.ParseSchema([]byte(`{"name":"asks","unit":"question","label":"y","columns":[` +
+	s, err := schemas.ParseSchema([]byte(`{"name":"asks","unit":"question","label":"y","columns":[` +
 		`{"name":"q","kind":"text","encoder":"tiny"` + keys + `},` +
 		`{"name":"y","kind":"boolean","required":true}]}`))
 	l.must(err)

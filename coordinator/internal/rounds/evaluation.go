@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/meanratio"
@@ -19,7 +20,6 @@ import (
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -109,7 +109,7 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 		rs.Replica.State().Speaks() < protocol.V4 || m.Schema.Digest() != p.Schema.Digest() {
 		return 0, nil
 	}
-	schema, err := data.ParseSchema(p.spec.Schema)
+	schema, err := schemas.ParseSchema(p.spec.Schema)
 	if err != nil {
 		return 0, err
 	}
@@ -149,7 +149,7 @@ func (rs *Rounds) measurer(
 			return task.Evaluate(t, predictor, m.Network.Outputs(), x, y), nil
 		}, nil
 	}
-	schema, err := data.ParseSchema(p.spec.Schema)
+	schema, err := schemas.ParseSchema(p.spec.Schema)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ func (rs *Rounds) measurer(
 		return nil, err
 	}
 	return func(m *model.Model, predictor task.Predictor) (e model.Evaluation, _ error) {
-		owned := data.NewHoldings(schema, rows)
+		owned := schemas.NewHoldings(schema, rows)
 		if m.Schema.Digest() == p.Schema.Digest() {
 			t, err := task.OfModel(m)
 			if err != nil {

@@ -7,9 +7,9 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -46,7 +46,7 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 func (p *ParsedJob) encoderCure() string {
 	s := p.Schema
 	if s == nil || s.Image != nil || p.spec.EveryMs > 0 ||
-		slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Sequence }) {
+		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Sequence }) {
 		return ""
 	}
 	return "; texts need no public rows if their column has a pretrained encoder, such as " +
@@ -99,7 +99,7 @@ func (p *ParsedJob) in(r *state.Round) jobspec.Job {
 }
 
 // firstModel returns the model that the job starts from; see jobspec.Job.FirstModel.
-func (p *ParsedJob) firstModel(t *data.Statistics, given *model.Model) *model.Model {
+func (p *ParsedJob) firstModel(t *schemas.Statistics, given *model.Model) *model.Model {
 	return p.FirstModel(p.spec, t, given)
 }
 

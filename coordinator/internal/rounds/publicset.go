@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model/data"
@@ -67,12 +68,12 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 }
 
 // rows reads the set. In a job of no rounds only a student reads public rows, without labels.
-func (s PublicSet) rows(schema *data.Schema, spec *choirv1.JobSpec) (rows []data.Row, err error) {
+func (s PublicSet) rows(schema *schemas.Schema, spec *choirv1.JobSpec) (rows []schemas.Row, err error) {
 	// numbers in a set have a decimal point, whatever format the original file used
 	how := data.CSV{Numbers: data.NumbersPoint, AsIs: true, // its submitter has judged it
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	most := jobspec.MostPublicRows(schema)
-	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row data.Row) error {
+	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row schemas.Row) error {
 		if len(rows) == most && schema.ImageInput() == "" {
 			return fmt.Errorf("coordinators take at most %d rows with such texts; give fewer", most)
 		}
@@ -87,8 +88,8 @@ func (s PublicSet) rows(schema *data.Schema, spec *choirv1.JobSpec) (rows []data
 
 // publicRows fetches a set and returns its rows, with vectors where a column has an encoder.
 func (rs *Rounds) publicRows(
-	ctx context.Context, field string, schema *data.Schema, spec *choirv1.JobSpec, id []byte,
-) ([]data.Row, error) {
+	ctx context.Context, field string, schema *schemas.Schema, spec *choirv1.JobSpec, id []byte,
+) ([]schemas.Row, error) {
 	csv, err := rs.blobs.Get(ctx, state.Digest(id))
 	if err != nil {
 		return nil, &abandonError{fmt.Sprintf("the %s set is lost: %v", field, err)}
@@ -115,7 +116,7 @@ func (rs *Rounds) publicExamples(
 	if err != nil {
 		return nil, nil, &abandonError{fmt.Sprintf("statistics %v are lost: %v", j.Statistics, err)}
 	}
-	t, err := data.DecodeStatistics(p.Schema, body)
+	t, err := schemas.DecodeStatistics(p.Schema, body)
 	if err != nil {
 		return nil, nil, &abandonError{err.Error()}
 	}

@@ -5,15 +5,15 @@ import (
 	"testing"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // A few kilobytes of tiny files must not become gigabytes of rows.
 func TestPublicImagesAreCounted(t *testing.T) {
 	tier.Long.Require(t)
-	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{1024, 1024},
-		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{1024, 1024},
+		Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
 	s.Complete()
 	dot := imagefile.Text([]byte{7}, imagefile.SizeOf([]int{1, 1})) + ",yes\n"
 	rows, err := PublicSet{"validation", []byte("image,cat\n" + strings.Repeat(dot, 200))}.rows(s, nil)

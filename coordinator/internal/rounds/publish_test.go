@@ -7,17 +7,17 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // trainForRelease takes a job with a schema through its statistics round and one training round.
 // It returns the open evaluation round.
 func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.Round {
-	schema, err := data.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
+	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean","required":true}]}`))
 	l.must(err)
 	spec := l.trainingJob(1, fedavg.Settings{})
@@ -32,7 +32,7 @@ func (l *testLeader) trainForRelease(changes ...func(*choirv1.JobSpec)) *state.R
 
 	r := l.invited("a b")
 	counts := l.update(r, 2, 0)
-	counts.Scalars = data.Collect(schema, []data.Row{{.25, 0}, {.5, 1}})
+	counts.Scalars = schemas.Collect(schema, []schemas.Row{{.25, 0}, {.5, 1}})
 	l.send(r, "a b", counts)
 	r = l.closedWith(r, counts, counts)
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_STATISTICS || !l.blobs.Has(l.job().Statistics) {

@@ -10,13 +10,13 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -151,7 +151,7 @@ func (rs *Rounds) startFrom(
 
 // requireFor raises a job's protocol to one that reads the statistics that it starts with. No key
 // of a specification shows a model's own values for gaps, which their version 3 adds.
-func requireFor(spec *choirv1.JobSpec, statistics *data.Statistics) {
+func requireFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
 		spec.Protocol = max(spec.Protocol, protocol.V4)
 	}
@@ -194,7 +194,7 @@ func startRelease(s *state.State, ref *choirv1.ReleaseRef) (state.Release, error
 }
 
 // otherSchema names the first difference between two schemas, empty if there is none.
-func otherSchema(a, b *data.Schema) string {
+func otherSchema(a, b *schemas.Schema) string {
 	switch {
 	case a == nil || b == nil:
 		return "there is none"

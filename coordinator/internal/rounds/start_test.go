@@ -10,10 +10,10 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -52,10 +52,10 @@ func TestImportedJobNeedsAGraph(t *testing.T) {
 // Older programs cannot read a model's own values for gaps, so no job with them may reach one.
 func TestValuesForGapsNeedProtocol4(t *testing.T) {
 	withOlderLeader(t, func(l *testLeader, spec *choirv1.JobSpec, _ *model.Model) {
-		spec.Algorithm = l.trainingJob(0, fedavg.Settings{Inputs: data.InputsRaw}).Algorithm
+		spec.Algorithm = l.trainingJob(0, fedavg.Settings{Inputs: schemas.InputsRaw}).Algorithm
 		p, err := ParseJob(spec, &l.Config)
 		l.must(err)
-		plain, err := data.NewStatistics(p.Schema, data.Collect(p.Schema, []data.Row{{1, 0, 0}}))
+		plain, err := schemas.NewStatistics(p.Schema, schemas.Collect(p.Schema, []schemas.Row{{1, 0, 0}}))
 		l.must(err)
 		l.push(spec, "plain", p.firstModel(plain, nil))
 		if spec.Protocol != protocol.V3 {
@@ -64,7 +64,7 @@ func TestValuesForGapsNeedProtocol4(t *testing.T) {
 
 		blob := append(plain.Encode(), 1, 0, 0) // the first column takes 0
 		blob[0] = 3
-		gaps, err := data.DecodeStatistics(p.Schema, blob)
+		gaps, err := schemas.DecodeStatistics(p.Schema, blob)
 		l.must(err)
 		file, err := p.firstModel(gaps, nil).Encode()
 		l.must(err)

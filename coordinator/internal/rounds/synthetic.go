@@ -4,8 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Gates use syntheticRows rows, or fewer if those have more than syntheticValues features and
@@ -28,7 +28,7 @@ func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	kind, deviation := m.Schema.LabelColumn().Kind, unexplained(answers, outputs)
 	for i := range y {
 		switch answer := answers[i*outputs : (i+1)*outputs]; {
-		case kind == data.Numeric:
+		case kind == schemas.Numeric:
 			y[i] = answer[0] + float32(deviation*rng.NormFloat64())
 		case outputs == 1:
 			y[i] = drawClass([]float32{0, answer[0]}, rng)

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -31,8 +31,8 @@ const (
 
 // pictures is a schema of images.
 func pictures() string {
-	s := data.Schema{Name: "shop", Unit: "picture", Label: "kind", Image: []int{4, 4},
-		Columns: []data.Column{{Name: "kind", Kind: data.Category, Categories: []string{"shoe", "bag"}}}}
+	s := schemas.Schema{Name: "shop", Unit: "picture", Label: "kind", Image: []int{4, 4},
+		Columns: []schemas.Column{{Name: "kind", Kind: schemas.Category, Categories: []string{"shoe", "bag"}}}}
 	s.Complete()
 	return string(s.Encode())
 }
@@ -152,13 +152,13 @@ func variantsJob(t *testing.T, schema, architecture, student string) *choirv1.Jo
 }
 
 // statisticsOf returns the statistics of two rows, whose values are all valid as 1.
-func statisticsOf(t *testing.T, schema *data.Schema) *data.Statistics {
+func statisticsOf(t *testing.T, schema *schemas.Schema) *schemas.Statistics {
 	t.Helper()
-	rows := []data.Row{make(data.Row, schema.Values()), make(data.Row, schema.Values())}
+	rows := []schemas.Row{make(schemas.Row, schema.Values()), make(schemas.Row, schema.Values())}
 	for i := range rows[0] {
 		rows[0][i], rows[1][i] = 1, 1
 	}
-	st, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	st, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,22 +167,22 @@ func statisticsOf(t *testing.T, schema *data.Schema) *data.Statistics {
 
 // Hundreds of one-hot inputs make the squared error steep, so that plain SGD explodes.
 func TestStudentOfManyInputsTakesClippedSteps(t *testing.T) {
-	s := data.Schema{Name: "shop", Unit: "order", Label: "price",
-		Columns: []data.Column{{Name: "price", Kind: data.Numeric, Max: 9, Required: true}}}
+	s := schemas.Schema{Name: "shop", Unit: "order", Label: "price",
+		Columns: []schemas.Column{{Name: "price", Kind: schemas.Numeric, Max: 9, Required: true}}}
 	for i := range 400 {
-		s.Columns = append(s.Columns, data.Column{Name: fmt.Sprint("has", i), Kind: data.Boolean})
+		s.Columns = append(s.Columns, schemas.Column{Name: fmt.Sprint("has", i), Kind: schemas.Boolean})
 	}
 	for _, clip := range []float64{0, 1} {
 		spec := variantsJob(t, string(s.Encode()), "mlp", "")
 		spec.StudentRate, spec.StudentRows, spec.StudentEpochs = 1, 1000, 1
-		spec.Algorithm, _ = jobspec.Encode(&fedavg.Settings{Inputs: data.InputsPiecewise,
+		spec.Algorithm, _ = jobspec.Encode(&fedavg.Settings{Inputs: schemas.InputsPiecewise,
 			Architecture: model.Architecture{Name: "wide-deep"}, Local: fedavg.LocalSettings{Clip: clip}})
 		p, err := ParseJob(spec, &Config{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows := []data.Row{make(data.Row, 401)}
-		stats, err := data.NewStatistics(p.Schema, data.Collect(p.Schema, rows))
+		rows := []schemas.Row{make(schemas.Row, 401)}
+		stats, err := schemas.NewStatistics(p.Schema, schemas.Collect(p.Schema, rows))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,9 +11,9 @@ import (
 	"choir.example/coordinator/internal/fixture"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/hashicorp/raft"
@@ -58,14 +58,14 @@ func withOlderLeader(t *testing.T, test func(*testLeader, *choirv1.JobSpec, *mod
 		l.start()
 		defer func() { l.stop() }()
 		l.foundUnder(protocol.V3)
-		schema, err := data.ParseSchema([]byte(visits))
+		schema, err := schemas.ParseSchema([]byte(visits))
 		l.must(err)
 		spec := l.trainingJob(0, fedavg.Settings{})
 		spec.Examples, spec.Publish, spec.Schema, spec.Protocol = nil, "", schema.Encode(), protocol.V3
 		spec.StudentRows, spec.StudentEpochs, spec.StudentTemperature = 16, 1, 1
 		p, err := ParseJob(spec, &l.Config)
 		l.must(err)
-		statistics, err := data.NewStatistics(schema, data.Collect(schema, []data.Row{{1, 0, 0}}))
+		statistics, err := schemas.NewStatistics(schema, schemas.Collect(schema, []schemas.Row{{1, 0, 0}}))
 		l.must(err)
 		test(l, spec, p.firstModel(statistics, nil))
 	})

@@ -4,14 +4,14 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
 // Compares reports whether the answers for a schema have a distance. Those of a recommender do not:
 // they are an order of a few items among thousands, which its metric judges. s may be nil.
-func Compares(s *data.Schema) bool { return s != nil && s.LabelColumn().Kind != data.ID }
+func Compares(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
 
 const (
 	// mostAnswers is how many numbers a Listener keeps: 2 MiB.
@@ -25,8 +25,8 @@ const (
 type Listener struct {
 	task.Predictor
 	width   int
-	room    int              // rows that it still keeps
-	numeric *data.Statistics // nil unless the label is a number
+	room    int                 // rows that it still keeps
+	numeric *schemas.Statistics // nil unless the label is a number
 	answers []float32
 }
 
@@ -36,7 +36,7 @@ func Listen(m *model.Model, p task.Predictor) *Listener {
 	if Compares(s) {
 		l.room = mostAnswers / l.width
 	}
-	if s.LabelColumn().Kind == data.Numeric {
+	if s.LabelColumn().Kind == schemas.Numeric {
 		l.numeric = m.Statistics
 	}
 	return l
@@ -57,7 +57,7 @@ func (l *Listener) Predict(x, outputs []float32) {
 }
 
 // toValues converts outputs to the values that nodes serve, in deviations from the label's mean.
-func toValues(outputs []float32, stats *data.Statistics) {
+func toValues(outputs []float32, stats *schemas.Statistics) {
 	mean := stats.Value(0)
 	deviation := max(stats.Value(1)-mean, mean-stats.Value(-1), math.SmallestNonzeroFloat32)
 	for i, z := range outputs {

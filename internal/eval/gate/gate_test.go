@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -108,26 +108,26 @@ func TestDistancesOfNodesAddUp(t *testing.T) {
 func TestLimitsAreExact(t *testing.T) {
 	sums := func(loss int64) *model.Evaluation { return &model.Evaluation{Examples: 1000, Loss: loss} }
 	for _, c := range []struct {
-		kind          data.Kind
+		kind          schemas.Kind
 		full, variant int64
 		distance      uint32
 		gate          int64
 		want          string
 	}{
-		{data.Boolean, 0, 0, 10_000, 2000, ""},
-		{data.Boolean, 0, 0, 10_001, 2000, "agreement 0.9899; the gate wants 0.9900"},
-		{data.Numeric, 0, 0, 10_001, 2000, "agreement"},
+		{schemas.Boolean, 0, 0, 10_000, 2000, ""},
+		{schemas.Boolean, 0, 0, 10_001, 2000, "agreement 0.9899; the gate wants 0.9900"},
+		{schemas.Numeric, 0, 0, 10_001, 2000, "agreement"},
 		// 1 % of 400 nat, and 3 by chance
-		{data.Boolean, 400 * nat, 407 * nat, 0, 2000, ""},
-		{data.Boolean, 400 * nat, 407*nat + 1, 0, 2000, "cross entropy 0.4070 against 0.4000"},
-		{data.Category, 400 * nat, 408 * nat, 1, 2000, "cross entropy"},
-		{data.ID, 400 * nat, 408 * nat, 0, 2000, "cross entropy"},
-		{data.Numeric, 400 * nat, 408 * nat, 1, 2000, ""},
+		{schemas.Boolean, 400 * nat, 407 * nat, 0, 2000, ""},
+		{schemas.Boolean, 400 * nat, 407*nat + 1, 0, 2000, "cross entropy 0.4070 against 0.4000"},
+		{schemas.Category, 400 * nat, 408 * nat, 1, 2000, "cross entropy"},
+		{schemas.ID, 400 * nat, 408 * nat, 0, 2000, "cross entropy"},
+		{schemas.Numeric, 400 * nat, 408 * nat, 1, 2000, ""},
 		// 1 % of the least 50 nat
-		{data.Boolean, nat, 9 * nat / 2, 0, 2000, ""},
-		{data.Boolean, nat, 9*nat/2 + 1, 0, 2000, "cross entropy"},
-		{data.Boolean, nat, nat, 1, 0, ""},
-		{data.Boolean, nat, 9000 * nat, whole, whole, ""},
+		{schemas.Boolean, nat, 9 * nat / 2, 0, 2000, ""},
+		{schemas.Boolean, nat, 9*nat/2 + 1, 0, 2000, "cross entropy"},
+		{schemas.Boolean, nat, nat, 1, 0, ""},
+		{schemas.Boolean, nat, 9000 * nat, whole, whole, ""},
 	} {
 		got := Miss(task.ByKind(c.kind), model.VariantInt8, sums(c.full), sums(c.variant), c.distance,
 			c.gate)

@@ -5,8 +5,8 @@ package meanratio
 import (
 	"math"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Key and Title name the figure for programs and for people.
@@ -14,14 +14,14 @@ const Key, Title = "mean_ratio", "mean answer over mean label"
 
 // Covers reports whether a schema's label has the ratio: a boolean, or a number that is never
 // negative.
-func Covers(s *data.Schema) bool {
+func Covers(s *schemas.Schema) bool {
 	label := s.LabelColumn()
-	return label.Kind == data.Boolean || label.Kind == data.Numeric && label.Min >= 0
+	return label.Kind == schemas.Boolean || label.Kind == schemas.Numeric && label.Min >= 0
 }
 
 // Of returns the ratio for examples with these outputs and targets. ok is false unless the label
 // has the ratio, and the mean label is above 0.
-func Of(stats *data.Statistics, outputs, y []float32) (ratio float64, ok bool) {
+func Of(stats *schemas.Statistics, outputs, y []float32) (ratio float64, ok bool) {
 	if stats == nil || len(y) == 0 || !Covers(stats.Schema()) {
 		return 0, false
 	}
@@ -29,9 +29,9 @@ func Of(stats *data.Statistics, outputs, y []float32) (ratio float64, ok bool) {
 	var answers, labels float64
 	for i, target := range y {
 		switch z := outputs[i*width]; {
-		case label.Kind == data.Boolean && width == 1:
+		case label.Kind == schemas.Boolean && width == 1:
 			answers, labels = answers+model.Probability(z), labels+float64(target)
-		case label.Kind == data.Numeric:
+		case label.Kind == schemas.Numeric:
 			answers, labels = answers+stats.Value(z), labels+stats.Value(target)
 		}
 	}
@@ -39,7 +39,7 @@ func Of(stats *data.Statistics, outputs, y []float32) (ratio float64, ok bool) {
 }
 
 // OfRows is Of for a model and rows of its schema.
-func OfRows(m *model.Model, rows []data.Row) (ratio float64, ok bool) {
+func OfRows(m *model.Model, rows []schemas.Row) (ratio float64, ok bool) {
 	if !Covers(m.Schema) {
 		return 0, false
 	}

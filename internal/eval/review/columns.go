@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 )
 
 // ColumnCounts is a node's part of a review that is about the columns of a job's schema.
@@ -26,7 +26,7 @@ type ColumnCount struct {
 const columnsHead, perColumn = 4, 4
 
 // ColumnsLen is the number of integers in the section about columns.
-func ColumnsLen(s *data.Schema) int { return columnsHead + perColumn*len(s.Columns) }
+func ColumnsLen(s *schemas.Schema) int { return columnsHead + perColumn*len(s.Columns) }
 
 // Integers returns the section.
 func (c *ColumnCounts) Integers() []int64 {
@@ -39,7 +39,7 @@ func (c *ColumnCounts) Integers() []int64 {
 
 // readColumns takes the sum of the nodes' sections. Any statistics leave a few values beyond them,
 // so Beyond is kept only where chance does not explain it.
-func (r *Review) readColumns(s *data.Schema, sums []int64) {
+func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)
 	for i := range s.Columns {

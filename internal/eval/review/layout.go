@@ -6,7 +6,7 @@ import (
 	"math/big"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A node's review travels as the scalars of its update. An update of weight 1 has room for 23 bits
@@ -40,13 +40,13 @@ const (
 
 // Layout describes the reviews of a round. The zero value is that of a round without any.
 type Layout struct {
-	Schema *data.Schema // of the job
-	Models int          // from 1 to MaxModels
-	Served bool         // whether the last of two or more is the served model
+	Schema *schemas.Schema // of the job
+	Models int             // from 1 to MaxModels
+	Served bool            // whether the last of two or more is the served model
 }
 
 // LayoutOf returns the layout that has so many scalars, or else the zero one.
-func LayoutOf(schema *data.Schema, scalars int) Layout {
+func LayoutOf(schema *schemas.Schema, scalars int) Layout {
 	for models := 1; models <= MaxModels; models++ {
 		for _, served := range []bool{false, models > 1} {
 			if l := (Layout{schema, models, served}); l.Len() == scalars {

@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/kernel"
 	"choir.example/model/task"
 )
@@ -23,7 +23,7 @@ const (
 type Loss struct {
 	judge     task.Task
 	predictor task.Predictor
-	stats     *data.Statistics
+	stats     *schemas.Statistics
 	outputs   int
 	unit      float64 // of a numeric label's errors; 0 for other labels
 	older     *older  // the predictor, if the model's schema is not that of the rows
@@ -34,21 +34,21 @@ type Loss struct {
 // NewLoss returns the loss of a model that has a task, and whose outputs p gives. Errors of a
 // numeric label count in its deviations according to unit. So models that are compared need the
 // same unit, whatever their own statistics are.
-func NewLoss(m *model.Model, p task.Predictor, unit *data.Statistics) (*Loss, error) {
+func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	judge, err := task.OfModel(m)
 	if err != nil {
 		return nil, err
 	}
 	l := &Loss{judge: judge, predictor: task.Outputs(judge, p), stats: m.Statistics,
 		outputs: m.Network.Outputs()}
-	if m.Schema.LabelColumn().Kind == data.Numeric {
+	if m.Schema.LabelColumn().Kind == schemas.Numeric {
 		l.unit = deviation(unit)
 	}
 	return l, nil
 }
 
 // deviation returns that of a numeric label, or 1 if it has none.
-func deviation(stats *data.Statistics) float64 {
+func deviation(stats *schemas.Statistics) float64 {
 	mean := stats.Value(0)
 	if d := max(stats.Value(1)-mean, mean-stats.Value(-1)); d > 0 {
 		return d
@@ -58,13 +58,13 @@ func deviation(stats *data.Statistics) float64 {
 
 // Append appends the loss of each row. It is NaN for a row that does not count, because its owner
 // has the item already. For has see task.LeaveOut.
-func (l *Loss) Append(losses []float32, rows []data.Row, has [][]int32) []float32 {
+func (l *Loss) Append(losses []float32, rows []schemas.Row, has [][]int32) []float32 {
 	return l.Evaluate(losses, rows, has, nil)
 }
 
 // Evaluate is Append that also adds the rows to an evaluation, unless that is nil.
 func (l *Loss) Evaluate(
-	losses []float32, rows []data.Row, has [][]int32, sum *model.Evaluation,
+	losses []float32, rows []schemas.Row, has [][]int32, sum *model.Evaluation,
 ) []float32 {
 	width := l.stats.Schema().Features()
 	has = task.RuledOut(l.judge, has)
@@ -101,7 +101,7 @@ func (l *Loss) of(outputs []float32, label float32) float64 {
 		return atMost(model.CrossEntropy(outputs, label), maxEntropy)
 	}
 	right := outputs[int(label)]
-	if l.stats.Schema().LabelColumn().Kind == data.ID {
+	if l.stats.Schema().LabelColumn().Kind == schemas.ID {
 		return logRank(outputs, right)
 	}
 	l.shares = resize(l.shares, len(outputs))

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -19,17 +19,17 @@ func must[T any](v T, err error) T {
 }
 
 // labelled returns a schema with a number and a label.
-func labelled(label string) *data.Schema {
-	return must(data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+func labelled(label string) *schemas.Schema {
+	return must(schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","max":9},{"name":"y",` + label + `}]}`)))
 }
 
 // modelOf returns a model with the statistics of rows. Tests bring its outputs.
-func modelOf(s *data.Schema, outputs int, rows ...data.Row) *model.Model {
+func modelOf(s *schemas.Schema, outputs int, rows ...schemas.Row) *model.Model {
 	spec := model.MLP(s.Features(), 2)
 	spec.Layers[len(spec.Layers)-1].Units = outputs
 	return &model.Model{Schema: s, Network: must(spec.Compile()),
-		Statistics: must(data.NewStatistics(s, data.Collect(s, rows)))}
+		Statistics: must(schemas.NewStatistics(s, schemas.Collect(s, rows)))}
 }
 
 // constant gives every row the same outputs.
@@ -50,7 +50,7 @@ func wantLosses(t *testing.T, got []float32, want ...float64) {
 }
 
 func TestCrossEntropyOfEachRow(t *testing.T) {
-	rows := []data.Row{{1, 0}, {2, 1}}
+	rows := []schemas.Row{{1, 0}, {2, 1}}
 	ln3, nan := float32(math.Log(3)), float32(math.NaN())
 	for _, c := range []struct {
 		label   string
@@ -76,25 +76,25 @@ func TestCrossEntropyOfEachRow(t *testing.T) {
 // answers its mean.
 func TestErrorsOfTwoModelsHaveOneUnit(t *testing.T) {
 	s := labelled(`"kind":"numeric","max":256`)
-	now, old := modelOf(s, 1, data.Row{1, 20}, data.Row{2, 40}),
-		modelOf(s, 1, data.Row{1, 50}, data.Row{2, 150})
-	rows := []data.Row{{1, 50}, {1, 100}}
+	now, old := modelOf(s, 1, schemas.Row{1, 20}, schemas.Row{2, 40}),
+		modelOf(s, 1, schemas.Row{1, 50}, schemas.Row{2, 150})
+	rows := []schemas.Row{{1, 50}, {1, 100}}
 	wantLosses(t, must(NewLoss(now, constant{0}, now.Statistics)).Append(nil, rows, nil), 4, 49)
 	wantLosses(t, must(NewLoss(old, constant{0}, now.Statistics)).Append(nil, rows, nil), 25, 0)
 }
 
 func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
 	// It knows labels up to 64, and answers that. The job's have the deviation 10.
-	old := modelOf(labelled(`"kind":"numeric","max":64`), 1, data.Row{1, 8}, data.Row{2, 16})
-	job := modelOf(labelled(`"kind":"numeric","max":256`), 1, data.Row{1, 20}, data.Row{2, 40})
+	old := modelOf(labelled(`"kind":"numeric","max":64`), 1, schemas.Row{1, 8}, schemas.Row{2, 16})
+	job := modelOf(labelled(`"kind":"numeric","max":256`), 1, schemas.Row{1, 20}, schemas.Row{2, 40})
 	var e model.Evaluation
 	loss := must(NewLossAs(old, constant{1000}, job.Statistics))
-	wantLosses(t, loss.Evaluate(nil, []data.Row{{1, 164}}, nil, &e), 100)
+	wantLosses(t, loss.Evaluate(nil, []schemas.Row{{1, 164}}, nil, &e), 100)
 	if rmse := task.Values(must(task.OfModel(job)), &e)[0]; math.Abs(float64(rmse)-100e6) > 1e4 {
 		t.Errorf("an RMSE of %d millionths, want 100", rmse)
 	}
 
-	rows := []data.Row{{1, 0}, {1, 1}, {1, 2}}
+	rows := []schemas.Row{{1, 0}, {1, 1}, {1, 2}}
 	old = modelOf(labelled(`"kind":"category","categories":["b","a"]`), 2, rows[:2]...)
 	job = modelOf(labelled(`"kind":"category","categories":["a","new","b"]`), 3, rows...)
 	e = model.Evaluation{}
@@ -112,14 +112,14 @@ func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
 
 // Of the items 1 to 4 each owner has 1 in the history, and the second also 2. All scores are equal.
 func TestItemsThatAnOwnerHasDoNotCount(t *testing.T) {
-	purchases := func(items int) *data.Schema {
-		return must(data.ParseSchema(fmt.Appendf(nil, `{"name":"s","unit":"row","label":"y","columns":[
+	purchases := func(items int) *schemas.Schema {
+		return must(schemas.ParseSchema(fmt.Appendf(nil, `{"name":"s","unit":"row","label":"y","columns":[
 			{"name":"who","kind":"id","max":99,"owner":true,"required":true},
 			{"name":"at","kind":"time","required":true},
 			{"name":"h","kind":"sequence","length":1,"max":%d,"of":"y","by":"who"},
 			{"name":"y","kind":"id","required":true,"min":1,"max":%[1]d}]}`, items)))
 	}
-	rows, has := []data.Row{{1, 0, 1, 4}, {2, 0, 1, 3}, {2, 0, 1, 2}}, [][]int32{nil, {2}, {2}}
+	rows, has := []schemas.Row{{1, 0, 1, 4}, {2, 0, 1, 3}, {2, 0, 1, 2}}, [][]int32{nil, {2}, {2}}
 	job := modelOf(purchases(4), 5, rows...)
 	wantLosses(t, must(NewLoss(job, constant{0}, job.Statistics)).Append(nil, rows, has),
 		math.Log(3), math.Log(2), math.NaN())

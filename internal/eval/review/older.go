@@ -5,27 +5,27 @@ import (
 	"reflect"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
 // Comparable reports whether a model of an older schema can be measured on a job's rows: they have
 // the same label, and all that the model reads. Vectors serve only their own encoder.
-func Comparable(job, older *data.Schema) bool {
-	lacks := func(c data.Column) bool {
-		return !slices.ContainsFunc(job.Columns, func(o data.Column) bool {
+func Comparable(job, older *schemas.Schema) bool {
+	lacks := func(c schemas.Column) bool {
+		return !slices.ContainsFunc(job.Columns, func(o schemas.Column) bool {
 			return o.Name == c.Name && o.Digest == c.Digest && (o.KeepsText() || !c.KeepsText())
 		})
 	}
-	return data.NewTerms(job, older).Related() && reflect.DeepEqual(job.Image, older.Image) &&
+	return schemas.NewTerms(job, older).Related() && reflect.DeepEqual(job.Image, older.Image) &&
 		!slices.ContainsFunc(older.FeatureColumns(), lacks)
 }
 
 // NewLossAs is NewLoss for rows of the unit's schema, which may have grown since the model was
 // made. The model sees each row as it would in a prediction. A label that it cannot give, such as a
 // new class, counts against it.
-func NewLossAs(m *model.Model, p task.Predictor, unit *data.Statistics) (*Loss, error) {
+func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
 	job := unit.Schema()
 	if m.Schema.Digest() == job.Digest() {
 		return NewLoss(m, p, unit)
@@ -36,7 +36,7 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *data.Statistics) (*Loss, 
 	}
 	growing := *job
 	growing.Grow = true // so numbers are cut to the model's range
-	o := &older{model: m, predictor: p, job: unit, terms: data.NewTerms(&growing, m.Schema),
+	o := &older{model: m, predictor: p, job: unit, terms: schemas.NewTerms(&growing, m.Schema),
 		places: placesIn(m.Schema.LabelColumn(), job.LabelColumn())}
 	l, err := NewLoss(&model.Model{Network: m.Network, Schema: job, Statistics: unit}, o, unit)
 	if err != nil {
@@ -53,25 +53,25 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *data.Statistics) (*Loss, 
 type older struct {
 	model     *model.Model
 	predictor task.Predictor
-	job       *data.Statistics
-	terms     *data.Terms
+	job       *schemas.Statistics
+	terms     *schemas.Terms
 	places    []int // for each class or item of the job the model's output, or -1; otherwise nil
 
 	x, out []float32 // of the rows that were read last
 }
 
 // placesIn returns for each class or item of a job's label its place in an older one, or -1.
-func placesIn(older, job *data.Column) (places []int) {
+func placesIn(older, job *schemas.Column) (places []int) {
 	byName := map[string]int{}
 	for i, name := range older.Categories {
 		byName[name] = i + 1
 	}
 	switch {
-	case job.Kind == data.Category:
+	case job.Kind == schemas.Category:
 		for _, name := range job.Categories {
 			places = append(places, byName[name]-1)
 		}
-	case job.Kind == data.ID:
+	case job.Kind == schemas.ID:
 		places = slices.Repeat([]int{-1}, int(job.Max)+1)
 		for id := int(job.Min); id < len(places); id++ {
 			own := id
@@ -87,8 +87,8 @@ func placesIn(older, job *data.Column) (places []int) {
 }
 
 // read makes the model's features of rows.
-func (o *older) read(rows []data.Row) {
-	width, row := o.model.Schema.Features(), make(data.Row, o.model.Schema.Values())
+func (o *older) read(rows []schemas.Row) {
+	width, row := o.model.Schema.Features(), make(schemas.Row, o.model.Schema.Values())
 	o.x, o.out = resize(o.x, len(rows)*width), resize(o.out, len(rows)*o.model.Network.Outputs())
 	for i := range rows {
 		o.terms.Into(row, rows[i])
@@ -113,8 +113,8 @@ func (o *older) Predict(_, outputs []float32) {
 		return
 	}
 	copy(outputs, o.out)
-	if job := o.job.Schema(); job.LabelColumn().Kind == data.Numeric {
-		rows, label := []data.Row{make(data.Row, job.Values())}, job.LabelPlace()
+	if job := o.job.Schema(); job.LabelColumn().Kind == schemas.Numeric {
+		rows, label := []schemas.Row{make(schemas.Row, job.Values())}, job.LabelPlace()
 		for i, y := range o.out {
 			rows[0][label] = o.model.Statistics.Value(y)
 			o.job.RowLabels(rows, outputs[i:i+1])

@@ -1,9 +1,9 @@
 package jobspec
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -11,7 +11,7 @@ import (
 // examples are rows. Nodes of protocol V1 read a model of several classes only without its schema.
 // It has the parameters of given, or new ones from the job's seed if that is nil.
 func (j Job) FirstModel(
-	spec *choirv1.JobSpec, t *data.Statistics, given *model.Model,
+	spec *choirv1.JobSpec, t *schemas.Statistics, given *model.Model,
 ) *model.Model {
 	m := &model.Model{Network: j.Network}
 	if given == nil {

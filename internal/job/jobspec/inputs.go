@@ -8,18 +8,18 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // View returns the schema with the inputs that the settings name, or that their family reads.
 // Architectures follow from the view. It is nil if the schema is nil.
-func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
+func View(s *fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	if schema == nil {
-		if cmp.Or(s.Inputs, data.InputsStandard) != data.InputsStandard {
+		if cmp.Or(s.Inputs, schemas.InputsStandard) != schemas.InputsStandard {
 			return nil, setting.Errorf("inputs",
 				" is for rows with a schema, and these examples have none; leave inputs out")
 		}
@@ -38,7 +38,7 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	needs := capability.Part{Key: "inputs", Name: "inputs: " + view.Inputs(),
 		Needs: capability.Histograms | capability.Native, Instead: "use inputs: standard"}
 	switch inputs := view.Inputs(); {
-	case inputs == f.Inputs && inputs == data.InputsRawNaN:
+	case inputs == f.Inputs && inputs == schemas.InputsRawNaN:
 		return view, nil
 	case inputs == f.Inputs:
 		needs = capability.Part{Key: f.Key, Name: f.Name, Needs: capability.Histograms,
@@ -46,22 +46,22 @@ func View(s *fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
 	case f.Inputs != "":
 		return nil, setting.At("inputs", &capability.Refusal{Part: needs.Or(""), Other: f,
 			Missing: "a model that reads other inputs than " + f.Inputs})
-	case inputs == data.InputsBins || inputs == data.InputsRawNaN || inputs == textvalue.Inputs:
+	case inputs == schemas.InputsBins || inputs == schemas.InputsRawNaN || inputs == textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
 			" is %s, which %s cannot read; want standard, piecewise or raw", inputs, f.Name)
-	case inputs == data.InputsStandard || inputs == data.InputsRaw: // they need no histograms
+	case inputs == schemas.InputsStandard || inputs == schemas.InputsRaw: // they need no histograms
 		return view, nil
 	}
 	return view, Declared{Family: f, Protection: protectionOf(s.Privacy)}.Check(needs)
 }
 
 // withTexts returns the view in which a trainer gets the kept texts, or nil if there are none.
-func withTexts(schema *data.Schema, inputs string) (*data.Schema, error) {
+func withTexts(schema *schemas.Schema, inputs string) (*schemas.Schema, error) {
 	view, err := schema.WithInputs(textvalue.Inputs)
 	switch {
 	case err != nil || view.Inputs() != textvalue.Inputs:
 		return nil, err
-	case inputs != "" && inputs != data.InputsStandard && inputs != textvalue.Inputs:
+	case inputs != "" && inputs != schemas.InputsStandard && inputs != textvalue.Inputs:
 		return nil, setting.Errorf("inputs",
 			" is %.40q, but a trainer gets kept texts only beside standard inputs; leave it out", inputs)
 	}
@@ -70,7 +70,7 @@ func withTexts(schema *data.Schema, inputs string) (*data.Schema, error) {
 
 // Unread returns a note that names the columns without bins if the inputs of a view are bins, and
 // otherwise "". The view may be nil.
-func Unread(view *data.Schema) string {
+func Unread(view *schemas.Schema) string {
 	if view == nil || view.Bins() == nil {
 		return ""
 	}
@@ -89,7 +89,7 @@ func Unread(view *data.Schema) string {
 }
 
 // viewOf is View for a job's specification and its settings.
-func viewOf(spec *choirv1.JobSpec, s fedavg.Settings, schema *data.Schema) (*data.Schema, error) {
+func viewOf(spec *choirv1.JobSpec, s fedavg.Settings, schema *schemas.Schema) (*schemas.Schema, error) {
 	if spec.Start != nil { // the release has the statistics, so no node sends histograms
 		s.Privacy = fedavg.Privacy{}
 	}

@@ -5,19 +5,19 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // A histogram has 2,048 counts. It travels without its zeros, and only in protocol 3.
 func TestHistogramsAreSmallOnTheWire(t *testing.T) {
-	schema := &data.Schema{Name: "s", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "x", Kind: data.Numeric, Max: 1e6}, {Name: "y", Kind: data.Boolean}}}
+	schema := &schemas.Schema{Name: "s", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "x", Kind: schemas.Numeric, Max: 1e6}, {Name: "y", Kind: schemas.Boolean}}}
 	s := &fedavg.Settings{Architecture: model.Architecture{Name: "mlp", Hidden: []int{2}},
-		Inputs: data.InputsPiecewise}
+		Inputs: schemas.InputsPiecewise}
 	algorithm, err := Encode(s)
 	if err != nil || Needs(s) != protocol.V3 {
 		t.Fatalf("protocol %d: %v", Needs(s), err)
@@ -32,13 +32,13 @@ func TestHistogramsAreSmallOnTheWire(t *testing.T) {
 		1600: func() float64 { return 100 * rng.ExpFloat64() },
 		150:  func() float64 { return float64(rng.IntN(20)) },
 	} {
-		var rows []data.Row
+		var rows []schemas.Row
 		for range 5000 {
-			rows = append(rows, data.Row{draw(), 0})
+			rows = append(rows, schemas.Row{draw(), 0})
 		}
 		e := updatecodec.Of(j.ShapeOf(choirv1.RoundKind_ROUND_KIND_STATISTICS, 0, 0))
 		b, err := e.Encode(fedavg.Header{},
-			&fedavg.Update{Scalars: data.Collect(j.Schema, rows), Weight: int64(len(rows))})
+			&fedavg.Update{Scalars: schemas.Collect(j.Schema, rows), Weight: int64(len(rows))})
 		if err != nil || len(b) > most {
 			t.Errorf("%d bytes, want at most %d: %v", len(b), most, err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
@@ -14,7 +15,6 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/job/query"
 	"choir.example/internal/job/updatecodec"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -23,8 +23,8 @@ import (
 // combine updates by it.
 type Job struct {
 	*fedavg.Algorithm
-	Schema     *data.Schema // schema of the rows, with the job's inputs; nil if examples are tensors
-	Task       task.Task    // what the model is asked
+	Schema     *schemas.Schema // schema of the rows, with the job's inputs; nil if examples are tensors
+	Task       task.Task       // what the model is asked
 	Protection protect.Protection
 	Declared   Declared
 	Review     review.Layout // see Reviewing
@@ -177,7 +177,7 @@ func (j Job) ShapeOf(kind choirv1.RoundKind, round uint64, candidates int) fedav
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return fedavg.Shape{WeightCap: j.WeightCap, Scalars: j.Schema.StatLen(), Coded: j.Adaptive,
 			// histograms are mostly zeros
-			Sparse: j.Schema.Inputs() != data.InputsStandard &&
+			Sparse: j.Schema.Inputs() != schemas.InputsStandard &&
 				j.Masks().Part().Has(capability.OwnLengths)}
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		shape := j.ShapeIn(round)
@@ -201,7 +201,7 @@ func (j Job) Round(kind choirv1.RoundKind, number uint64, candidates int) update
 		r = updatecodec.Training(j.Algorithm, number)
 		r.Steps = j.steps
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS: // other inputs only add counts
-		if standard, err := j.Schema.WithInputs(data.InputsStandard); err == nil {
+		if standard, err := j.Schema.WithInputs(schemas.InputsStandard); err == nil {
 			r.Counts = j.Schema.StatLen() - standard.StatLen()
 		}
 	}

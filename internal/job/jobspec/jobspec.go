@@ -15,12 +15,12 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -95,7 +95,7 @@ func Algorithm(spec *choirv1.JobSpec) (*fedavg.Algorithm, error) {
 
 // algorithmFor is Algorithm with the job's parsed settings, which it changes, and schema.
 func algorithmFor(
-	spec *choirv1.JobSpec, s *fedavg.Settings, schema *data.Schema,
+	spec *choirv1.JobSpec, s *fedavg.Settings, schema *schemas.Schema,
 ) (*fedavg.Algorithm, error) {
 	input, outputs, ids, err := shape(spec, schema)
 	if err != nil {
@@ -126,14 +126,14 @@ func algorithmFor(
 }
 
 // Schema returns the schema of a job's rows, with standard inputs; nil if its examples are tensors.
-func Schema(spec *choirv1.JobSpec) (*data.Schema, error) {
+func Schema(spec *choirv1.JobSpec) (*schemas.Schema, error) {
 	if len(spec.Schema) == 0 {
 		return nil, nil
 	}
 	if IsOutline(spec) {
 		return nil, fmt.Errorf("job %s names a schema_blob; want the schema itself", spec.Name)
 	}
-	s, err := data.ParseSchema(spec.Schema)
+	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
@@ -143,7 +143,7 @@ func Schema(spec *choirv1.JobSpec) (*data.Schema, error) {
 // shape returns the shape of one example, the number of outputs of the model, and the number of ids
 // of each kind.
 func shape(
-	spec *choirv1.JobSpec, schema *data.Schema,
+	spec *choirv1.JobSpec, schema *schemas.Schema,
 ) (input []int, outputs int, ids []int, err error) {
 	switch {
 	case schema != nil && spec.Examples != nil:

@@ -1,9 +1,9 @@
 package jobspec
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -14,16 +14,16 @@ const MaxSchema = 3 << 20
 // Outline changes a specification for the log and for tasks, to name its schema as a blob. It
 // keeps what the log's rules need: the kind of the label, and the encoders.
 func Outline(spec *choirv1.JobSpec) error {
-	s, err := data.ParseSchema(spec.Schema)
+	s, err := schemas.ParseSchema(spec.Schema)
 	if err != nil {
 		return err
 	}
-	label := data.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label,
-		Columns: []data.Column{{Name: s.Label, Kind: s.LabelColumn().Kind}}}
+	label := schemas.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label,
+		Columns: []schemas.Column{{Name: s.Label, Kind: s.LabelColumn().Kind}}}
 	for _, c := range s.Columns {
 		if c.Digest != "" && !IsQuery(spec) {
 			label.Columns = append(label.Columns,
-				data.Column{Name: c.Name, Kind: c.Kind, Encoder: c.Encoder, Digest: c.Digest, Dim: c.Dim})
+				schemas.Column{Name: c.Name, Kind: c.Kind, Encoder: c.Encoder, Digest: c.Digest, Dim: c.Dim})
 		}
 	}
 	id := blob.ID(spec.Schema)

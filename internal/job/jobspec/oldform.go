@@ -6,9 +6,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/codec"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -55,7 +55,7 @@ func hidden(spec *choirv1.JobSpec) (widths []int) {
 // inside is true. Its rules must never change: old logs hold its decisions.
 func CheckOldForm(s *choirv1.JobSpec, inside bool) error {
 	if inside {
-		schema, err := data.ParseSchema(s.Schema)
+		schema, err := schemas.ParseSchema(s.Schema)
 		if err != nil {
 			return fmt.Errorf("job %s: %w", s.Name, err)
 		}
@@ -85,7 +85,7 @@ func CheckOldForm(s *choirv1.JobSpec, inside bool) error {
 // CheckOldNetwork refuses a network, batch or clip norm that a job in the old form cannot have. Its
 // rules must never change, either.
 func CheckOldNetwork(s *choirv1.JobSpec) error {
-	schema, err := data.ParseSchema(s.Schema)
+	schema, err := schemas.ParseSchema(s.Schema)
 	if err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}

@@ -4,16 +4,16 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // MostPublicRows is the largest number of rows in a public set. Its bytes do not bound the memory
 // of images, because a small file is resized to the schema's size, nor that of kept texts, which
 // take 4 KB in a row however short they are.
-func MostPublicRows(s *data.Schema) int {
+func MostPublicRows(s *schemas.Schema) int {
 	switch from, to := s.Place(s.ImageInput()); {
 	case s.ImageInput() == "" &&
-		slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.KeepsText() }):
+		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.KeepsText() }):
 	case s.ImageInput() == "":
 		return math.MaxInt
 	case from == to: // a column for each pixel: more than a set of numbers can unpack to

@@ -1,8 +1,8 @@
 package jobspec
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -40,20 +40,20 @@ func (j Job) half() *model.Spec {
 	return new(j.Network.Trained().Spec().Half())
 }
 
-func isRaw(s *data.Schema) bool {
-	return s.Inputs() == data.InputsRaw || s.Inputs() == data.InputsRawNaN
+func isRaw(s *schemas.Schema) bool {
+	return s.Inputs() == schemas.InputsRaw || s.Inputs() == schemas.InputsRawNaN
 }
 
 // studentView returns the schema as a student reads it: with standard inputs in place of raw ones.
-func studentView(s *data.Schema) (*data.Schema, error) {
+func studentView(s *schemas.Schema) (*schemas.Schema, error) {
 	if isRaw(s) {
-		return s.WithInputs(data.InputsStandard)
+		return s.WithInputs(schemas.InputsStandard)
 	}
 	return s, nil
 }
 
 // SmallStudent returns a student that follows from the schema alone.
-func SmallStudent(s *data.Schema) model.Architecture {
+func SmallStudent(s *schemas.Schema) model.Architecture {
 	switch usual := model.DefaultArchitecture(s); {
 	case s.Image != nil:
 		return smallCNN(s)
@@ -67,9 +67,9 @@ func SmallStudent(s *data.Schema) model.Architecture {
 
 // smallerStudent is SmallStudent, but narrows a perceptron that has more than half of the model's
 // parameters, down to 8 units. That of a forest stays wide, because steps are hard to learn.
-func (j Job) smallerStudent(s *data.Schema) model.Architecture {
+func (j Job) smallerStudent(s *schemas.Schema) model.Architecture {
 	a := SmallStudent(s)
-	for a.Name == "mlp" && a.Hidden[0] > 8 && j.Schema.Inputs() != data.InputsRawNaN &&
+	for a.Name == "mlp" && a.Hidden[0] > 8 && j.Schema.Inputs() != schemas.InputsRawNaN &&
 		a.Hidden[0]*(s.Features()+a.Hidden[0]+s.Classes()) > j.Network.Size()/2 {
 		a.Hidden = []int{a.Hidden[0] / 2, a.Hidden[0] / 2}
 	}
@@ -79,7 +79,7 @@ func (j Job) smallerStudent(s *data.Schema) model.Architecture {
 // smallCNN halves an image until its longer side has at most 4 positions: a large one by strides,
 // which cost less, and then by pooling. For 28 × 28 pixels and 10 classes it has 24,000
 // parameters.
-func smallCNN(s *data.Schema) model.Architecture {
+func smallCNN(s *schemas.Schema) model.Architecture {
 	var layers []model.LayerSpec
 	height, width := s.Input()[0], s.Input()[1]
 	for filters := 16; len(layers) == 0 || max(height, width) > 4; {
@@ -96,7 +96,7 @@ func smallCNN(s *data.Schema) model.Architecture {
 	a := model.Architecture{Loss: "softmax", Layers: append(layers, model.LayerSpec{Kind: "flatten"},
 		model.LayerSpec{Kind: "dense", Units: min(max(2*s.Classes(), 32), 128), Activation: "relu"},
 		model.LayerSpec{Kind: "dense", Units: s.Classes()})}
-	if s.LabelColumn().Kind == data.Numeric {
+	if s.LabelColumn().Kind == schemas.Numeric {
 		a.Loss = "squared"
 	} else if s.Classes() == 1 {
 		a.Loss = "logistic"

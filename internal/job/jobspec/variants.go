@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -50,7 +50,7 @@ func NamesStudent(spec *choirv1.JobSpec) bool {
 }
 
 // onlyTeaches reports whether a family has a student, though no weights to round: imported forests.
-func onlyTeaches(family capability.Part) bool { return family.Inputs == data.InputsRawNaN }
+func onlyTeaches(family capability.Part) bool { return family.Inputs == schemas.InputsRawNaN }
 
 // TeachesOnPublic reports whether a job's student learns from its public rows. Beside synthetic
 // rows it does so only in a job of no rounds, where they serve nothing else.
@@ -71,8 +71,8 @@ func SynthesisesRows(spec *choirv1.JobSpec) bool {
 func DrawsFeatures(spec *choirv1.JobSpec) bool {
 	schema, err := Schema(spec)
 	return err != nil || schema == nil || schema.Image == nil &&
-		!slices.ContainsFunc(schema.Columns, func(c data.Column) bool {
-			return c.Kind == data.Text && c.Encoder == "" || c.Kind == data.Sequence
+		!slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
+			return c.Kind == schemas.Text && c.Encoder == "" || c.Kind == schemas.Sequence
 		})
 }
 
@@ -95,7 +95,7 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 		if err != nil || j.Schema == nil {
 			return &model.Spec{}, err
 		}
-		return j.studentFor(spec, func(*data.Schema) model.Architecture { return a })
+		return j.studentFor(spec, func(*schemas.Schema) model.Architecture { return a })
 	}
 	if j.Imported(spec) {
 		return j.studentFor(spec, j.smallerStudent)
@@ -112,14 +112,14 @@ func (j Job) student(spec *choirv1.JobSpec) (*model.Spec, error) {
 }
 
 // IsPlain reports whether rows of a schema are only numbers and categories.
-func IsPlain(s *data.Schema) bool {
+func IsPlain(s *schemas.Schema) bool {
 	ids, _ := s.IDColumn()
 	return ids < 0 && s.Image == nil
 }
 
 // studentFor builds the architecture that choose gives for the student's view of the schema.
 func (j Job) studentFor(
-	spec *choirv1.JobSpec, choose func(*data.Schema) model.Architecture,
+	spec *choirv1.JobSpec, choose func(*schemas.Schema) model.Architecture,
 ) (_ *model.Spec, err error) {
 	if j.Schema, err = studentView(j.Schema); err != nil {
 		return nil, setting.In("student", err)

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
 
@@ -49,7 +49,7 @@ func TestSmallNodesTakeShorterSteps(t *testing.T) {
 
 // Two columns, five nodes and noise 10 give a count a deviation of √2 · 10 · √(5/.2), or 71.
 func TestNoiseRulesNoAnswerOut(t *testing.T) {
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"boolean"},{"name":"y","kind":"boolean"}]}`))
 	if err != nil {
 		t.Fatal(err)

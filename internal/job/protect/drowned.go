@@ -7,16 +7,16 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Training is what decides whether a private job can learn, apart from its rows.
 type Training struct {
-	Privacy fedavg.Privacy // planned
-	Schema  *data.Schema   // nil if examples are not rows
+	Privacy fedavg.Privacy  // planned
+	Schema  *schemas.Schema // nil if examples are not rows
 	Network *model.Network
 	Rounds  int // that read one row
 	Nodes   int // in a round
@@ -42,7 +42,7 @@ const (
 // noise on those, whose norm is σ·√(P/K) for each node that adds all of it.
 func (t Training) UnitsNeeded() float64 {
 	p, s := t.Privacy, t.Schema
-	if !p.Protects() || s == nil || s.Image != nil || s.LabelColumn().Kind == data.ID ||
+	if !p.Protects() || s == nil || s.Image != nil || s.LabelColumn().Kind == schemas.ID ||
 		t.Rounds < 1 {
 		return 0
 	}
@@ -92,7 +92,7 @@ func (t Training) Drowned(units int) string {
 // Demand is Drowned for a reader who knows the number of rows. It is empty if the job has no texts
 // and needs few rows.
 func (t Training) Demand() string {
-	isText := func(c data.Column) bool { return c.Kind == data.Text }
+	isText := func(c schemas.Column) bool { return c.Kind == schemas.Text }
 	if t.Schema == nil || !slices.ContainsFunc(t.Schema.Columns, isText) {
 		return t.Drowned(fewUnits - 1)
 	}
@@ -100,7 +100,7 @@ func (t Training) Demand() string {
 	return t.Drowned(0)
 }
 
-func isHashedText(c data.Column) bool { return c.Kind == data.Text && c.Encoder == "" }
+func isHashedText(c schemas.Column) bool { return c.Kind == schemas.Text && c.Encoder == "" }
 
 func (t Training) cure() string {
 	hashed := slices.IndexFunc(t.Schema.Columns, isHashedText)

@@ -10,10 +10,10 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
 
@@ -59,11 +59,11 @@ const (
 // Entry is what a node says of its rows once in a job. All of it is noised.
 type Entry struct {
 	Units      int64   `json:"units"`                // may be below 0
-	Statistics []int64 `json:"statistics,omitempty"` // see data.Bounded
+	Statistics []int64 `json:"statistics,omitempty"` // see schemas.Bounded
 }
 
 // Enter noises a node's number of units, and its statistics if there are any.
-func Enter(p fedavg.Privacy, units int, sums *data.Bounded, random RandSource) Entry {
+func Enter(p fedavg.Privacy, units int, sums *schemas.Bounded, random RandSource) Entry {
 	source, count := random.source("entry", 0), []int64{int64(units)}
 	source.AddGaussian(count, mechanism.CountNoise)
 	e := Entry{Units: count[0]}
@@ -74,7 +74,7 @@ func Enter(p fedavg.Privacy, units int, sums *data.Bounded, random RandSource) E
 		return e
 	}
 	e.Statistics = slices.Clone(sums.Sums)
-	for i, part := range []data.BoundedPart{sums.Moments, sums.Shares} {
+	for i, part := range []schemas.BoundedPart{sums.Moments, sums.Shares} {
 		share, noise := []float64{momentShare, 1 - momentShare}[i], make([]int64, len(part.Places))
 		source.AddGaussian(noise, int64(part.Norm*p.StatisticsNoise/math.Sqrt(share))+1)
 		for k, at := range part.Places {
@@ -85,7 +85,7 @@ func Enter(p fedavg.Privacy, units int, sums *data.Bounded, random RandSource) E
 }
 
 // EnterRows is Enter for rows of a schema.
-func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, random RandSource) Entry {
+func EnterRows(p fedavg.Privacy, s *schemas.Schema, rows []schemas.Row, random RandSource) Entry {
 	sums := NewSums(p, s)
 	sums.Add(rows)
 	return sums.Enter(random)
@@ -94,23 +94,23 @@ func EnterRows(p fedavg.Privacy, s *data.Schema, rows []data.Row, random RandSou
 // Sums adds up what EnterRows noises, for rows that come a part at a time.
 type Sums struct {
 	privacy fedavg.Privacy
-	schema  *data.Schema
+	schema  *schemas.Schema
 	units   int
-	bounded *data.Bounded
+	bounded *schemas.Bounded
 }
 
 // NewSums returns the sums of no rows.
-func NewSums(p fedavg.Privacy, s *data.Schema) *Sums {
+func NewSums(p fedavg.Privacy, s *schemas.Schema) *Sums {
 	// Never histograms: the noise is not made for them. Standard inputs suit every schema.
-	s, _ = s.WithInputs(data.InputsStandard)
-	return &Sums{privacy: p, schema: s, bounded: data.CollectBounded(s, nil, nil)}
+	s, _ = s.WithInputs(schemas.InputsStandard)
+	return &Sums{privacy: p, schema: s, bounded: schemas.CollectBounded(s, nil, nil)}
 }
 
 // Add adds whole units: all rows of a user must come in one call.
-func (s *Sums) Add(rows []data.Row) {
+func (s *Sums) Add(rows []schemas.Row) {
 	users := s.schema.Users(rows, s.privacy.User)
 	s.units += cmp.Or(len(users), len(rows))
-	for i, v := range data.CollectBounded(s.schema, rows, users).Sums {
+	for i, v := range schemas.CollectBounded(s.schema, rows, users).Sums {
 		s.bounded.Sums[i] += v
 	}
 }

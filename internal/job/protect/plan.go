@@ -17,8 +17,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
 
@@ -99,9 +99,9 @@ func keeps(p fedavg.Privacy, rounds int) bool {
 
 // CheckSchema returns an error unless each unit's rows are known, and say nothing of another unit.
 // schema is nil for examples that are not rows.
-func CheckSchema(p fedavg.Privacy, schema *data.Schema) error {
+func CheckSchema(p fedavg.Privacy, schema *schemas.Schema) error {
 	known := p.User == ""
-	for _, c := range cmp.Or(schema, &data.Schema{}).Columns {
+	for _, c := range cmp.Or(schema, &schemas.Schema{}).Columns {
 		known = known || c.Name == p.User && c.Owner && c.Required
 		if c.By != "" && c.By != p.User {
 			return setting.Errorf("privacy", ": column %s repeats a row in later ones; want user: %s",

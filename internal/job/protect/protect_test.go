@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -32,7 +33,7 @@ func TestPlanNamesNearestEpsilon(t *testing.T) {
 }
 
 func TestUserIsOneUnit(t *testing.T) {
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"order","label":"y","columns":[
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"order","label":"y","columns":[
 		{"name":"who","kind":"id","max":9,"owner":true,"required":true},
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean"}]}`))
 	if err != nil {
@@ -42,16 +43,16 @@ func TestUserIsOneUnit(t *testing.T) {
 	if err := CheckSchema(p, s); err != nil || CheckSchema(fedavg.Privacy{User: "x"}, s) == nil {
 		t.Errorf("want only who as a column of users: %v", err)
 	}
-	rows := []data.Row{{1, .5, 0}, {2, .1, 1}}
+	rows := []schemas.Row{{1, .5, 0}, {2, .1, 1}}
 	less := EnterRows(p, s, rows, Seeded(1, "n"))
 	for range 100 {
-		rows = append(rows, data.Row{3, 1, 1})
+		rows = append(rows, schemas.Row{3, 1, 1})
 	}
 	more, moved := EnterRows(p, s, rows, Seeded(1, "n")), 0.
 	for i := range more.Statistics {
 		moved = math.Hypot(moved, float64(more.Statistics[i]-less.Statistics[i]))
 	}
-	b := data.CollectBounded(s, nil, nil)
+	b := schemas.CollectBounded(s, nil, nil)
 	most := math.Hypot(b.Moments.Norm, b.Shares.Norm)
 	if more.Units != less.Units+1 || moved == 0 || moved > most {
 		t.Errorf("a user adds %d units and %v, want 1 and up to %v", more.Units-less.Units, moved, most)
@@ -66,7 +67,7 @@ func TestAnyNoiseGivesStatistics(t *testing.T) {
 	}
 	for seed := range uint64(300) {
 		e := EnterRows(fedavg.Privacy{StatisticsNoise: mechanism.MostNoise}, s, rows[:seed], Seeded(seed, "n"))
-		stats, err := data.NoisedStatistics(s, e.Statistics, max(e.Units, 1))
+		stats, err := schemas.NoisedStatistics(s, e.Statistics, max(e.Units, 1))
 		if err != nil {
 			t.Fatalf("%d rows: %v", seed, err)
 		}

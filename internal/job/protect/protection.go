@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/data"
 	"choir.example/privacy/dp"
 )
 
@@ -17,11 +17,11 @@ import (
 // is the guard of package node.
 type Protection interface {
 	// Check returns an error unless the settings are planned, and suit the schema, which may be nil.
-	Check(schema *data.Schema) error
+	Check(schema *schemas.Schema) error
 	// Prices returns what a node pays once, for each round, and at most; nil if nothing.
 	Prices() (entry, round, budget []int64)
 	// Statistics makes the federated statistics from the sum of a statistics round.
-	Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error)
+	Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error)
 	// Caveat returns a note or a warning for whoever submits a job; empty if there is none.
 	Caveat(job string) string
 
@@ -39,11 +39,11 @@ func Of(p fedavg.Privacy) Protection {
 // plain is a job without differential privacy.
 type plain struct{ fedavg.Privacy }
 
-func (plain) Check(*data.Schema) error               { return nil }
+func (plain) Check(*schemas.Schema) error            { return nil }
 func (plain) Prices() (entry, round, budget []int64) { return nil, nil, nil }
 
-func (plain) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error) {
-	return data.NewStatistics(schema, sum.Scalars)
+func (plain) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error) {
+	return schemas.NewStatistics(schema, sum.Scalars)
 }
 
 func (plain) Caveat(job string) string {
@@ -61,7 +61,7 @@ func (p plain) plan(int) (fedavg.Privacy, error) {
 // private is a job with DP-SGD.
 type private struct{ fedavg.Privacy }
 
-func (p private) Check(schema *data.Schema) error {
+func (p private) Check(schema *schemas.Schema) error {
 	return cmp.Or(mechanism.Check(p.Privacy), CheckSchema(p.Privacy, schema))
 }
 
@@ -70,21 +70,21 @@ func (p private) Prices() (entry, round, budget []int64) {
 	return once[:], each[:], most[:]
 }
 
-func (p private) Statistics(schema *data.Schema, sum *fedavg.Sum) (*data.Statistics, error) {
+func (p private) Statistics(schema *schemas.Schema, sum *fedavg.Sum) (*schemas.Statistics, error) {
 	sums := sum.Scalars
-	if mechanism.Calibrates(p.Privacy) && schema.LabelColumn().Kind == data.Boolean &&
+	if mechanism.Calibrates(p.Privacy) && schema.LabelColumn().Kind == schemas.Boolean &&
 		len(sums) == schema.StatLen() {
 		sums = slices.Clone(sums)
 		sums[len(sums)-1] = p.plausibleYes(schema, sum)
 	}
-	return data.NoisedStatistics(schema, sums, sum.Weight)
+	return schemas.NoisedStatistics(schema, sums, sum.Weight)
 }
 
 // plausibleYes returns the noised count of a boolean label's yes, which is the last sum, with at
 // least one deviation of the noise for each answer. Noise can make a rare answer vanish. The first
 // model would then rule it out, and its few rows are too weak to undo that.
-func (p private) plausibleYes(schema *data.Schema, sum *fedavg.Sum) int64 {
-	norm := data.CollectBounded(schema, nil, nil).Shares.Norm
+func (p private) plausibleYes(schema *schemas.Schema, sum *fedavg.Sum) int64 {
+	norm := schemas.CollectBounded(schema, nil, nil).Shares.Norm
 	all := sum.Weight * mechanism.StatisticsGrid
 	deviation := norm * p.StatisticsNoise * math.Sqrt(float64(sum.Count)/(1-momentShare))
 	least := min(int64(deviation), all/2)

@@ -5,7 +5,7 @@ import (
 	"math/big"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Names of the groups for values that the question's schema does not list or days outside its
@@ -92,7 +92,7 @@ func (p *Plan) groupOf(part part, cell int) []string {
 			names[k] = Other
 		case group > a.listed:
 			names[k] = Missing
-		case a.column.Kind == data.Time:
+		case a.column.Kind == schemas.Time:
 			names[k] = Date(p.Days.First + group)
 		default:
 			names[k] = words(a.column)[group]

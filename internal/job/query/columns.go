@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // UnknownError says that a schema lacks a column, or a column lacks a value.
@@ -16,7 +16,7 @@ type UnknownError struct {
 
 func (e *UnknownError) Error() string { return e.Text }
 
-func column(s *data.Schema, name string) (*data.Column, error) {
+func column(s *schemas.Schema, name string) (*schemas.Column, error) {
 	var names []string
 	for i := range s.Columns {
 		if s.Columns[i].Name == name {
@@ -28,8 +28,8 @@ func column(s *data.Schema, name string) (*data.Column, error) {
 }
 
 // TimeColumn returns the name of a schema's time column, empty if it has none.
-func TimeColumn(s *data.Schema) string {
-	i := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time })
+func TimeColumn(s *schemas.Schema) string {
+	i := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if i < 0 {
 		return ""
 	}
@@ -38,29 +38,29 @@ func TimeColumn(s *data.Schema) string {
 
 // A use says why a column cannot serve some purpose in a question. The rules name what is allowed,
 // so a new kind of column is refused.
-type use func(c *data.Column) error
+type use func(c *schemas.Column) error
 
-func filters(c *data.Column) error {
-	return allow(c, "filters take only listed categories and booleans", data.Category, data.Boolean)
+func filters(c *schemas.Column) error {
+	return allow(c, "filters take only listed categories and booleans", schemas.Category, schemas.Boolean)
 }
 
-func groups(c *data.Column) error {
+func groups(c *schemas.Column) error {
 	return allow(c, "groups take only listed categories, booleans and whole days",
-		data.Category, data.Boolean, data.Time)
+		schemas.Category, schemas.Boolean, schemas.Time)
 }
 
-func measures(c *data.Column) error {
+func measures(c *schemas.Column) error {
 	return allow(c, "sums, means and quantiles take only numbers and booleans",
-		data.Numeric, data.Boolean)
+		schemas.Numeric, schemas.Boolean)
 }
 
-func allow(c *data.Column, rule string, kinds ...data.Kind) error {
+func allow(c *schemas.Column, rule string, kinds ...schemas.Kind) error {
 	switch {
 	case c.Owner:
 		return fmt.Errorf("column %s names the owners of rows, and no query reads those", c.Name)
 	case c.Key:
 		return fmt.Errorf("column %s belongs to the key of rows, and no query reads that", c.Name)
-	case !slices.Contains([]string{"", data.PartWeekday, data.PartMonth}, c.Part):
+	case !slices.Contains([]string{"", schemas.PartWeekday, schemas.PartMonth}, c.Part):
 		return fmt.Errorf("column %s is the %s of a time, and queries take only whole days",
 			c.Name, c.Part)
 	case !slices.Contains(kinds, c.Kind):
@@ -70,8 +70,8 @@ func allow(c *data.Column, rule string, kinds ...data.Kind) error {
 }
 
 // words returns the values of a column of categories or booleans, by their number in a row.
-func words(c *data.Column) []string {
-	if c.Kind == data.Boolean {
+func words(c *schemas.Column) []string {
+	if c.Kind == schemas.Boolean {
 		return []string{"false", "true"}
 	}
 	return c.Categories

@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Limits of a question. A node with the least memory has room for all sketches and zooms.
@@ -26,7 +26,7 @@ var ErrTooLarge = errors.New("the question is too large")
 // perhaps a sum. Then come the sketches, and then their zooms. It is safe for concurrent use.
 type Plan struct {
 	Question
-	Schema *data.Schema
+	Schema *schemas.Schema
 
 	reads    map[string]bool
 	filters  []filter
@@ -37,14 +37,14 @@ type Plan struct {
 }
 
 type filter struct {
-	column *data.Column
+	column *schemas.Column
 	passes []bool // by group of an axis
 }
 
 // axis sorts rows into groups by one column: one for each listed value or day, then one for other
 // values, and one for missing ones.
 type axis struct {
-	column *data.Column
+	column *schemas.Column
 	listed int
 }
 
@@ -63,7 +63,7 @@ type part struct {
 
 type measure struct {
 	Measure
-	column *data.Column
+	column *schemas.Column
 	at     int // place in its cell
 	sketch int // number among its cell's sketches
 }
@@ -76,7 +76,7 @@ const (
 )
 
 // Parse checks an encoded question against the schema that it comes with.
-func Parse(question []byte, schema *data.Schema) (*Plan, error) {
+func Parse(question []byte, schema *schemas.Schema) (*Plan, error) {
 	q, err := Decode(question)
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func Parse(question []byte, schema *data.Schema) (*Plan, error) {
 }
 
 // Plan checks the question against a schema, and lays out its vector.
-func (q *Question) Plan(schema *data.Schema) (*Plan, error) {
+func (q *Question) Plan(schema *schemas.Schema) (*Plan, error) {
 	if schema == nil || len(q.Parts) == 0 {
 		return nil, errors.New("a question needs a schema, and something to count")
 	}
@@ -126,7 +126,7 @@ func (q *Question) Plan(schema *data.Schema) (*Plan, error) {
 func (p *Plan) Len() int { return p.length }
 
 // read returns a column that the question uses.
-func (p *Plan) read(name string, as use) (*data.Column, error) {
+func (p *Plan) read(name string, as use) (*schemas.Column, error) {
 	c, err := column(p.Schema, name)
 	if err != nil {
 		return nil, err
@@ -177,7 +177,7 @@ func (p *Plan) partOf(asked Part) (part, error) {
 			return out, err
 		}
 		a := axis{c, len(words(c))}
-		if c.Kind == data.Time {
+		if c.Kind == schemas.Time {
 			if p.Days == nil {
 				return out, errors.New("a question by day needs a range of days")
 			}
@@ -246,7 +246,7 @@ func (p *Plan) place(edges []float64) histogram {
 }
 
 // FitDays sets Days to as many days up to last as the limits allow, and to at most ten years.
-func (q *Question) FitDays(schema *data.Schema, last int) {
+func (q *Question) FitDays(schema *schemas.Schema, last int) {
 	for n := 3660; ; n -= 1 + n/8 {
 		q.Days = &Days{max(last-n+1, AllDays().First), last}
 		if _, err := q.Plan(schema); n == 1 || !errors.Is(err, ErrTooLarge) {

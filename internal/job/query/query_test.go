@@ -12,23 +12,23 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // orders has rows of kind, paid, amount and at, and then of further columns.
-func orders(more ...data.Column) *data.Schema {
-	return &data.Schema{Name: "orders", Unit: "order", Label: "paid", Grow: true,
-		Columns: append([]data.Column{
-			{Name: "kind", Kind: data.Category, Categories: []string{"books", "toys"}},
-			{Name: "paid", Kind: data.Boolean},
-			{Name: "amount", Kind: data.Numeric, Max: 100},
-			{Name: "at", Kind: data.Time},
+func orders(more ...schemas.Column) *schemas.Schema {
+	return &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Grow: true,
+		Columns: append([]schemas.Column{
+			{Name: "kind", Kind: schemas.Category, Categories: []string{"books", "toys"}},
+			{Name: "paid", Kind: schemas.Boolean},
+			{Name: "amount", Kind: schemas.Numeric, Max: 100},
+			{Name: "at", Kind: schemas.Time},
 		}, more...)}
 }
 
-var customer = data.Column{Name: "customer", Kind: data.ID, Owner: true, Max: 1000}
+var customer = schemas.Column{Name: "customer", Kind: schemas.ID, Owner: true, Max: 1000}
 
 func must[T any](x T, err error) T {
 	if err != nil {
@@ -38,7 +38,7 @@ func must[T any](x T, err error) T {
 }
 
 // vector returns what a node with some rows sends.
-func vector(p *Plan, table *data.Schema, rows []data.Row) []int64 {
+func vector(p *Plan, table *schemas.Schema, rows []schemas.Row) []int64 {
 	tally := must(p.Tally(table))
 	for _, row := range rows {
 		tally.Add(row)
@@ -47,7 +47,7 @@ func vector(p *Plan, table *data.Schema, rows []data.Row) []int64 {
 }
 
 // answer adds up the nodes' vectors as a round does, within its bounds.
-func answer(q *Question, schema, table *data.Schema, nodes ...[]data.Row) *Answer {
+func answer(q *Question, schema, table *schemas.Schema, nodes ...[]schemas.Row) *Answer {
 	p := must(Parse(q.Encode(), schema))
 	sum := fedavg.NewSum(p.Shape())
 	for _, rows := range nodes {
@@ -58,11 +58,11 @@ func answer(q *Question, schema, table *data.Schema, nodes ...[]data.Row) *Answe
 	return p.Answer(sum.Scalars)
 }
 
-func repeat(n int, row ...float64) []data.Row { return slices.Repeat([]data.Row{row}, n) }
+func repeat(n int, row ...float64) []schemas.Row { return slices.Repeat([]schemas.Row{row}, n) }
 
-func amounts(values []float64) (rows []data.Row) {
+func amounts(values []float64) (rows []schemas.Row) {
 	for _, x := range values {
-		rows = append(rows, data.Row{0, 0, x, 0})
+		rows = append(rows, schemas.Row{0, 0, x, 0})
 	}
 	return rows
 }
@@ -109,7 +109,7 @@ func TestGroupsAndFilters(t *testing.T) {
 // Nothing of a figure leaves a node unless ten owners are behind it.
 func TestFewOwnersStayOnTheNode(t *testing.T) {
 	table, nan := orders(customer), math.NaN()
-	by := func(owners int, row ...float64) (rows []data.Row) {
+	by := func(owners int, row ...float64) (rows []schemas.Row) {
 		for i := range 40 {
 			rows = append(rows, append(slices.Clone(row), float64(i%owners)))
 		}
@@ -149,9 +149,9 @@ func TestFewOwnersStayOnTheNode(t *testing.T) {
 
 // Both the question's schema and the table's own must allow each column.
 func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
-	listed := data.Column{Name: "x", Kind: data.Category, Categories: []string{"a"}}
-	number := data.Column{Name: "x", Kind: data.Numeric, Max: 1}
-	questions := map[*Question]data.Column{
+	listed := schemas.Column{Name: "x", Kind: schemas.Category, Categories: []string{"a"}}
+	number := schemas.Column{Name: "x", Kind: schemas.Numeric, Max: 1}
+	questions := map[*Question]schemas.Column{
 		{Parts: []Part{{By: []string{"x"}}}}:                       listed,
 		{Parts: []Part{{}}, Where: []Filter{{"x", []string{"a"}}}}: listed,
 		{Parts: []Part{{Measures: []Measure{{Column: "x"}}}}}:      number,
@@ -159,10 +159,10 @@ func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
 	for q, harmless := range questions {
 		key := harmless
 		key.Key = true
-		other := map[data.Kind]data.Column{data.Category: number, data.Numeric: listed}[harmless.Kind]
-		for _, c := range []data.Column{key, other, {Kind: data.Key, Key: true}, {Kind: data.Text},
-			{Kind: data.ID, Categories: []string{"a"}}, {Kind: data.ID, Owner: true},
-			{Kind: data.Sequence}, {Kind: data.Image}} {
+		other := map[schemas.Kind]schemas.Column{schemas.Category: number, schemas.Numeric: listed}[harmless.Kind]
+		for _, c := range []schemas.Column{key, other, {Kind: schemas.Key, Key: true}, {Kind: schemas.Text},
+			{Kind: schemas.ID, Categories: []string{"a"}}, {Kind: schemas.ID, Owner: true},
+			{Kind: schemas.Sequence}, {Kind: schemas.Image}} {
 			c.Name = "x"
 			if _, err := q.Plan(orders(c)); err == nil {
 				t.Errorf("%s is taken for %+v", q.Encode(), c)
@@ -179,9 +179,9 @@ func TestNoQuestionReadsWhatSinglesOut(t *testing.T) {
 }
 
 func TestNoQuestionDividesDays(t *testing.T) {
-	listed := data.Column{Name: "x", Kind: data.Category, Categories: []string{"a"}}
+	listed := schemas.Column{Name: "x", Kind: schemas.Category, Categories: []string{"a"}}
 	for part, allowed := range map[string]bool{
-		data.PartHour: false, data.PartWeekday: true, data.PartMonth: true,
+		schemas.PartHour: false, schemas.PartWeekday: true, schemas.PartMonth: true,
 	} {
 		c := listed
 		c.Part, c.Of = part, "at"

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Question is what a query asks about one table.
@@ -96,7 +96,7 @@ func Decode(b []byte) (*Question, error) {
 
 // Describe returns the parts that describe all columns of a schema that queries may read. It leaves
 // out the quartiles if they would be too many.
-func Describe(s *data.Schema) []Part {
+func Describe(s *schemas.Schema) []Part {
 	parts := []Part{{}}
 	for i := range s.Columns {
 		switch c := &s.Columns[i]; {
@@ -173,7 +173,7 @@ func (p *Plan) word(part Part) string {
 	}
 	var by []string
 	for _, name := range part.By {
-		if c, _ := column(p.Schema, name); c.Kind == data.Time {
+		if c, _ := column(p.Schema, name); c.Kind == schemas.Time {
 			by = append(by, "day ("+p.Days.String()+")")
 		} else {
 			by = append(by, quoted(name))

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A sketch holds the values of one column in one cell: a histogram for the whole column, and one
@@ -36,8 +36,8 @@ const maxZoomBins = 1 << 16
 
 // edgesFor returns the edges of at most so many bins for a column. They have as many significant
 // digits as fit, up to four, and reach at least ten times as far as the column's range.
-func edgesFor(c *data.Column, bins int) []float64 {
-	if c.Kind == data.Boolean {
+func edgesFor(c *schemas.Column, bins int) []float64 {
+	if c.Kind == schemas.Boolean {
 		return []float64{0, 1}
 	}
 	_, top := digitsOf(max(math.Abs(c.Min), math.Abs(c.Max)))

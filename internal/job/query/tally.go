@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
 )
@@ -56,7 +57,7 @@ func (s *ownerSet) add(id float64) {
 
 // Check refuses a question that a table cannot or must not answer. The table's own schema says what
 // its columns are, whatever the question's schema claims. The error tells nothing about rows.
-func (p *Plan) Check(table *data.Schema) error {
+func (p *Plan) Check(table *schemas.Schema) error {
 	for _, name := range p.Columns() {
 		want, _ := column(p.Schema, name) // the plan has read it
 		own, err := column(table, name)
@@ -78,7 +79,7 @@ func (p *Plan) Check(table *data.Schema) error {
 func (p *Plan) Memory() int64 { return 16*int64(p.length) + 80*int64(p.figures) }
 
 // Tally begins to count the rows of a table.
-func (p *Plan) Tally(table *data.Schema) (*Tally, error) {
+func (p *Plan) Tally(table *schemas.Schema) (*Tally, error) {
 	if err := p.Check(table); err != nil {
 		return nil, err
 	}
@@ -120,21 +121,21 @@ func (p *Plan) Tally(table *data.Schema) (*Tally, error) {
 }
 
 // sorterOf matches a table's categories with those of an axis by name, as jobs do.
-func sorterOf(a axis, table *data.Schema) sorter {
+func sorterOf(a axis, table *schemas.Schema) sorter {
 	s := sorter{axis: a}
 	s.place, _ = table.Place(a.column.Name)
 	switch a.column.Kind {
-	case data.Boolean:
+	case schemas.Boolean:
 		s.groups = []int{0, 1}
-	case data.Category:
+	case schemas.Category:
 		own, _ := column(table, a.column.Name) // Check has found it
-		alone := func(c *data.Column, grow bool) *data.Schema {
-			return &data.Schema{Label: table.Label, Grow: grow,
-				Columns: []data.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
+		alone := func(c *schemas.Column, grow bool) *schemas.Schema {
+			return &schemas.Schema{Label: table.Label, Grow: grow,
+				Columns: []schemas.Column{{Name: c.Name, Kind: c.Kind, Categories: c.Categories}}}
 		}
-		terms := data.NewTerms(alone(own, table.Grow), alone(a.column, false))
+		terms := schemas.NewTerms(alone(own, table.Grow), alone(a.column, false))
 		for i := range own.Categories {
-			group := terms.Convert(data.Row{float64(i)})[0]
+			group := terms.Convert(schemas.Row{float64(i)})[0]
 			if math.IsNaN(group) {
 				group = float64(a.listed)
 			}
@@ -154,7 +155,7 @@ type dayReader struct {
 // noDay is the day of a row without a time.
 const noDay = math.MinInt32
 
-func (d *dayReader) of(row data.Row) int {
+func (d *dayReader) of(row schemas.Row) int {
 	if d == nil {
 		return noDay
 	}
@@ -172,7 +173,7 @@ func (d *dayReader) of(row data.Row) int {
 }
 
 // group returns the group of a row of some day.
-func (t *Tally) group(s *sorter, row data.Row, day int) int {
+func (t *Tally) group(s *sorter, row schemas.Row, day int) int {
 	if s.groups != nil {
 		if x := row[s.place]; !math.IsNaN(x) {
 			return s.groups[int(x)]
@@ -190,7 +191,7 @@ func (t *Tally) group(s *sorter, row data.Row, day int) int {
 }
 
 // Add counts a row of the table.
-func (t *Tally) Add(row data.Row) {
+func (t *Tally) Add(row schemas.Row) {
 	p, day := t.plan, t.days.of(row)
 	if p.Within != nil && (day < p.Within.First || day > p.Within.Last) {
 		return
@@ -209,7 +210,7 @@ func (t *Tally) Add(row data.Row) {
 	}
 }
 
-func (t *Tally) addToCell(p *part, cell int, places []int, row data.Row) {
+func (t *Tally) addToCell(p *part, cell int, places []int, row schemas.Row) {
 	own, figure := t.scalars[p.at+cell*p.width:], p.figure+cell*(1+len(p.measures))
 	t.count(own, figure, row)
 	for k := range p.measures {
@@ -229,7 +230,7 @@ func (t *Tally) addToCell(p *part, cell int, places []int, row data.Row) {
 	}
 }
 
-func (t *Tally) count(own []int64, figure int, row data.Row) {
+func (t *Tally) count(own []int64, figure int, row schemas.Row) {
 	own[atCount]++
 	for i, place := range t.owners {
 		t.seen[figure*len(t.owners)+i].add(row[place])

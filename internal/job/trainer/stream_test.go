@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -14,7 +15,7 @@ func TestSourceAnswersLikeAMatrix(t *testing.T) {
 		t.Fatal(err)
 	}
 	rows = rows[:9000] // more than two chunks
-	stats, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,8 +3,8 @@ package trainer
 import (
 	"errors"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/model/data"
 )
 
 // text says where a kept text is among a row's features; see textvalue.Features.
@@ -20,7 +20,7 @@ var errNoTexts = errors.New("the job's rows have texts, and it did not say that 
 
 // SetSchema tells the session the view that its rows have. Open takes that of the model. The schema
 // may be nil.
-func (s *Session) SetSchema(view *data.Schema) {
+func (s *Session) SetSchema(view *schemas.Schema) {
 	s.texts = nil
 	if view == nil || view.Inputs() != textvalue.Inputs {
 		return

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/testutil/python"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // reading fails unless its job's name is true of each batch.
@@ -36,16 +36,16 @@ choir.serve({"w": [1]})
 
 // readTexts lets the script reading train on one row of these columns, and predict it.
 func readTexts(
-	t *testing.T, command []string, start, want string, columns []data.Column, values ...any,
+	t *testing.T, command []string, start, want string, columns []schemas.Column, values ...any,
 ) error {
-	s := &data.Schema{Name: "s", Unit: "row", Label: "y",
-		Columns: append(columns, data.Column{Name: "y", Kind: data.Boolean})}
+	s := &schemas.Schema{Name: "s", Unit: "row", Label: "y",
+		Columns: append(columns, schemas.Column{Name: "y", Kind: schemas.Boolean})}
 	s.Complete()
 	view, err := s.WithInputs(textvalue.Inputs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := make(data.Row, s.Values())
+	row := make(schemas.Row, s.Values())
 	for i, value := range append(values, 1.) {
 		from, to := s.Place(s.Columns[i].Name)
 		if text, ok := value.(string); ok {
@@ -54,7 +54,7 @@ func readTexts(
 			row[from] = value.(float64)
 		}
 	}
-	stats, err := data.NewStatistics(view, data.Collect(view, []data.Row{row}))
+	stats, err := schemas.NewStatistics(view, schemas.Collect(view, []schemas.Row{row}))
 	m, unread := model.Architecture{Model: start}.ReadExternal(model.Head{}, view.Input(), 1, view)
 	if err := errors.Join(err, unread); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func readTexts(
 		t.Fatal(err)
 	}
 	session.SetSchema(view)
-	session.X, session.Y = stats.Matrix([]data.Row{row})
+	session.X, session.Y = stats.Matrix([]schemas.Row{row})
 	_, _, err = session.Train(t.Context(), fedavg.LocalConfig{Epochs: 1}, func(int, []float32) {})
 	if err != nil {
 		return err
@@ -74,8 +74,8 @@ func readTexts(
 	return session.Predict(t.Context(), session.X, make([]float32, 1))
 }
 
-func keptText(name string) data.Column {
-	return data.Column{Name: name, Kind: data.Text, Keep: true}
+func keptText(name string) schemas.Column {
+	return schemas.Column{Name: name, Kind: schemas.Text, Keep: true}
 }
 
 func TestTrainerGetsTexts(t *testing.T) {
@@ -83,9 +83,9 @@ func TestTrainerGetsTexts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	command, start := python.Trainer(t, dir, "json", reading)
-	alone := []data.Column{keptText("q")}
-	mixed := []data.Column{{Name: "c", Kind: data.Category, Categories: []string{"a", "b"}},
-		keptText("q"), keptText("r"), {Name: "n", Kind: data.Numeric, Max: 9}, keptText("s")}
+	alone := []schemas.Column{keptText("q")}
+	mixed := []schemas.Column{{Name: "c", Kind: schemas.Category, Categories: []string{"a", "b"}},
+		keptText("q"), keptText("r"), {Name: "n", Kind: schemas.Numeric, Max: 9}, keptText("s")}
 	if err := errors.Join(
 		readTexts(t, command, start, `x == ["Où\0 est 📦?"] and y in (None, [1])`, alone, "Où\x00 est 📦?"),
 		readTexts(t, command, start, `x == (["包" * 1024], [""], ["a"], [[0, 1, 0]]) and y != [0]`,
@@ -109,7 +109,7 @@ func TestTrainerOfPyTorchGetsTexts(t *testing.T) {
 	command, start := python.Trainer(t, t.TempDir(), "torch",
 		"import torch"+strings.Replace(reading, `{"w": [1]}`, "torch.nn.Linear(1, 1)", 1))
 	want := `x[0] == ["late"] and x[1].equal(torch.ones(1, 1)) and (y is None or y.item() == 1)`
-	columns := []data.Column{{Name: "b", Kind: data.Boolean}, keptText("q")}
+	columns := []schemas.Column{{Name: "b", Kind: schemas.Boolean}, keptText("q")}
 	if err := readTexts(t, command, start, want, columns, 1., "late"); err != nil {
 		t.Error(err)
 	}

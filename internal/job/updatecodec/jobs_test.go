@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -41,13 +41,13 @@ func maskedJob(t *testing.T, schema string, s fedavg.Settings) jobspec.Job {
 		MinimumCohort: 3, Algorithm: must(jobspec.Encode(&s))(t)}, nil))(t)
 }
 
-func madeUp(s *data.Schema, n int) (rows []data.Row) {
+func madeUp(s *schemas.Schema, n int) (rows []schemas.Row) {
 	rng := rand.New(rand.NewPCG(uint64(n), 0))
 	for range n {
 		a := 9 * rng.Float64()
-		row := data.Row{a, float64(rng.IntN(3)), math.Floor(a / 9 * float64(max(s.Classes(), 2)))}
-		if s.LabelColumn().Kind == data.ID {
-			row = data.Row{1, 0, float64(rng.IntN(7)), float64(1 + rng.IntN(6)), float64(1 + rng.IntN(6))}
+		row := schemas.Row{a, float64(rng.IntN(3)), math.Floor(a / 9 * float64(max(s.Classes(), 2)))}
+		if s.LabelColumn().Kind == schemas.ID {
+			row = schemas.Row{1, 0, float64(rng.IntN(7)), float64(1 + rng.IntN(6)), float64(1 + rng.IntN(6))}
 		}
 		rows = append(rows, row)
 	}
@@ -95,14 +95,14 @@ func TestEveryKindOfRoundAddsUpUnderMasks(t *testing.T) {
 type job struct {
 	*testing.T
 	jobspec.Job
-	rows  [][]data.Row // by node
+	rows  [][]schemas.Row // by node
 	model *model.Model
 	state [][]float32
 }
 
 // round returns the masked and the plain sum of all nodes but the last.
 func (j *job) round(
-	kind choirv1.RoundKind, number uint64, of func(rows []data.Row) *fedavg.Update,
+	kind choirv1.RoundKind, number uint64, of func(rows []schemas.Row) *fedavg.Update,
 ) (masked, plain *fedavg.Sum) {
 	var updates []*fedavg.Update
 	for _, rows := range j.rows {
@@ -122,23 +122,23 @@ func (j *job) round(
 
 func (j *job) statistics() {
 	const kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
-	sum, _ := j.round(kind, 0, func(rows []data.Row) *fedavg.Update {
-		return &fedavg.Update{Scalars: data.Collect(j.Schema, rows), Weight: int64(len(rows))}
+	sum, _ := j.round(kind, 0, func(rows []schemas.Row) *fedavg.Update {
+		return &fedavg.Update{Scalars: schemas.Collect(j.Schema, rows), Weight: int64(len(rows))}
 	})
-	stats := must(data.NewStatistics(j.Schema, sum.Scalars))(j)
+	stats := must(schemas.NewStatistics(j.Schema, sum.Scalars))(j)
 	j.model = &model.Model{Network: j.Network, Params: j.Initial(stats, 1), Schema: j.Schema,
 		Statistics: stats}
 	j.state = j.FirstState()
 }
 
-func (j *job) measure(rows []data.Row) model.Evaluation {
+func (j *job) measure(rows []schemas.Row) model.Evaluation {
 	return must(task.EvaluateRows(j.model, rows, nil))(j)
 }
 
 func (j *job) train(round uint64) {
 	client := must(fedavg.NewClient(j.Algorithm))(j)
 	masked, plain := j.round(choirv1.RoundKind_ROUND_KIND_TRAIN, round,
-		func(rows []data.Row) *fedavg.Update {
+		func(rows []schemas.Row) *fedavg.Update {
 			x, y := j.model.Statistics.Matrix(rows)
 			u := must(client.Update(j.Context(), fedavg.Work{Global: j.model.Params, X: x, Y: y,
 				Shared: j.Shared(j.state), Round: round}))(j).Clone()
@@ -162,7 +162,7 @@ func (j *job) train(round uint64) {
 }
 
 // review compares the model with one that has half its losses, so the gains are negative.
-func (j *job) review(rows []data.Row) []int64 {
+func (j *job) review(rows []schemas.Row) []int64 {
 	loss := must(review.NewLoss(j.model, j.model.Predictor(), j.model.Statistics))(j)
 	own := review.Own{Ages: make([][review.Bands]review.Tally, 2),
 		Gains: []review.Comparison{loss.Compare()}, Columns: make([]int64, review.ColumnsLen(j.Schema))}
@@ -195,7 +195,7 @@ func TestAnImpossibleMaskedReviewSpoilsOnlyItsSum(t *testing.T) {
 func (j *job) evaluate() {
 	j.Job = j.Reviewing(2, true)
 	masked, plain := j.round(choirv1.RoundKind_ROUND_KIND_EVALUATE, 4,
-		func(rows []data.Row) *fedavg.Update {
+		func(rows []schemas.Row) *fedavg.Update {
 			return &fedavg.Update{Weight: 1, Scalars: j.review(rows),
 				Evaluations: []model.Evaluation{j.measure(rows), j.measure(rows[1:])}}
 		})
@@ -213,7 +213,7 @@ func (j *job) evaluate() {
 func TestATallyAnnouncesItsRows(t *testing.T) {
 	j := &job{T: t, Job: maskedJob(t, yesOrNo,
 		fedavg.Settings{Architecture: model.Architecture{Name: "trees", Depth: 2, Trees: 4}})}
-	j.rows = slices.Repeat([][]data.Row{madeUp(j.Schema, 100)}, 5)
+	j.rows = slices.Repeat([][]schemas.Row{madeUp(j.Schema, 100)}, 5)
 	j.statistics()
 	x, y := j.model.Statistics.Matrix(j.rows[0])
 	u := must(must(fedavg.NewClient(j.Algorithm))(t).Update(t.Context(),

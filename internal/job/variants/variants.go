@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -98,7 +98,7 @@ func (c *Maker) distillation() (cfg compress.DistilConfig, err error) {
 	if !jobspec.IsPlain(job.Schema) {
 		cfg.Optimiser = job.Local.Optimiser
 	}
-	if job.Schema.Inputs() != data.InputsStandard { // among so many inputs, unclipped SGD can diverge
+	if job.Schema.Inputs() != schemas.InputsStandard { // among so many inputs, unclipped SGD can diverge
 		cfg.Clip = job.Local.Clip
 	}
 	recorded := c.Answers != nil || c.Best != nil

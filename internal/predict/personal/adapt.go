@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -30,7 +30,7 @@ var ErrNoRows = errors.New("there are no training rows")
 // Adapt returns the personal model for rows that are in memory. Like a node, it takes the last rows
 // if there are very many.
 func Adapt(
-	ctx context.Context, release *model.Model, p task.Predictor, training, validation []data.Row,
+	ctx context.Context, release *model.Model, p task.Predictor, training, validation []schemas.Row,
 ) (*Model, error) {
 	e := NewExamples(release, p)
 	most, mostHeld := e.Room(mostBytes)

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 const (
@@ -93,9 +93,9 @@ func (s *stepLosses) addSkipped(b *booster, shared []float32) {
 // likeliest returns the step with the highest posterior probability.
 func (s *stepLosses) likeliest(l label) int {
 	unit := 1.0 // of the loss, as a negative log likelihood
-	if lowest := slices.Min(s.sums[:]); l.Kind == data.Numeric && lowest > 0 {
+	if lowest := slices.Min(s.sums[:]); l.Kind == schemas.Numeric && lowest > 0 {
 		unit = 2 * lowest / float64(s.rows)
-	} else if l.Kind == data.Numeric && s.rows > 0 {
+	} else if l.Kind == schemas.Numeric && s.rows > 0 {
 		return slices.Index(s.sums[:], 0)
 	}
 	return least(steps, func(i int) float64 {

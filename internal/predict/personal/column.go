@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A value is in one of so many bins, so that a set of bins is one word. Bin 0 is for missing values
@@ -22,12 +22,12 @@ type column struct {
 
 // columnsOf returns the columns that trees can read, without their values. They leave out owners,
 // whom a tree would single out.
-func columnsOf(s *data.Schema) (all []column) {
+func columnsOf(s *schemas.Schema) (all []column) {
 	for _, c := range s.Columns {
-		kinds := []data.Kind{data.Numeric, data.Boolean, data.Category, data.ID}
+		kinds := []schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category, schemas.ID}
 		if slices.Contains(kinds, c.Kind) && c.Feature() && c.Name != s.Label && !c.Owner {
 			at, _ := s.Place(c.Name)
-			all = append(all, column{At: at, Ordered: c.Kind == data.Numeric})
+			all = append(all, column{At: at, Ordered: c.Kind == schemas.Numeric})
 		}
 	}
 	return all

@@ -3,8 +3,8 @@ package personal
 import (
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -66,18 +66,18 @@ func (e *Examples) Reserve(training, validation int) {
 }
 
 // AddTraining adds rows of the release's schema to learn from. It keeps none of their memory.
-func (e *Examples) AddTraining(rows []data.Row) { e.add(&e.train, rows) }
+func (e *Examples) AddTraining(rows []schemas.Row) { e.add(&e.train, rows) }
 
 // AddValidation adds rows on which the parts of the model are weighted.
-func (e *Examples) AddValidation(rows []data.Row) {
+func (e *Examples) AddValidation(rows []schemas.Row) {
 	e.add(&e.held, rows)
 	for _, row := range rows {
 		e.halves = append(e.halves, uint8(Half(row)))
 	}
 }
 
-func (e *Examples) add(p *part, rows []data.Row) {
-	eachBatch(e.release, e.predictor, rows, &e.features, func(rows []data.Row, out, y []float32) {
+func (e *Examples) add(p *part, rows []schemas.Row) {
+	eachBatch(e.release, e.predictor, rows, &e.features, func(rows []schemas.Row, out, y []float32) {
 		p.y = append(p.y, y...)
 		for i, row := range rows {
 			p.margins = append(p.margins, out[i*e.label.Outputs:][:e.label.Margins]...)
@@ -90,8 +90,8 @@ func (e *Examples) add(p *part, rows []data.Row) {
 
 // eachBatch calls do with some rows at a time, a release's outputs for them, and their labels.
 func eachBatch(
-	m *model.Model, p task.Predictor, rows []data.Row, scratch *[]float32,
-	do func(rows []data.Row, outputs, y []float32),
+	m *model.Model, p task.Predictor, rows []schemas.Row, scratch *[]float32,
+	do func(rows []schemas.Row, outputs, y []float32),
 ) {
 	inputs, outputs := m.Network.Inputs(), m.Network.Outputs()
 	for some := range slices.Chunk(rows, max(1<<16/(inputs+outputs), 1)) {
@@ -109,9 +109,9 @@ func eachBatch(
 // Answer returns a release's outputs for rows, and their labels. adjust changes the outputs, and
 // may be nil.
 func Answer(
-	m *model.Model, p task.Predictor, rows []data.Row, adjust func([]data.Row, []float32),
+	m *model.Model, p task.Predictor, rows []schemas.Row, adjust func([]schemas.Row, []float32),
 ) (outputs, y []float32) {
-	eachBatch(m, p, rows, new([]float32), func(rows []data.Row, out, labels []float32) {
+	eachBatch(m, p, rows, new([]float32), func(rows []schemas.Row, out, labels []float32) {
 		if adjust != nil {
 			adjust(rows, out)
 		}
@@ -122,10 +122,10 @@ func Answer(
 
 // Evaluate returns the sums of a release's task over rows. adjust is as in Answer.
 func Evaluate(
-	m *model.Model, t task.Task, p task.Predictor, rows []data.Row,
-	adjust func([]data.Row, []float32),
+	m *model.Model, t task.Task, p task.Predictor, rows []schemas.Row,
+	adjust func([]schemas.Row, []float32),
 ) (sum model.Evaluation) {
-	eachBatch(m, p, rows, new([]float32), func(rows []data.Row, out, y []float32) {
+	eachBatch(m, p, rows, new([]float32), func(rows []schemas.Row, out, y []float32) {
 		if adjust != nil {
 			adjust(rows, out)
 		}

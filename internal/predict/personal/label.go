@@ -4,28 +4,28 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // label says what a model's outputs mean. The first of them are the margins, which trees add to: a
 // logit for yes, one for each class, or a standardised number. The ends of an interval may follow.
 type label struct {
-	Kind             data.Kind
+	Kind             schemas.Kind
 	Margins, Outputs int
 }
 
 func labelOf(m *model.Model) label {
 	c := m.Schema.LabelColumn()
 	l := label{Kind: c.Kind, Margins: 1, Outputs: m.Network.Outputs()}
-	if c.Kind == data.Category {
+	if c.Kind == schemas.Category {
 		l.Margins = len(c.Categories)
 	}
 	return l
 }
 
 func (l label) fits() bool {
-	return l.Outputs == l.Margins || l.Kind == data.Numeric && l.Outputs == model.WindowOutputs
+	return l.Outputs == l.Margins || l.Kind == schemas.Numeric && l.Outputs == model.WindowOutputs
 }
 
 // write puts margins into a row of outputs. An interval moves with its value.
@@ -39,9 +39,9 @@ func (l label) write(out, margins []float32) {
 // answer turns margins into probabilities, in place. A number stays.
 func (l label) answer(z []float32) {
 	switch l.Kind {
-	case data.Boolean:
+	case schemas.Boolean:
 		z[0] = float32(1 / (1 + math.Exp(-float64(z[0]))))
-	case data.Category:
+	case schemas.Category:
 		top, sum := slices.Max(z), float32(0)
 		for i := range z {
 			z[i] = float32(math.Exp(float64(z[i] - top)))
@@ -65,9 +65,9 @@ func (l label) mix(a, b []float32, weightOfB float32) {
 	for i := range a {
 		p := a[i] + weightOfB*(b[i]-a[i])
 		switch l.Kind {
-		case data.Boolean:
+		case schemas.Boolean:
 			p = float32(logOf(p) - logOf(1-p))
-		case data.Category:
+		case schemas.Category:
 			p = float32(logOf(p))
 		}
 		a[i] = p
@@ -79,9 +79,9 @@ func (l label) mix(a, b []float32, weightOfB float32) {
 func (l label) hit(z []float32, y float32) float32 {
 	l.answer(z)
 	switch {
-	case l.Kind == data.Category:
+	case l.Kind == schemas.Category:
 		return z[int(y)]
-	case l.Kind == data.Boolean && y == 0:
+	case l.Kind == schemas.Boolean && y == 0:
 		return 1 - z[0]
 	}
 	return z[0]
@@ -89,7 +89,7 @@ func (l label) hit(z []float32, y float32) float32 {
 
 // loss returns the squared error or the cross entropy of a hit.
 func (l label) loss(hit, y float32) float64 {
-	if l.Kind == data.Numeric {
+	if l.Kind == schemas.Numeric {
 		return float64(hit-y) * float64(hit-y)
 	}
 	return -logOf(hit)
@@ -97,13 +97,13 @@ func (l label) loss(hit, y float32) float64 {
 
 // slopes writes the first and second derivative of the loss by each margin. p is scratch memory.
 func (l label) slopes(to []slope, margins, p []float32, y float32) {
-	if l.Kind == data.Numeric {
+	if l.Kind == schemas.Numeric {
 		to[0] = slope{margins[0] - y, 1}
 		return
 	}
 	copy(p, margins)
 	l.answer(p)
-	if l.Kind == data.Boolean {
+	if l.Kind == schemas.Boolean {
 		to[0] = slope{p[0] - y, p[0] * (1 - p[0])}
 		return
 	}
@@ -116,7 +116,7 @@ func (l label) slopes(to []slope, margins, p []float32, y float32) {
 // constant returns the margins of the best answer that ignores the row.
 func (l label) constant(y []float32) []float32 {
 	out, n := make([]float32, l.Margins), float64(len(y))
-	if l.Kind == data.Numeric {
+	if l.Kind == schemas.Numeric {
 		var sum float64
 		for _, v := range y {
 			sum += float64(v)
@@ -125,7 +125,7 @@ func (l label) constant(y []float32) []float32 {
 		return out
 	}
 	counts := l.counts(y)
-	if l.Kind == data.Boolean {
+	if l.Kind == schemas.Boolean {
 		out[0] = float32(math.Log((counts[1] + .5) / (counts[0] + .5)))
 		return out
 	}
@@ -147,7 +147,7 @@ func (l label) counts(y []float32) []float64 {
 // one count, twice: a thousand rows with three positives tell as little as six.
 func (l label) evidence(y []float32) float64 {
 	n := float64(len(y))
-	if l.Kind == data.Numeric {
+	if l.Kind == schemas.Numeric {
 		return n
 	}
 	return min(n, 2*(n-slices.Max(l.counts(y))))

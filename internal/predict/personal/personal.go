@@ -14,8 +14,8 @@ package personal
 import (
 	"math"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Model changes the outputs of one release. It is safe for concurrent use. Its fields are exported
@@ -39,12 +39,12 @@ type blend struct {
 
 // Suits reports whether models for a schema can be adapted: those for a table with a boolean,
 // category or numeric label.
-func Suits(s *data.Schema) bool {
+func Suits(s *schemas.Schema) bool {
 	if s == nil || s.Image != nil || s.ImageInput() != "" {
 		return false
 	}
 	kind := s.LabelColumn().Kind
-	return kind == data.Boolean || kind == data.Category || kind == data.Numeric
+	return kind == schemas.Boolean || kind == schemas.Category || kind == schemas.Numeric
 }
 
 // Covers reports whether a release can be adapted.
@@ -53,17 +53,17 @@ func Covers(m *model.Model) bool {
 }
 
 // Adjust turns the release's outputs for some rows into the personal ones.
-func (m *Model) Adjust(rows []data.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(data.Row) blend { return m.Served })
+func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
+	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
 }
 
 // AdjustUnchosen is Adjust for measuring on validation rows. Each row is answered as the rows of
 // the other half would have it, so none has a say in its own answer (two-fold cross-validation).
-func (m *Model) AdjustUnchosen(rows []data.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(row data.Row) blend { return m.Unchosen[Half(row)] })
+func (m *Model) AdjustUnchosen(rows []schemas.Row, outputs []float32) {
+	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.Unchosen[Half(row)] })
 }
 
-func (m *Model) adjust(rows []data.Row, outputs []float32, blendOf func(data.Row) blend) {
+func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schemas.Row) blend) {
 	k, width := m.Label.Margins, m.Label.Outputs
 	bins, margins := make([]uint8, len(m.Columns)), make([]float32, 2*k)
 	top, own := margins[:k], margins[k:]
@@ -94,7 +94,7 @@ func stepFrom(to, shared, trees []float32, step float32) {
 }
 
 // Half returns 0 or 1 by a row's values, each for about half of all rows.
-func Half(row data.Row) int {
+func Half(row schemas.Row) int {
 	var h uint64
 	for _, v := range row {
 		if math.IsNaN(v) { // processors differ in its bits

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // world makes rows with some numbers, a category of four values, and a label.
@@ -37,11 +37,11 @@ func newWorld(t testing.TB, seed uint64, numbers, outputs int, kind string) *wor
 	for i := range numbers {
 		fmt.Fprintf(&columns, `{"name": "x%d", "kind": "numeric", "min": -6, "max": 6},`, i)
 	}
-	schema, err := data.ParseSchema(fmt.Appendf(nil, `{"name": "t", "unit": "row", "label": "y",
+	schema, err := schemas.ParseSchema(fmt.Appendf(nil, `{"name": "t", "unit": "row", "label": "y",
 		"columns": [%s {"name": "way", "kind": "category", "categories": ["n", "e", "s", "w"]},
 		{"name": "y", "required": true, %s}]}`, &columns, kind))
 	must(t, err)
-	schema, err = schema.WithInputs(data.InputsRaw)
+	schema, err = schema.WithInputs(schemas.InputsRaw)
 	must(t, err)
 	network, err := model.Spec{Input: []int{schema.Features()}, Loss: "squared",
 		Layers: []model.LayerSpec{{Kind: "dense", Units: outputs}}}.Compile()
@@ -49,7 +49,7 @@ func newWorld(t testing.TB, seed uint64, numbers, outputs int, kind string) *wor
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), numbers: numbers,
 		release: &model.Model{Network: network, Schema: schema}}
 	w.label = labelOf(w.release)
-	w.release.Statistics, err = data.NewStatistics(schema, data.Collect(schema, w.rows(1000, usual)))
+	w.release.Statistics, err = schemas.NewStatistics(schema, schemas.Collect(schema, w.rows(1000, usual)))
 	must(t, err)
 	return w
 }
@@ -68,20 +68,20 @@ func usual(x, _ float64) float64 { return x - 1 }
 
 func opposite(x, way float64) float64 { return -x + 2*float64(int(way)%2) - 1 }
 
-func (w *world) rows(n int, r rule) (rows []data.Row) {
+func (w *world) rows(n int, r rule) (rows []schemas.Row) {
 	for range n {
-		row := make(data.Row, w.numbers+2)
+		row := make(schemas.Row, w.numbers+2)
 		for i := range w.numbers {
 			row[i] = min(max(w.rng.NormFloat64(), -6), 6)
 		}
 		row[w.numbers] = float64(w.rng.IntN(4))
 		z, y := r(row[0], row[w.numbers]), &row[w.numbers+1]
 		switch {
-		case w.label.Kind == data.Numeric:
+		case w.label.Kind == schemas.Numeric:
 			*y = z + w.rng.NormFloat64()
-		case w.label.Kind == data.Boolean && w.rng.Float64() < 1/(1+math.Exp(-z)):
+		case w.label.Kind == schemas.Boolean && w.rng.Float64() < 1/(1+math.Exp(-z)):
 			*y = 1
-		case w.label.Kind == data.Category && w.rng.Float64() > 1/(1+2*math.Exp(-z)):
+		case w.label.Kind == schemas.Category && w.rng.Float64() > 1/(1+2*math.Exp(-z)):
 			*y = float64(1 + w.rng.IntN(2))
 		}
 		rows = append(rows, row)
@@ -94,7 +94,7 @@ func (w *world) Predict(x, outputs []float32) {
 	clear(outputs)
 	for i := 0; i*w.label.Outputs < len(outputs); i++ {
 		out, z := outputs[i*w.label.Outputs:], usual(float64(x[i*(w.numbers+1)]), 0)
-		if w.label.Kind == data.Numeric {
+		if w.label.Kind == schemas.Numeric {
 			shift, scale := w.release.Statistics.TargetScale()
 			z = (z - shift) / scale
 		}
@@ -105,13 +105,13 @@ func (w *world) Predict(x, outputs []float32) {
 	}
 }
 
-func (w *world) adapt(t testing.TB, training, validation []data.Row) *Model {
+func (w *world) adapt(t testing.TB, training, validation []schemas.Row) *Model {
 	m, err := Adapt(t.Context(), w.release, w, training, validation)
 	must(t, err)
 	return m
 }
 
-func (w *world) loss(rows []data.Row, adjust func([]data.Row, []float32)) (mean float64) {
+func (w *world) loss(rows []schemas.Row, adjust func([]schemas.Row, []float32)) (mean float64) {
 	out, y := Answer(w.release, w, rows, adjust)
 	for i := range y {
 		mean += w.label.loss(w.label.hit(out[i*w.label.Outputs:][:w.label.Margins], y[i]), y[i])
@@ -203,7 +203,7 @@ func TestAnIntervalMovesWithItsValue(t *testing.T) {
 func TestNoRowHasASayInItsMeasuredAnswer(t *testing.T) {
 	w := newWorld(t, 1, 4, 1, number)
 	training, validation := w.rows(500, opposite), w.rows(200, opposite)
-	var halves [2][]data.Row
+	var halves [2][]schemas.Row
 	for _, row := range validation {
 		halves[Half(row)] = append(halves[Half(row)], row)
 	}
@@ -226,7 +226,7 @@ func TestOddRowsGiveFiniteAnswersThatSurviveSaving(t *testing.T) {
 			}
 		}
 		same := slices.Repeat(rows[:1], 50)
-		for _, c := range [][2][]data.Row{{rows[:200], rows[200:]}, {rows[:1], nil}, {same, same}} {
+		for _, c := range [][2][]schemas.Row{{rows[:200], rows[200:]}, {rows[:1], nil}, {same, same}} {
 			m, again := w.adapt(t, c[0], c[1]), &Model{}
 			text, err := json.Marshal(m)
 			must(t, errors.Join(err, json.Unmarshal(text, again)))
@@ -295,7 +295,7 @@ func TestAdaptingStaysWithinItsRoom(t *testing.T) {
 
 func TestTreesReadEachColumnOnce(t *testing.T) {
 	schema := newWorld(t, 1, 2, 1, yesOrNo).release.Schema
-	for _, inputs := range []string{data.InputsStandard, data.InputsPiecewise, data.InputsBins} {
+	for _, inputs := range []string{schemas.InputsStandard, schemas.InputsPiecewise, schemas.InputsBins} {
 		view, err := schema.WithInputs(inputs)
 		must(t, err)
 		want := []column{{At: 0, Ordered: true}, {At: 1, Ordered: true}, {At: 2}}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -15,12 +16,12 @@ import (
 
 // Model says how to read a file for a release, and what the answers are.
 type Model struct {
-	Name    string        `json:"name"`
-	Version uint64        `json:"version"` // 0 for a model file
-	Variant string        `json:"variant"`
-	Schema  *data.Schema  `json:"schema"`  // see AsTable
-	Dialect *data.Dialect `json:"dialect"` // of the node's table; nil if there is none
-	Refuses bool          `json:"refuses"` // whether unknown values are errors
+	Name    string          `json:"name"`
+	Version uint64          `json:"version"` // 0 for a model file
+	Variant string          `json:"variant"`
+	Schema  *schemas.Schema `json:"schema"`  // see AsTable
+	Dialect *data.Dialect   `json:"dialect"` // of the node's table; nil if there is none
+	Refuses bool            `json:"refuses"` // whether unknown values are errors
 	// identify the models that answer; Personal is empty if there is no personal model
 	Shared   string `json:"shared"`
 	Personal string `json:"personal"`
@@ -35,12 +36,12 @@ func Describe(m *model.Model) Model {
 // AsTable returns a release's schema that reads files as a table does: with its zone, its other
 // names of columns, and Grow if it takes all spellings of a category as one. It has none of the
 // table's values.
-func AsTable(release, table *data.Schema) *data.Schema {
+func AsTable(release, table *schemas.Schema) *schemas.Schema {
 	s := *release.WithZone(table.Zone())
 	s.Grow, s.Columns, s.Ignore = FoldsAll(table), slices.Clone(s.Columns), nil
 	others := slices.Concat(release.Ignore, table.Ignore)
 	named := func(name string) int {
-		return slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Name == name })
+		return slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Name == name })
 	}
 	var aliases []string
 	for _, c := range table.Columns {
@@ -63,9 +64,9 @@ func AsTable(release, table *data.Schema) *data.Schema {
 
 // FoldsAll reports whether a table takes all spellings of any category as one. That of a key must
 // stay as it was sent, and a release does not know which columns are keys.
-func FoldsAll(table *data.Schema) bool {
+func FoldsAll(table *schemas.Schema) bool {
 	for i := 0; table.Grow && i < len(table.Columns); i++ {
-		if c := &table.Columns[i]; c.Key && c.Kind == data.Category {
+		if c := &table.Columns[i]; c.Key && c.Kind == schemas.Category {
 			return false
 		}
 	}
@@ -73,10 +74,10 @@ func FoldsAll(table *data.Schema) bool {
 }
 
 // BatchRows is the largest number of rows in a batch. Rows and answers then have about 256 KiB.
-func BatchRows(s *data.Schema) int {
+func BatchRows(s *schemas.Schema) int {
 	const values, mostRows, mostItems = 1 << 15, 2048, 100
 	answers := s.Classes()
-	if s.LabelColumn().Kind == data.ID {
+	if s.LabelColumn().Kind == schemas.ID {
 		answers = 2 * mostItems
 	}
 	return min(max(values/max(s.Values(), answers), 1), mostRows)
@@ -103,8 +104,8 @@ type Answers struct {
 type Scorer struct {
 	Model   *model.Model
 	Release *predictor.Release
-	Adjust  func(rows []data.Row, outputs []float32) // the personal model; may be nil
-	Pause   func()                                   // is called between steps; may be nil
+	Adjust  func(rows []schemas.Row, outputs []float32) // the personal model; may be nil
+	Pause   func()                                      // is called between steps; may be nil
 }
 
 // StepRows is the number of rows that a model predicts at once.
@@ -115,7 +116,7 @@ func StepRows(m *model.Model) int {
 
 // Score answers rows. owned has the items of each row's owner, or is nil. Without rows, the outputs
 // still have their names and widths.
-func (s Scorer) Score(q Question, rows []data.Row, owned [][]int32) (a Answers, err error) {
+func (s Scorer) Score(q Question, rows []schemas.Row, owned [][]int32) (a Answers, err error) {
 	step, width := StepRows(s.Model), s.Model.Network.Inputs()
 	x, logits := make([]float32, min(step, len(rows))*width), []float32(nil)
 	one := predictor.Question{Items: q.Items, Reasons: q.Reasons,

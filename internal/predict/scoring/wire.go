@@ -9,14 +9,14 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // A request and its reply are each a line of JSON, followed by little-endian float64s: the values
 // of the rows, or the numbers of the outputs.
 
 // EncodeRequest returns the request for a batch.
-func EncodeRequest(q Question, rows []data.Row) []byte {
+func EncodeRequest(q Question, rows []schemas.Row) []byte {
 	b, _ := json.Marshal(q) // its fields always encode
 	b = append(b, '\n')
 	if len(rows) > 0 {
@@ -37,7 +37,7 @@ func DecodeQuestion(body []byte) (q Question, rows []byte, err error) {
 
 // DecodeRows returns rows that a model of the schema can read. Any value may be missing, as an
 // unknown one is in a request.
-func DecodeRows(b []byte, s *data.Schema) ([]data.Row, error) {
+func DecodeRows(b []byte, s *schemas.Schema) ([]schemas.Row, error) {
 	width, most := s.Values(), BatchRows(s)
 	if len(b)%(8*width) != 0 || len(b) > 8*width*most {
 		return nil, fmt.Errorf("%d bytes of rows, want up to %d rows of %d", len(b), most, 8*width)
@@ -47,7 +47,7 @@ func DecodeRows(b []byte, s *data.Schema) ([]data.Row, error) {
 	for i := range lenient.Columns {
 		lenient.Columns[i].Required = false
 	}
-	rows := make([]data.Row, 0, len(b)/8/width)
+	rows := make([]schemas.Row, 0, len(b)/8/width)
 	label, anyLabel := s.LabelPlace(), s.LabelColumn().Min
 	for row := range slices.Chunk(numbers(b), width) {
 		row[label] = anyLabel
@@ -99,7 +99,7 @@ func DecodeAnswers(body []byte, rows int) (Answers, error) {
 			t.Numbers, rest = numbers(rest[:8*n]), rest[8*n:]
 		}
 		longest := max(len(t.Numbers), len(t.Flags), len(t.Texts))
-		if t.Width < 0 || t.Width > data.MaxFeatures || t.Len() != rows*max(t.Width, 1) ||
+		if t.Width < 0 || t.Width > schemas.MaxFeatures || t.Len() != rows*max(t.Width, 1) ||
 			longest != t.Len() {
 			return Answers{}, errReply
 		}

@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/encoding/canon"
-	"choir.example/model/data"
 )
 
 // Encoding is a text column with one encoder.
@@ -22,7 +22,7 @@ type Encoding struct {
 }
 
 // Encodings returns those that a job's or a release's schema needs. The schema may be nil.
-func Encodings(s *data.Schema) (all []Encoding) {
+func Encodings(s *schemas.Schema) (all []Encoding) {
 	for i := 0; s != nil && i < len(s.Columns); i++ {
 		if c := &s.Columns[i]; c.Digest != "" {
 			all = append(all, Encoding{c.Name, c.Encoder, c.Digest, c.Dim})

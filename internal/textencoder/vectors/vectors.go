@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"iter"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/encoding/blob"
-	"choir.example/model/data"
 )
 
 // Encoder makes vectors. It is safe for concurrent use.
@@ -28,8 +28,8 @@ func Digest(file []byte) string {
 }
 
 // Columns yields the columns that name an encoder. The schema may be nil.
-func Columns(s *data.Schema) iter.Seq[*data.Column] {
-	return func(yield func(*data.Column) bool) {
+func Columns(s *schemas.Schema) iter.Seq[*schemas.Column] {
+	return func(yield func(*schemas.Column) bool) {
 		for i := 0; s != nil && i < len(s.Columns); i++ {
 			if c := &s.Columns[i]; c.Encoder != "" && !yield(c) {
 				return
@@ -39,7 +39,7 @@ func Columns(s *data.Schema) iter.Seq[*data.Column] {
 }
 
 // Needed reports whether a column names an encoder. The schema may be nil.
-func Needed(s *data.Schema) bool {
+func Needed(s *schemas.Schema) bool {
 	for range Columns(s) {
 		return true
 	}
@@ -48,7 +48,7 @@ func Needed(s *data.Schema) bool {
 
 // Put replaces the texts in rows by their vectors, and returns how many texts were cut. Missing
 // texts and vectors stay.
-func (set Set) Put(s *data.Schema, rows []data.Row) (cut int, _ error) {
+func (set Set) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	for c := range Columns(s) {
 		from, to := s.Place(c.Name)
 		for _, row := range rows {
@@ -69,7 +69,7 @@ func (set Set) Put(s *data.Schema, rows []data.Row) (cut int, _ error) {
 	return cut, nil
 }
 
-func (set Set) put(c *data.Column, values []float64) (cut bool, _ error) {
+func (set Set) put(c *schemas.Column, values []float64) (cut bool, _ error) {
 	e := set[c.Digest]
 	if e == nil {
 		return false, fmt.Errorf("column %s needs the encoder %s, which is not here", c.Name, c.Encoder)

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/internal/boosters"
 	"choir.example/model/predict"
 )
@@ -24,7 +24,7 @@ func samplesDir() string { return cmp.Or(tier.Setting("SAMPLES"), "testdata") }
 // sample is a library's own file, with rows and the library's answers for them.
 type sample struct {
 	File    string
-	Schema  *data.Schema
+	Schema  *schemas.Schema
 	Codes   []string
 	Rows    []map[string]any
 	Answers [][]float64
@@ -62,10 +62,10 @@ func readSamples(t testing.TB, path string) (all []sample) {
 }
 
 func (s sample) imported() (*model.Model, error) {
-	first, second := make(data.Row, s.Schema.Values()), make(data.Row, s.Schema.Values())
+	first, second := make(schemas.Row, s.Schema.Values()), make(schemas.Row, s.Schema.Values())
 	second[s.Schema.LabelPlace()] = 1
 	return model.ImportONNX([]byte(s.File),
-		model.ONNXSource{Schema: s.Schema, Rows: []data.Row{first, second}, Codes: s.Codes})
+		model.ONNXSource{Schema: s.Schema, Rows: []schemas.Row{first, second}, Codes: s.Codes})
 }
 
 func (s sample) release() (*predict.Release, error) {

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
 	choirv1 "choir.example/proto/choir/v1"
@@ -30,7 +30,7 @@ func Alone(
 	if err != nil {
 		return nil, nil, err
 	}
-	own, err := data.NewStatistics(job.Schema, sums)
+	own, err := schemas.NewStatistics(job.Schema, sums)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -56,7 +56,7 @@ func Alone(
 	_, err = baseline.Train(ctx, cfg, m.Params, baseline.Examples{
 		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
-			halves, err := byHalf(rows, func(rows []data.Row, has [][]int32) model.Evaluation {
+			halves, err := byHalf(rows, func(rows []schemas.Row, has [][]int32) model.Evaluation {
 				return task.EvaluateByBatch(judge, p, job.Network.Outputs(), own, rows, has...)
 			})
 			best.see(halves)
@@ -74,10 +74,10 @@ func Alone(
 
 // byHalf evaluates each half of the validation rows.
 func byHalf(
-	from *examples.Reader, evaluate func([]data.Row, [][]int32) model.Evaluation,
+	from *examples.Reader, evaluate func([]schemas.Row, [][]int32) model.Evaluation,
 ) (sums [2]model.Evaluation, err error) {
-	err = from.Validation(func(all []data.Row, allHas [][]int32) {
-		var rows [2][]data.Row
+	err = from.Validation(func(all []schemas.Row, allHas [][]int32) {
+		var rows [2][]schemas.Row
 		var has [2][][]int32
 		for i, row := range all {
 			half := personal.Half(row)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/capability"
@@ -21,7 +22,6 @@ import (
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -204,7 +204,7 @@ func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why strin
 }
 
 // RowsFor returns the rows that a model of a schema takes, as many as a round uses.
-func (e *Evaluator) RowsFor(schema *data.Schema, b Basis) (*examples.Reader, error) {
+func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, error) {
 	table, err := e.Tables.For(schema)
 	if err != nil {
 		return nil, err

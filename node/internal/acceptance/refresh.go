@@ -6,12 +6,12 @@ import (
 	"time"
 	"weak"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/examples"
@@ -200,7 +200,7 @@ func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*flo
 		return nil, err
 	}
 	var sum model.Evaluation
-	err = from.Validation(func(rows []data.Row, _ [][]int32) {
+	err = from.Validation(func(rows []schemas.Row, _ [][]int32) {
 		sum.Add(personal.Evaluate(m, judge, e.Server.Predictor(m), rows, own.AdjustUnchosen))
 	})
 	if values := task.Values(judge, &sum); values != nil {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
@@ -24,7 +24,7 @@ func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
 	storetest.Import(t, table, store.Validation, texttest.CSV(0, 40))
 	pool := examples.NewPool(fedtest.Must(examples.NewBudget("", 0)))
 	pool.Backlog = embedding.New(tables, e, slog.Default())
-	schemas := []*data.Schema{e.Schema, e.Add(t, 2), texttest.Schema(t, texttest.Hashes)}
+	schemas := []*schemas.Schema{e.Schema, e.Add(t, 2), texttest.Schema(t, texttest.Hashes)}
 	for i, used := range schemas {
 		var want []float64
 		for k, next := range schemas {
@@ -59,7 +59,7 @@ func TestComparisonEncodesFewTexts(t *testing.T) {
 	pool := examples.NewPool(fedtest.Must(examples.NewBudget("", 0)))
 	pool.Backlog = embedding.New(tables, e, slog.Default())
 	hashes := texttest.Schema(t, texttest.Hashes)
-	compared := func(used, next *data.Schema) int {
+	compared := func(used, next *schemas.Schema) int {
 		old, rows := texttest.Model(t, used), fedtest.Must(pool.Aside(table, next))
 		defer rows.Close()
 		before, now, err := measureBoth(old, old.Predictor(), texttest.Model(t, next), rows)

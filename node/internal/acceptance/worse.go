@@ -8,9 +8,9 @@ package acceptance
 import (
 	"math"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -43,7 +43,7 @@ type measured struct {
 // measure measures a model on the validation rows of a reader.
 func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measured, _ error) {
 	var sum model.Evaluation
-	err := from.Validation(func(rows []data.Row, has [][]int32) {
+	err := from.Validation(func(rows []schemas.Row, has [][]int32) {
 		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
 		r.losses = r.losses[:min(len(r.losses), mostRows)]
 	})

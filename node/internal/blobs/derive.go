@@ -5,12 +5,12 @@ import (
 	"context"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/data"
 	"choir.example/node/internal/transport"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -55,7 +55,7 @@ func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.
 	if err != nil {
 		return nil
 	}
-	statistics, err := data.DecodeStatistics(job.Schema, body)
+	statistics, err := schemas.DecodeStatistics(job.Schema, body)
 	if err != nil {
 		return nil
 	}

@@ -3,8 +3,8 @@ package columncheck
 import (
 	"math"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
-	"choir.example/model/data"
 )
 
 // Beyond counts the values that statistics have not seen, or that their models cannot tell apart.
@@ -27,10 +27,10 @@ type check struct {
 // Statistics hold nothing of ids, texts and pixels, and imported models read their inputs raw. New
 // statistics would change nothing there, so they are not checked. Nor are the parts of a time,
 // since the next month is no news.
-func NewBeyond(stats *data.Statistics, counts *review.ColumnCounts) *Beyond {
+func NewBeyond(stats *schemas.Statistics, counts *review.ColumnCounts) *Beyond {
 	b, schema := &Beyond{counts: counts}, stats.Schema()
 	counts.PastRows = stats.Rows()
-	raw := schema.Inputs() == data.InputsRaw || schema.Inputs() == data.InputsRawNaN
+	raw := schema.Inputs() == schemas.InputsRaw || schema.Inputs() == schemas.InputsRawNaN
 	for i := range schema.Columns {
 		c, seen := &schema.Columns[i], stats.Seen(i)
 		k := check{count: &counts.Columns[i].Beyond, place: spanOf(schema, c.Name).from}
@@ -40,14 +40,14 @@ func NewBeyond(stats *data.Statistics, counts *review.ColumnCounts) *Beyond {
 			continue
 		case seen.Shares != nil:
 			past = k.byCategories(seen)
-		case c.Kind != data.Numeric:
+		case c.Kind != schemas.Numeric:
 			continue
 		case seen.Values == 0:
 			k.low, k.high = math.Inf(1), math.Inf(-1)
 		case seen.Quantiles != nil:
 			past = k.byQuantiles(c, seen)
 			// ramps have an input for a missing value only if one was
-			k.missing = schema.Inputs() == data.InputsPiecewise && seen.Values == stats.Rows()
+			k.missing = schema.Inputs() == schemas.InputsPiecewise && seen.Values == stats.Rows()
 		default:
 			past = k.byDeviations(c, seen)
 		}
@@ -59,7 +59,7 @@ func NewBeyond(stats *data.Statistics, counts *review.ColumnCounts) *Beyond {
 
 // byCategories returns the number of categories that occurred once. So many of the past values were
 // new to the others (Good, 1953, The population frequencies of species).
-func (k *check) byCategories(seen data.Seen) (past float64) {
+func (k *check) byCategories(seen schemas.Seen) (past float64) {
 	for _, share := range seen.Shares {
 		rows := math.Round(share * float64(seen.Values))
 		k.unseen = append(k.unseen, rows == 0)
@@ -71,7 +71,7 @@ func (k *check) byCategories(seen data.Seen) (past float64) {
 }
 
 // byQuantiles returns how many past values may lie outside the edges.
-func (k *check) byQuantiles(c *data.Column, seen data.Seen) (past float64) {
+func (k *check) byQuantiles(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const (
 		rounding = 0x1p-18 // of an edge, which may lie below a value that is at it
 		// Ramps leave at most a sixteenth of their first group below them.
@@ -87,7 +87,7 @@ func (k *check) byQuantiles(c *data.Column, seen data.Seen) (past float64) {
 }
 
 // byDeviations returns how many past values may lie so far out, by Chebyshev's inequality.
-func (k *check) byDeviations(c *data.Column, seen data.Seen) (past float64) {
+func (k *check) byDeviations(c *schemas.Column, seen schemas.Seen) (past float64) {
 	const deviations = 5
 	reach := deviations * math.Sqrt(seen.Variance+seen.Blur)
 	k.low, k.high = untransformed(c, seen.Mean-reach), untransformed(c, seen.Mean+reach)
@@ -95,7 +95,7 @@ func (k *check) byDeviations(c *data.Column, seen data.Seen) (past float64) {
 }
 
 // untransformed undoes the logarithm of a long tail.
-func untransformed(c *data.Column, x float64) float64 {
+func untransformed(c *schemas.Column, x float64) float64 {
 	if c.LongTail {
 		return math.Expm1(x)
 	}
@@ -103,7 +103,7 @@ func untransformed(c *data.Column, x float64) float64 {
 }
 
 // Add takes rows of the statistics' schema.
-func (b *Beyond) Add(rows []data.Row) {
+func (b *Beyond) Add(rows []schemas.Row) {
 	b.counts.CheckedRows += int64(len(rows))
 	for _, row := range rows {
 		for i := range b.checks {

@@ -7,27 +7,27 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 )
 
-var allInputs = []string{data.InputsStandard, data.InputsPiecewise, data.InputsBins}
+var allInputs = []string{schemas.InputsStandard, schemas.InputsPiecewise, schemas.InputsBins}
 
 // source draws the values of a column.
 type source struct {
-	data.Column
+	schemas.Column
 	draw func(*rand.Rand) float64
 }
 
 func number(name string, least, most float64, draw func(*rand.Rand) float64) source {
-	return source{data.Column{Name: name, Kind: data.Numeric, Min: least, Max: most},
+	return source{schemas.Column{Name: name, Kind: schemas.Numeric, Min: least, Max: most},
 		func(r *rand.Rand) float64 { return min(max(draw(r), least), most) }}
 }
 
 func category(name string, n int, draw func(*rand.Rand) float64) source {
-	c := data.Column{Name: name, Kind: data.Category}
+	c := schemas.Column{Name: name, Kind: schemas.Category}
 	for i := range n {
 		c.Categories = append(c.Categories, strconv.Itoa(i))
 	}
@@ -59,17 +59,17 @@ func sometimes(share, rest float64, draw func(*rand.Rand) float64) func(*rand.Ra
 // world is some columns, of which the last is the label.
 type world []source
 
-func (w world) schema(inputs string) *data.Schema {
-	s := &data.Schema{Name: "t", Unit: "row", Label: w[len(w)-1].Name}
+func (w world) schema(inputs string) *schemas.Schema {
+	s := &schemas.Schema{Name: "t", Unit: "row", Label: w[len(w)-1].Name}
 	for _, c := range w {
 		s.Columns = append(s.Columns, c.Column)
 	}
 	return fedtest.Must(s.WithInputs(inputs))
 }
 
-func (w world) rows(r *rand.Rand, n int) (rows []data.Row) {
+func (w world) rows(r *rand.Rand, n int) (rows []schemas.Row) {
 	for range n {
-		row := make(data.Row, len(w))
+		row := make(schemas.Row, len(w))
 		for i, c := range w {
 			row[i] = c.draw(r)
 		}
@@ -78,13 +78,13 @@ func (w world) rows(r *rand.Rand, n int) (rows []data.Row) {
 	return rows
 }
 
-func statisticsOf(s *data.Schema, rows []data.Row) *data.Statistics {
-	stats := fedtest.Must(data.NewStatistics(s, data.Collect(s, rows)))
-	return fedtest.Must(data.DecodeStatistics(s, stats.Encode()))
+func statisticsOf(s *schemas.Schema, rows []schemas.Row) *schemas.Statistics {
+	stats := fedtest.Must(schemas.NewStatistics(s, schemas.Collect(s, rows)))
+	return fedtest.Must(schemas.DecodeStatistics(s, stats.Encode()))
 }
 
 // reviewOf deals rows to nodes, and returns what a coordinator reads from the sum of their counts.
-func reviewOf(stats *data.Statistics, rows []data.Row, nodes int) *review.Review {
+func reviewOf(stats *schemas.Statistics, rows []schemas.Row, nodes int) *review.Review {
 	layout := review.Layout{Schema: stats.Schema(), Models: 1}
 	sum := make([]int64, layout.Len())
 	for node := range nodes {

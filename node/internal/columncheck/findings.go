@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/schemafit"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -66,7 +66,7 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 		return f, nil
 	}
 	seen := 0
-	err := rows.Scan(func(row data.Row, m *store.Meta) error {
+	err := rows.Scan(func(row schemas.Row, m *store.Meta) error {
 		for i := range numbers {
 			n := &numbers[i]
 			if m.Arrived != arrived {

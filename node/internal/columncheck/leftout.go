@@ -5,23 +5,23 @@ import (
 	"reflect"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
 // leftOut counts what a job's schema leaves out of a table's rows.
 type leftOut struct {
 	review.ColumnCounts
-	terms     *data.Terms
+	terms     *schemas.Terms
 	differing []differing
-	converted data.Row
+	converted schemas.Row
 }
 
 // differing is a column of the job that the table has in another form, or lacks.
 type differing struct {
 	*review.ColumnCount
-	kind        data.Kind
+	kind        schemas.Kind
 	needed      bool // a row without it is left out
 	table, into span
 }
@@ -29,18 +29,18 @@ type differing struct {
 // span is where a column's values are in a row.
 type span struct{ from, to int }
 
-func spanOf(s *data.Schema, column string) (p span) {
+func spanOf(s *schemas.Schema, column string) (p span) {
 	p.from, p.to = s.Place(column)
 	return p
 }
 
-func (p span) of(row data.Row) []float64 { return row[p.from:p.to] }
+func (p span) of(row schemas.Row) []float64 { return row[p.from:p.to] }
 
-func newLeftOut(table, job *data.Schema) *leftOut {
-	l := &leftOut{terms: data.NewTerms(table, job), converted: make(data.Row, job.Values())}
+func newLeftOut(table, job *schemas.Schema) *leftOut {
+	l := &leftOut{terms: schemas.NewTerms(table, job), converted: make(schemas.Row, job.Values())}
 	l.Columns = make([]review.ColumnCount, len(job.Columns))
 	for i, c := range job.Columns {
-		same := func(own data.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
+		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
 		if !slices.ContainsFunc(table.Columns, same) {
 			l.differing = append(l.differing, differing{&l.Columns[i], c.Kind,
 				c.Required || c.Name == job.Label, spanOf(table, c.Name), spanOf(job, c.Name)})
@@ -50,7 +50,7 @@ func newLeftOut(table, job *data.Schema) *leftOut {
 }
 
 // see takes a row of the table. A row that is left out counts only for the columns that cause it.
-func (l *leftOut) see(row data.Row) {
+func (l *leftOut) see(row schemas.Row) {
 	if len(l.differing) == 0 {
 		return
 	}
@@ -65,7 +65,7 @@ func (l *leftOut) see(row data.Row) {
 		case !kept && d.needed && has == 0:
 			d.LeftOutRows++
 		case !kept:
-		case has < min(had, len(after)), d.kind == data.Numeric && has > 0 && before[0] != after[0]:
+		case has < min(had, len(after)), d.kind == schemas.Numeric && has > 0 && before[0] != after[0]:
 			d.LeftOutValues++
 		}
 	}
@@ -73,11 +73,11 @@ func (l *leftOut) see(row data.Row) {
 
 // present counts the values that are neither missing nor unused places.
 func (d differing) present(values []float64) (n int) {
-	if d.kind == data.Text { // it is whole or missing, in whatever form
+	if d.kind == schemas.Text { // it is whole or missing, in whatever form
 		values = values[:min(len(values), 1)]
 	}
 	for _, x := range values {
-		if !math.IsNaN(x) && (x != 0 || d.kind != data.Sequence && d.kind != data.Text) {
+		if !math.IsNaN(x) && (x != 0 || d.kind != schemas.Sequence && d.kind != schemas.Text) {
 			n++
 		}
 	}
@@ -85,12 +85,12 @@ func (d differing) present(values []float64) (n int) {
 }
 
 // CountLeftOut returns what a job's schema leaves out of the training and validation rows.
-func CountLeftOut(rows *store.Snapshot, job *data.Schema) (*review.ColumnCounts, error) {
+func CountLeftOut(rows *store.Snapshot, job *schemas.Schema) (*review.ColumnCounts, error) {
 	l := newLeftOut(rows.Schema(), job)
 	if len(l.differing) == 0 {
 		return &l.ColumnCounts, nil
 	}
-	return &l.ColumnCounts, rows.Scan(func(row data.Row, m *store.Meta) error {
+	return &l.ColumnCounts, rows.Scan(func(row schemas.Row, m *store.Meta) error {
 		if m.Part != store.Held {
 			l.see(row)
 		}

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"math"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 )
 
 // A job's later statistics may be of a few days' rows, of which one shop in cents has any share. So
@@ -21,12 +21,12 @@ type usual struct {
 }
 
 // renewed returns what is usual by column after new statistics. own may be nil.
-func renewed(before map[string]usual, stats, own *data.Statistics, noised bool) map[string]usual {
+func renewed(before map[string]usual, stats, own *schemas.Statistics, noised bool) map[string]usual {
 	all, now, schema := map[string]usual{}, usualSizes(stats, own, noised), stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
 		u, known := before[c.Name]
-		if c.Kind != data.Numeric || !known && now[c.Name] == (validate.Usual{}) {
+		if c.Kind != schemas.Numeric || !known && now[c.Name] == (validate.Usual{}) {
 			continue
 		}
 		var mine, others float64
@@ -68,7 +68,7 @@ func (u *usual) move(to validate.Usual, others float64) {
 }
 
 // magnitude returns the power of two nearest to the mean size, or 0 if that would tell of few rows.
-func (m moments) magnitude(c *data.Column) float64 {
+func (m moments) magnitude(c *schemas.Column) float64 {
 	if m.n < fewestValues/2 {
 		return 0
 	}

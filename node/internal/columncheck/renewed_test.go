@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 )
 
@@ -16,16 +16,16 @@ import (
 type chain struct {
 	r       *rand.Rand
 	world   world
-	schema  *data.Schema
+	schema  *schemas.Schema
 	watches []*Watch
-	rows    [][]data.Row
+	rows    [][]schemas.Row
 	forgets bool // the shops restart between their sums and the statistics
 }
 
 func newChain(t *testing.T, c source, inputs string) *chain {
 	label := c
 	label.Name = "y"
-	ch := &chain{r: rand.New(rand.NewPCG(7, 7)), world: world{c, label}, rows: make([][]data.Row, 3)}
+	ch := &chain{r: rand.New(rand.NewPCG(7, 7)), world: world{c, label}, rows: make([][]schemas.Row, 3)}
 	ch.schema = ch.world.schema(inputs)
 	box := fedtest.Box(t, t.TempDir())
 	for range ch.rows {
@@ -37,14 +37,14 @@ func newChain(t *testing.T, c source, inputs string) *chain {
 // day returns the shops that are named after it, once for the input and once for the label.
 func (ch *chain) day(shops ...shop) (odd []int) {
 	job := Job{Name: "daily", Model: "m", Schema: ch.schema}
-	var all []data.Row
+	var all []schemas.Row
 	for i, s := range shops {
 		own := ch.world.rows(ch.r, s.rows)
 		for _, row := range own {
 			row[0], row[1] = row[0]*s.factor, row[1]*s.factor
 		}
 		if !ch.forgets {
-			ch.watches[i].Sent(job.Name, data.Collect(ch.schema, own))
+			ch.watches[i].Sent(job.Name, schemas.Collect(ch.schema, own))
 		}
 		all, ch.rows[i] = append(all, own...), append(ch.rows[i], own...)
 	}
@@ -69,7 +69,7 @@ func TestNewStatisticsKeepTheOddShopNamed(t *testing.T) {
 	tail := number("tail", 0, 1e7, logNormal(40, .7))
 	tail.LongTail = true
 	for _, c := range []source{tail, number("narrow", 0, 2e4, uniform(8, 80))} {
-		for _, inputs := range []string{data.InputsStandard, data.InputsBins} {
+		for _, inputs := range []string{schemas.InputsStandard, schemas.InputsBins} {
 			for _, unit := range []float64{100, .01} {
 				ch, sound := newChain(t, c, inputs), shop{100, 1}
 				want := func(what string, got []int, want ...int) {

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 )
 
 // fewestValues is the number of values from which statistics say what is usual.
@@ -15,11 +15,11 @@ const fewestValues = 30
 // usualSizes returns for each column of numbers the median size in the federation. A few rows in
 // another unit spoil a mean and a deviation, and must not decide it. own are the statistics of the
 // node's own part, and may be nil.
-func usualSizes(stats, own *data.Statistics, noised bool) map[string]validate.Usual {
+func usualSizes(stats, own *schemas.Statistics, noised bool) map[string]validate.Usual {
 	all, schema := map[string]validate.Usual{}, stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
-		if c.Kind != data.Numeric || schema.Image != nil && c.Name != schema.Label {
+		if c.Kind != schemas.Numeric || schema.Image != nil && c.Name != schema.Label {
 			continue
 		}
 		seen := stats.Seen(i)
@@ -56,7 +56,7 @@ func coarse(size float64) float64 {
 
 // medians takes the values between two edges once for the smaller and once for the larger. It
 // asks for a clear majority, so that of two halves in different units neither is named.
-func medians(seen data.Seen) validate.Usual {
+func medians(seen schemas.Seen) validate.Usual {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
 	total := 0.
@@ -92,7 +92,7 @@ func medians(seen data.Seen) validate.Usual {
 // moments are sums over a column's values. n leaves out zeros, if they are the column's minimum.
 type moments struct{ n, sum, squares float64 }
 
-func momentsOf(c *data.Column, seen data.Seen) moments {
+func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
 	n := float64(seen.Values)
 	m := moments{n, n * seen.Mean, n * (seen.Variance + seen.Mean*seen.Mean)}
 	if c.Min == 0 {
@@ -103,7 +103,7 @@ func momentsOf(c *data.Column, seen data.Seen) moments {
 
 // without returns the moments of the other nodes. It fails if they have few values, or own cannot be
 // a part of all, as when the node's sums came too late.
-func (m moments) without(own moments, seen data.Seen) (rest moments, ok bool) {
+func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
 	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
 	return rest, rest.n >= fewestValues &&
 		rest.squares+2*float64(seen.Values)*seen.Blur >= rest.sum*rest.sum/rest.n
@@ -114,7 +114,7 @@ func (m moments) skew() float64 { return math.Sqrt(max(1, m.squares*m.n/(m.sum*m
 
 // least returns a size that most values reach. It is 0 if they are so skewed that a minority in a
 // larger unit could have made the mean.
-func (m moments) least(c *data.Column) float64 {
+func (m moments) least(c *schemas.Column) float64 {
 	if m.n < fewestValues || !(m.skew() <= math.Sqrt(3)) {
 		return 0
 	}
@@ -124,7 +124,7 @@ func (m moments) least(c *data.Column) float64 {
 // most returns a size that the median does not exceed by much. One stray number can cause any skew,
 // so only some of it counts. More does if the node's own mean is further above than a costly
 // shop's: the skew then comes from a second shop in its unit.
-func (m moments) most(c *data.Column, seen data.Seen, own moments) float64 {
+func (m moments) most(c *schemas.Column, seen schemas.Seen, own moments) float64 {
 	mean, counted := math.Abs(m.sum)/m.n, 2.
 	if own.n >= fewestValues/2 && own.sum/own.n >= 13*mean {
 		counted = 5
@@ -141,10 +141,10 @@ func (m moments) most(c *data.Column, seen data.Seen, own moments) float64 {
 }
 
 // throughNoise allows for noise of as much as a hundred rows at the ends of the range.
-func throughNoise(c *data.Column, seen data.Seen) validate.Usual {
+func throughNoise(c *schemas.Column, seen schemas.Seen) validate.Usual {
 	const rows = 100
 	m := momentsOf(c, seen)
-	noise := rows * seen.Grain * data.StatGrid
+	noise := rows * seen.Grain * schemas.StatGrid
 	if m.n < 2*rows {
 		return validate.Usual{}
 	}

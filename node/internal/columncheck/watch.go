@@ -21,10 +21,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/sealedfile"
-	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -33,7 +33,7 @@ import (
 // Job is a job that the node works for.
 type Job struct {
 	Name, Model     string
-	Schema          *data.Schema
+	Schema          *schemas.Schema
 	Masked, Private bool
 }
 
@@ -63,7 +63,7 @@ type followed struct {
 	OddSince   map[string]uint32 `json:",omitempty"` // by column: the day on which it was found odd
 	Ended      time.Time         `json:",omitzero"`  // when the node heard of the job's end
 
-	schema *data.Schema
+	schema *schemas.Schema
 	found  Findings
 
 	looking  sync.Mutex   // held while the table is read, before Watch.mu; guards the fields below
@@ -96,7 +96,7 @@ func Open(
 	err := w.file.ReadJSON(&w.jobs)
 	for _, j := range w.jobs {
 		if err == nil {
-			j.schema, err = data.ParseSchema(j.Schema)
+			j.schema, err = schemas.ParseSchema(j.Schema)
 		}
 	}
 	if err != nil {
@@ -122,14 +122,14 @@ func (w *Watch) Sent(job string, sums []int64) {
 
 // Follow makes a job its model's latest. It reads a small table if the statistics are new. They are
 // nil before the job has any.
-func (w *Watch) Follow(ctx context.Context, job Job, stats *data.Statistics) {
+func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) {
 	if j := w.follow(job, stats); j != nil && w.isSmall(j) {
 		w.refresh(ctx, j)
 	}
 }
 
 // follow returns the job if it is new.
-func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
+func (w *Watch) follow(job Job, stats *schemas.Statistics) *followed {
 	j := &followed{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
 		Schema: job.Schema.Encode(), schema: job.Schema}
 	if stats != nil {
@@ -156,7 +156,7 @@ func (w *Watch) follow(job Job, stats *data.Statistics) *followed {
 	case at >= 0: // it inherits the statistics of another job
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
-		own, _ := data.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if it has sent none
+		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if it has sent none
 		j.Usual = renewed(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)
 	}

@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/schemafit"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -35,7 +35,7 @@ func named(r *rand.Rand, c source, inputs string, shops []shop) (odd []int) {
 	label := c
 	label.Name = "y"
 	schema := world{c, label}.schema(inputs)
-	var rows [][]data.Row
+	var rows [][]schemas.Row
 	for _, s := range shops {
 		own := world{c, label}.rows(r, s.rows)
 		for _, row := range own {
@@ -99,7 +99,7 @@ func TestAwkwardColumnsNameNobody(t *testing.T) {
 		number("wide range", 0, 1e9, uniform(1, 9)))
 	for _, c := range w {
 		for _, inputs := range allInputs {
-			if c.Kind != data.Numeric || c.Name == "rare0" || c.Name == "gaps0" { // no labels
+			if c.Kind != schemas.Numeric || c.Name == "rare0" || c.Name == "gaps0" { // no labels
 				continue
 			}
 			if got := named(r, c, inputs, []shop{{2000, 1}, {300, 1}, {40, 1}, {12, 1}}); got != nil {
@@ -153,11 +153,11 @@ func TestNoiseNamesNobody(t *testing.T) {
 	w := world{number("x", 0, 1e4, uniform(.1, .3)), number("y", 0, 200, uniform(8, 80))}
 	schema, rows := w.schema(""), w.rows(r, 1500)
 	for range 100 {
-		sums := data.CollectBounded(schema, rows, nil).Sums
+		sums := schemas.CollectBounded(schema, rows, nil).Sums
 		for i := range sums {
 			sums[i] += int64(25 * r.NormFloat64() * (1 << 16))
 		}
-		usual := usualSizes(fedtest.Must(data.NoisedStatistics(schema, sums, 1500)), nil, true)
+		usual := usualSizes(fedtest.Must(schemas.NoisedStatistics(schema, sums, 1500)), nil, true)
 		for k, factor := range []float64{1, 1, 100} {
 			a := validate.Apart{Usual: usual[w[min(k, 1)].Name]}
 			for _, row := range rows[:100] {
@@ -175,13 +175,13 @@ const basketsSchema = `{"name":"baskets","unit":"row","label":"total","grow":tru
 	{"name":"paid","kind":"category","categories":["cash","card"]},
 	{"name":"total","kind":"numeric","max":200}]}`
 
-func baskets(n int, unit float64) (csv string, rows []data.Row) {
+func baskets(n int, unit float64) (csv string, rows []schemas.Row) {
 	csv = "items,paid,total\n"
 	for i := range n {
 		items := float64(1 + i*7%10)
 		total := math.Round(100*(8*items+float64(i%7))) / 100 * unit
 		csv += fmt.Sprintf("%v,cash,%v\n", items, total)
-		rows = append(rows, data.Row{items, 0, min(total, 200)})
+		rows = append(rows, schemas.Row{items, 0, min(total, 200)})
 	}
 	return csv, rows
 }
@@ -204,7 +204,7 @@ func TestAShopInCents(t *testing.T) {
 				slog.New(slog.NewTextHandler(&log, nil)))
 		}
 		w, job := open(), Job{Name: "daily", Model: "m", Schema: schema}
-		w.Sent(job.Name, data.Collect(schema, own))
+		w.Sent(job.Name, schemas.Collect(schema, own))
 		w.Follow(t.Context(), job, stats)
 		w.Follow(t.Context(), job, stats)
 		const how = "its numbers are about 100 times larger than in most of the federation's rows"

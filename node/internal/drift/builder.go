@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Prices follow the season, and the weather is the same for a whole day. So the rows that a release
@@ -28,7 +28,7 @@ const (
 
 // Builder makes a reference.
 type Builder struct {
-	stats   *data.Statistics
+	stats   *schemas.Statistics
 	watched []int
 	stride  int // it keeps one run of so many
 	rows    int // that were added
@@ -36,7 +36,7 @@ type Builder struct {
 }
 
 // NewBuilder returns a builder for a release's statistics, which will get so many rows.
-func NewBuilder(stats *data.Statistics, rows int) *Builder {
+func NewBuilder(stats *schemas.Statistics, rows int) *Builder {
 	return &Builder{stats: stats, watched: Watched(stats.Schema()),
 		stride: rows/(runRows*mostRuns) + 1}
 }
@@ -56,7 +56,7 @@ func (b *Builder) Reference() *Reference {
 	r := &Reference{}
 	for i, at := range b.watched {
 		c := &schema.Columns[at]
-		ref := reference{name: c.Name, numeric: c.Kind == data.Numeric, flag: c.Kind == data.Boolean,
+		ref := reference{name: c.Name, numeric: c.Kind == schemas.Numeric, flag: c.Kind == schemas.Boolean,
 			label: c.Name == schema.Label}
 		if len(b.values) >= leastRows*width {
 			ref.learn(c, b.values[i:], width)
@@ -72,7 +72,7 @@ func (b *Builder) Reference() *Reference {
 }
 
 // learn takes every so many values.
-func (r *reference) learn(c *data.Column, values []float64, stride int) {
+func (r *reference) learn(c *schemas.Column, values []float64, stride int) {
 	var present []float64
 	for i := 0; i < len(values); i += stride {
 		if !math.IsNaN(values[i]) {
@@ -86,7 +86,7 @@ func (r *reference) learn(c *data.Column, values []float64, stride int) {
 			r.edges = append(r.edges, present[k*(len(present)-1)/mostEdges])
 		}
 		r.edges = slices.Compact(r.edges)
-	case c.Kind == data.Boolean || c.Kind == data.Category:
+	case c.Kind == schemas.Boolean || c.Kind == schemas.Category:
 		counts := make([]float64, max(len(c.Categories), 2))
 		for _, x := range present {
 			counts[int(x)]++
@@ -128,7 +128,7 @@ func (r *reference) group(counts []float64) {
 
 // adopt takes the federation's statistics of so many rows. Without quantiles, numbers are told
 // apart only beyond three deviations.
-func (r *reference) adopt(c *data.Column, seen data.Seen, rows int64) {
+func (r *reference) adopt(c *schemas.Column, seen schemas.Seen, rows int64) {
 	r.limit, r.void = foreignLimit, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {
 		return

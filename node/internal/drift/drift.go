@@ -17,7 +17,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Column is how the values of one column compare. It holds none of them.
@@ -45,10 +45,10 @@ const mostColumns = 128
 
 // Watched returns the indexes of the columns that are compared. Texts, lists and images have no
 // such distribution, and the next month is no news.
-func Watched(s *data.Schema) (all []int) {
+func Watched(s *schemas.Schema) (all []int) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		plain := slices.Contains([]data.Kind{data.Numeric, data.Boolean, data.Category, data.ID}, c.Kind)
+		plain := slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category, schemas.ID}, c.Kind)
 		if plain && c.Feature() && c.Part == "" && s.Image == nil && len(all) < mostColumns {
 			all = append(all, i)
 		}

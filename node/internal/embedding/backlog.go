@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectorcache"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -46,7 +46,7 @@ func New(tables *store.Tables, encoders Encoders, log *slog.Logger) *Worker {
 
 // Want makes a table cache the vectors that a schema needs. It returns their encodings.
 func Want(
-	ctx context.Context, table *store.Store, schema *data.Schema,
+	ctx context.Context, table *store.Store, schema *schemas.Schema,
 ) ([]vectorcache.Encoding, error) {
 	wanted := needed(table.Schema(), schema)
 	if len(wanted) == 0 {
@@ -63,18 +63,18 @@ func Want(
 }
 
 // needed returns the encodings of a schema for which a table has texts.
-func needed(own, schema *data.Schema) []vectorcache.Encoding {
+func needed(own, schema *schemas.Schema) []vectorcache.Encoding {
 	return slices.DeleteFunc(vectorcache.Encodings(schema),
 		func(e vectorcache.Encoding) bool { return !hasTexts(own, e) })
 }
 
-func hasTexts(own *data.Schema, e vectorcache.Encoding) bool {
+func hasTexts(own *schemas.Schema, e vectorcache.Encoding) bool {
 	return own != nil && slices.ContainsFunc(own.Columns,
-		func(c data.Column) bool { return c.Name == e.Column && c.KeepsText() })
+		func(c schemas.Column) bool { return c.Name == e.Column && c.KeepsText() })
 }
 
 // IsWanted reports whether a table caches all vectors that a schema needs, so that Run makes them.
-func IsWanted(table *store.Store, schema *data.Schema) bool {
+func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 	cached := table.Encodings()
 	return !slices.ContainsFunc(needed(table.Schema(), schema),
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
@@ -84,7 +84,7 @@ func IsWanted(table *store.Store, schema *data.Schema) bool {
 const Small = 2048
 
 // Left returns the number of rows that are still to be encoded for a schema.
-func Left(table *store.Store, schema *data.Schema) (rows int) {
+func Left(table *store.Store, schema *schemas.Schema) (rows int) {
 	sn := table.Snapshot()
 	defer sn.Close()
 	for _, e := range needed(sn.Schema(), schema) {
@@ -100,7 +100,7 @@ var ErrLong = errors.New("too many texts are not encoded yet")
 // Finish encodes what a schema needs of a table. It returns ErrLong as soon as its pace shows that
 // this takes longer than patience, unless only a Small backlog is left. What it has done stays.
 func (w *Worker) Finish(
-	ctx context.Context, table *store.Store, schema *data.Schema, patience time.Duration,
+	ctx context.Context, table *store.Store, schema *schemas.Schema, patience time.Duration,
 ) error {
 	wanted, err := Want(ctx, table, schema)
 	if err != nil {

@@ -22,9 +22,9 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	"choir.example/node/internal/partial"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
@@ -90,7 +90,7 @@ func Release(model string) Owner { return Owner(releasePrefix + model) }
 func Offer(model string) Owner { return Owner(offerPrefix + model) }
 
 // Digests returns the encoders that a job's or release's schema names. The schema may be nil.
-func Digests(s *data.Schema) (digests []string) {
+func Digests(s *schemas.Schema) (digests []string) {
 	for c := range vectors.Columns(s) {
 		if c.Digest != "" && !slices.Contains(digests, c.Digest) {
 			digests = append(digests, c.Digest)

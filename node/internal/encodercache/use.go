@@ -8,12 +8,12 @@ import (
 	"os"
 	"sync"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/errkind"
 	"choir.example/internal/platform/mapfile"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	"choir.example/node/internal/refusal"
 )
 
@@ -67,7 +67,7 @@ func (k *Keeper) Check(digest string) error {
 
 // Put replaces the texts in the rows of a prediction by their vectors, and returns how many texts
 // were cut. It waits for no download, and for no other work.
-func (k *Keeper) Put(s *data.Schema, rows []data.Row) (cut int, _ error) {
+func (k *Keeper) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	set := vectors.Set{}
 	for _, digest := range Digests(s) {
 		e, release, err := k.use(digest, true)

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store"
 )
 
@@ -45,7 +45,7 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 // all, or the newest if there are more than most. A row that replaces another is not new. has is as
 // in Validation.
 func (r *Reader) Arrivals(
-	after Mark, before time.Time, most int, do func(rows []data.Row, has [][]int32) error,
+	after Mark, before time.Time, most int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
 	f := filter{part: both, from: earliest, first: after.Arrived, firstPlace: after.Place + 1,
 		until: before.Unix() - 1}
@@ -66,7 +66,7 @@ type Layout struct {
 
 // Follow is Aside for a caller that comes back. The reader keeps in a layout what it learns, so the
 // next one reads only the blocks that have changed.
-func (p *Pool) Follow(table *store.Store, schema *data.Schema, l *Layout) (*Reader, error) {
+func (p *Pool) Follow(table *store.Store, schema *schemas.Schema, l *Layout) (*Reader, error) {
 	r, err := p.Aside(table, schema)
 	if err != nil {
 		return nil, err
@@ -104,12 +104,12 @@ func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 func (s Stored) Len() int { return s.s.n }
 
 // Each calls do with each row, which is valid during the call. It calls pause before each block.
-func (s Stored) Each(pause func() error, do func(data.Row)) error {
+func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 	for block, n := range s.s.counts {
 		if n == 0 {
 			continue
 		}
-		err := cmp.Or(pause(), s.s.read(block, func(row data.Row, _ bool) { do(row) }))
+		err := cmp.Or(pause(), s.s.read(block, func(row schemas.Row, _ bool) { do(row) }))
 		if err != nil {
 			return err
 		}

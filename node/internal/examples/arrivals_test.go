@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 func TestEachRowArrivesOnce(t *testing.T) {
@@ -20,7 +20,7 @@ func TestEachRowArrivesOnce(t *testing.T) {
 			defer r.Close()
 			var got []int
 			check(t, r.Arrivals(mark, time.Now().Add(time.Hour), most,
-				func(rows []data.Row, _ [][]int32) error {
+				func(rows []schemas.Row, _ [][]int32) error {
 					for _, row := range rows {
 						got = append(got, int(row[0]))
 					}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/model/data"
@@ -64,7 +65,7 @@ func BenchmarkWindow(b *testing.B) {
 			}
 		})
 		arrive := func() {
-			check(b, d.table.AddExample(fmt.Sprint(d.table.Revision()), data.Row{n, 0, 0},
+			check(b, d.table.AddExample(fmt.Sprint(d.table.Revision()), schemas.Row{n, 0, 0},
 				time.Now().Add(time.Minute)))
 			round()
 		}

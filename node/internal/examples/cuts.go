@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/store"
 )
 
@@ -12,11 +12,11 @@ const allRows = 1<<31 - 1
 
 // Limit is the number of a part's rows that a round uses: the newest. A recommender trains on all,
 // because counts must be whole.
-func (b Budget) Limit(schema *data.Schema, part store.Part) int {
+func (b Budget) Limit(schema *schemas.Schema, part store.Part) int {
 	switch {
 	case part != store.Train:
 		return min(b.Rows, fedavg.MaxExamples)
-	case schema.LabelColumn().Kind == data.ID:
+	case schema.LabelColumn().Kind == schemas.ID:
 		return allRows
 	}
 	return b.Rows
@@ -44,7 +44,7 @@ func (b Budget) Cuts(table *store.Store, historyRows int) (cuts []string) {
 	}
 	cut("rounds", b.Limit(schema, store.Validation), sn.Count(store.Validation), "validation rows",
 		why)
-	if historyRows > 0 && data.NewHoldings(schema, nil) != nil {
+	if historyRows > 0 && schemas.NewHoldings(schema, nil) != nil {
 		cut("histories in predictions", historyRows, countAll(sn), "rows",
 			"memory in the node's configuration sets the limit")
 	}

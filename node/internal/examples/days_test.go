@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -44,7 +44,7 @@ func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 	p, err := r.Private(fedavg.Privacy{User: "user"},
 		protect.PlacesIn(dp.Window{From: today - 2, To: today + 1}))
 	check(t, err)
-	check(t, eachUsers(p.users(1), func(rows []data.Row) {
+	check(t, eachUsers(p.users(1), func(rows []schemas.Row) {
 		for _, unit := range p.schema.Users(rows, "user") {
 			text := ""
 			for _, i := range unit {

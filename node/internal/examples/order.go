@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -63,7 +64,7 @@ type order struct {
 func (o *order) follow(sn *store.Snapshot) {
 	column, place, schema := "", 0, sn.Schema()
 	for i := range schema.Columns {
-		if c := &schema.Columns[i]; c.Kind == data.Time && column == "" {
+		if c := &schema.Columns[i]; c.Kind == schemas.Time && column == "" {
 			column = c.Name
 			place, _ = schema.Place(column)
 		}
@@ -214,7 +215,7 @@ type sample struct {
 // sample reads the blocks that may have rows from one stamp up to another, without that one.
 func (s *rows) sample(from, to stamp) (m sample, err error) {
 	stride := 1
-	take := func(_ data.Row, mine bool) {
+	take := func(_ schemas.Row, mine bool) {
 		switch {
 		case !mine || s.at.before(from):
 		case !s.at.before(to):

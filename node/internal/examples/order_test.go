@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 )
@@ -42,7 +42,7 @@ func TestFeedbackCountsFromItsArrival(t *testing.T) {
 		var outcomes []store.Outcome
 		for n := range 100 {
 			outcomes = append(outcomes, store.Outcome{ID: fmt.Sprint(n),
-				Rows: []data.Row{{float64(n), float64(year1996 + 60*n), 1}}})
+				Rows: []schemas.Row{{float64(n), float64(year1996 + 60*n), 1}}})
 		}
 		_, err := d.table.AddOutcomes(outcomes, false, time.Now())
 		check(t, err)

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/memory"
-	"choir.example/model/data"
 )
 
 // owners reads rows so that all rows of an owner are in one window, in their order. Histories and
@@ -89,7 +89,7 @@ func (o *owners) fill() error {
 		to = o.from + min(uint64(span), to-o.from)
 	}
 	for block := range o.counts {
-		if err := o.read(block, func(row data.Row, mine bool) {
+		if err := o.read(block, func(row schemas.Row, mine bool) {
 			number++
 			owner := ownerID(row[o.place], number)
 			h := mix(owner ^ o.seed)
@@ -165,7 +165,7 @@ func (o *owners) narrow(h, to uint64) uint64 {
 
 // gathered gathers the window's histories, and returns the rows that were asked for. The window is
 // spent afterwards.
-func (o *owners) gathered() []data.Row {
+func (o *owners) gathered() []schemas.Row {
 	all := o.w.rows
 	o.schema.Gather(all)
 	kept := all[:0]

@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/store"
 )
@@ -64,7 +64,7 @@ func (p *Pool) Bytes() (bytes int64) {
 }
 
 // Round returns a reader of the table's present rows, in terms of a job's schema.
-func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
+func (p *Pool) Round(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	r, err := p.reader(table, schema, p.forRows()/4*3)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (p *Pool) Round(table *store.Store, schema *data.Schema) (*Reader, error) {
 
 // Aside is Round for the node's own comparisons. The reader has a smaller share of the budget, and
 // the pool keeps nothing of it.
-func (p *Pool) Aside(table *store.Store, schema *data.Schema) (*Reader, error) {
+func (p *Pool) Aside(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	return p.reader(table, schema, p.forRows()/4)
 }
 
@@ -116,7 +116,7 @@ func (r *Reader) reserve(stay, passing int64) {
 }
 
 // keptFor returns what is kept for the reader's rows with these statistics.
-func (r *Reader) keptFor(stats *data.Statistics) *kept {
+func (r *Reader) keptFor(stats *schemas.Statistics) *kept {
 	key := string(r.digest[:]) + string(stats.Encode()) +
 		fmt.Sprint(r.limits, r.least, r.train, r.judge, r.arrived, r.also.digest, r.unread, r.coarse)
 	k, revision := r.kept, r.snapshot.Revision()

@@ -2,9 +2,9 @@ package examples
 
 import (
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/protect"
-	"choir.example/model/data"
 )
 
 // Private has the rows of a private job. Their number and size decide only how they are read, and
@@ -54,7 +54,7 @@ func (p *Private) users(share float64) *owners {
 }
 
 // eachUsers calls do for each window of a pass.
-func eachUsers(o *owners, do func([]data.Row)) error {
+func eachUsers(o *owners, do func([]schemas.Row)) error {
 	for o.begin(0); !o.done; {
 		if err := o.fill(); err != nil {
 			return err
@@ -70,7 +70,7 @@ func (p *Private) Enter(chance protect.RandSource) (protect.Entry, error) {
 	if p.privacy.User != "" {
 		err = eachUsers(p.users(1), sums.Add)
 	} else {
-		err = p.inOrder(p.fit(p.passing()), func(rows []data.Row) error { sums.Add(rows); return nil })
+		err = p.inOrder(p.fit(p.passing()), func(rows []schemas.Row) error { sums.Add(rows); return nil })
 	}
 	if err != nil {
 		return protect.Entry{}, err
@@ -83,24 +83,24 @@ func (p *Private) Count(round uint64, chance protect.RandSource) (_ protect.Entr
 	units := p.n
 	if user := p.privacy.User; user != "" {
 		units = 0
-		err = eachUsers(p.users(1), func(rows []data.Row) { units += len(p.schema.Users(rows, user)) })
+		err = eachUsers(p.users(1), func(rows []schemas.Row) { units += len(p.schema.Users(rows, user)) })
 	}
 	return protect.Count(p.privacy, units, round, chance), err
 }
 
 // Train makes the work that of DP-SGD on these rows.
 func (p *Private) Train(
-	e protect.Entry, a *fedavg.Algorithm, stats *data.Statistics, work *fedavg.Work,
+	e protect.Entry, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
 	chance protect.RandSource,
 ) error {
 	user := p.privacy.User
 	if p.n <= p.most {
-		var all []data.Row
+		var all []schemas.Row
 		var err error
 		if user != "" {
-			err = eachUsers(p.users(1), func(rows []data.Row) { all = rows }) // in one window
+			err = eachUsers(p.users(1), func(rows []schemas.Row) { all = rows }) // in one window
 		} else {
-			err = p.inOrder(p.n, func(rows []data.Row) error { all = rows; return nil })
+			err = p.inOrder(p.n, func(rows []schemas.Row) error { all = rows; return nil })
 		}
 		work.X, work.Y = stats.Matrix(all)
 		e.Train(work, a, p.schema.Users(all, user), chance)
@@ -120,7 +120,7 @@ type adder = func(x, y []float32, units [][]int32)
 
 // drawRows samples block by block. Each row has a draw of its own, so these are the rows that one
 // sample of all would have.
-func (p *Private) drawRows(stats *data.Statistics, sample func(int) []int32) func(adder) error {
+func (p *Private) drawRows(stats *schemas.Statistics, sample func(int) []int32) func(adder) error {
 	width := stats.Schema().Features()
 	w := newWindow(family.ChunkRows(max(width, 2*p.values)), p.values)
 	x, y := make([]float32, cap(w.rows)*width), make([]float32, cap(w.rows))
@@ -137,7 +137,7 @@ func (p *Private) drawRows(stats *data.Statistics, sample func(int) []int32) fun
 			if len(drawn) == 0 {
 				continue
 			}
-			if err := p.read(block, func(row data.Row, _ bool) {
+			if err := p.read(block, func(row schemas.Row, _ bool) {
 				if at++; len(drawn) > 0 && drawn[0] == at {
 					drawn = drawn[1:]
 					if w.add(p.withVectors(row)) && p.unencoded == nil {
@@ -155,13 +155,13 @@ func (p *Private) drawRows(stats *data.Statistics, sample func(int) []int32) fun
 
 // drawUsers reads the users of a step, with all their rows.
 func (p *Private) drawUsers(
-	stats *data.Statistics, sample func() func(uint64) bool,
+	stats *schemas.Statistics, sample func() func(uint64) bool,
 ) func(adder) error {
 	o, width := p.users(p.privacy.SampleRate), stats.Schema().Features()
 	x, y := make([]float32, p.most*width), make([]float32, p.most)
 	return func(add adder) error {
 		o.pick = sample()
-		return eachUsers(o, func(rows []data.Row) {
+		return eachUsers(o, func(rows []schemas.Row) {
 			n := len(rows)
 			stats.RowFeatures(rows, x[:n*width])
 			stats.RowLabels(rows, y[:n])

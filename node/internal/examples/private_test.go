@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -117,7 +117,7 @@ func TestLargeUserIsCutSilently(t *testing.T) {
 	rows, err := r.Private(p, nil)
 	check(t, err)
 	got, want := map[float64]int{}, map[float64]int{}
-	check(t, eachUsers(rows.users(1), func(rows []data.Row) {
+	check(t, eachUsers(rows.users(1), func(rows []schemas.Row) {
 		for _, user := range table.Schema().Users(rows, "user") {
 			got[rows[user[0]][0]] = len(user)
 		}

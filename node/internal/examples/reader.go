@@ -11,6 +11,7 @@ import (
 	"math"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/eval/review"
 	"choir.example/model"
@@ -29,7 +30,7 @@ type Reader struct {
 	pool     *Pool
 	table    *store.Store
 	snapshot *store.Snapshot
-	schema   *data.Schema
+	schema   *schemas.Schema
 	conversion
 	also    conversion // see Common
 	values  int        // of a row
@@ -56,9 +57,9 @@ type Reader struct {
 
 // conversion puts a table's rows in terms of a schema.
 type conversion struct {
-	digest    [32]byte    // of that schema
-	terms     *data.Terms // nil if the table has it
-	converted data.Row
+	digest    [32]byte       // of that schema
+	terms     *schemas.Terms // nil if the table has it
+	converted schemas.Row
 }
 
 // isLossy reports whether the schema may leave out rows.
@@ -68,11 +69,11 @@ func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 type set struct {
 	x, y []float32
 	has  [][]int32 // see task.LeaveOut
-	rows []data.Row
+	rows []schemas.Row
 }
 
 // reader takes a snapshot of a table.
-func (p *Pool) reader(table *store.Store, schema *data.Schema, room int64) (*Reader, error) {
+func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*Reader, error) {
 	sn := table.Snapshot()
 	r := &Reader{pool: p, table: table, snapshot: sn, room: room, order: &order{}}
 	r, err := r.As(schema)
@@ -86,7 +87,7 @@ func (p *Pool) reader(table *store.Store, schema *data.Schema, room int64) (*Rea
 
 // As returns a reader of the same snapshot for another schema, with the same windows. Closing one
 // closes both.
-func (r *Reader) As(schema *data.Schema) (*Reader, error) {
+func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
 		gathers: schema.Gathers(), room: r.room, kept: &kept{},
 		least: maps.Clone(r.least), train: r.train, judge: r.judge, unread: r.unread,
@@ -101,7 +102,7 @@ func (r *Reader) As(schema *data.Schema) (*Reader, error) {
 		return nil, &ReadError{fmt.Errorf("the table has rows of another schema than %s: %s",
 			schema.Name, store.Misfit(own, schema))}
 	default:
-		other.terms, other.converted = data.NewTerms(own, schema), make(data.Row, other.values)
+		other.terms, other.converted = schemas.NewTerms(own, schema), make(schemas.Row, other.values)
 	}
 	return other, nil
 }
@@ -179,18 +180,18 @@ func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) 
 	all, at := int64(s.n), int64(0)
 	most = min(most, all)
 	windowed := cmp.Or(r.train, r.judge) != review.Window{}
-	if all <= UsualRows && !windowed || r.schema.LabelColumn().Kind == data.ID {
+	if all <= UsualRows && !windowed || r.schema.LabelColumn().Kind == schemas.ID {
 		all = most
 	}
 	sums, s.asTexts = make([]int64, r.schema.StatLen()), true
-	err = s.inOrder(r.fit(min(r.room/8, inOrderBytes)), func(rows []data.Row) error {
+	err = s.inOrder(r.fit(min(r.room/8, inOrderBytes)), func(rows []schemas.Row) error {
 		taken := rows[:0]
 		for _, row := range rows {
 			if at++; summed < most && at*most/all > summed {
 				taken, summed = append(taken, row), summed+1
 			}
 		}
-		for i, v := range data.Collect(r.schema, taken) {
+		for i, v := range schemas.Collect(r.schema, taken) {
 			sums[i] += v
 		}
 		return nil
@@ -200,7 +201,7 @@ func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) 
 
 // Train gives a work the training examples and their cache. A tally reads examples in their order,
 // and keeps something about each.
-func (r *Reader) Train(stats *data.Statistics, work *fedavg.Work, tally bool) error {
+func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
 	k := r.keptFor(stats)
 	s, err := r.used(store.Train)
 	if err != nil {
@@ -257,7 +258,7 @@ func (r *Reader) passing() int64 {
 
 // Evaluate measures a predictor with so many outputs on the validation rows.
 func (r *Reader) Evaluate(
-	stats *data.Statistics, judge task.Task, p task.Predictor, outputs int,
+	stats *schemas.Statistics, judge task.Task, p task.Predictor, outputs int,
 ) (sum model.Evaluation, err error) {
 	k := r.keptFor(stats)
 	if k.sets[store.Validation] == nil {
@@ -272,7 +273,7 @@ func (r *Reader) Evaluate(
 		}
 		if bytes > room {
 			r.reserve(0, r.passing())
-			err := s.each(true, func(rows []data.Row, has [][]int32) error {
+			err := s.each(true, func(rows []schemas.Row, has [][]int32) error {
 				sum.Add(task.EvaluateByBatch(judge, p, outputs, stats, rows, has...))
 				return nil
 			})
@@ -289,24 +290,24 @@ func (r *Reader) Evaluate(
 
 // Validation calls do with the validation rows, a window at a time, and with the items that each
 // row's owner had already.
-func (r *Reader) Validation(do func(rows []data.Row, has [][]int32)) error {
+func (r *Reader) Validation(do func(rows []schemas.Row, has [][]int32)) error {
 	s, err := r.used(store.Validation)
 	if err != nil {
 		return err
 	}
-	return s.each(true, func(rows []data.Row, has [][]int32) error {
+	return s.each(true, func(rows []schemas.Row, has [][]int32) error {
 		do(rows, has)
 		return nil
 	})
 }
 
 // Each calls do with the rows of a part that a round uses, a window at a time.
-func (r *Reader) Each(part store.Part, do func(rows []data.Row) error) error {
+func (r *Reader) Each(part store.Part, do func(rows []schemas.Row) error) error {
 	s, err := r.used(part)
 	if err != nil {
 		return err
 	}
-	return s.each(false, func(rows []data.Row, _ [][]int32) error { return do(rows) })
+	return s.each(false, func(rows []schemas.Row, _ [][]int32) error { return do(rows) })
 }
 
 // Digest writes the training and validation rows to a hash.
@@ -319,7 +320,7 @@ func (r *Reader) Digest(h hash.Hash) error {
 		fmt.Fprintf(h, " %d", s.n)
 		s.asTexts = true
 		var b []byte
-		if err := s.inOrder(r.fit(mib/8), func(rows []data.Row) error {
+		if err := s.inOrder(r.fit(mib/8), func(rows []schemas.Row) error {
 			for _, row := range rows {
 				for _, v := range row {
 					b = binary.LittleEndian.AppendUint64(b, math.Float64bits(v))
@@ -336,10 +337,10 @@ func (r *Reader) Digest(h hash.Hash) error {
 }
 
 // matrix returns the features of the rows. held is as in each.
-func (s *rows) matrix(stats *data.Statistics, held bool) (*set, error) {
+func (s *rows) matrix(stats *schemas.Statistics, held bool) (*set, error) {
 	width, at := stats.Schema().Features(), 0
 	m := &set{x: make([]float32, s.n*width), y: make([]float32, s.n)}
-	err := s.each(held, func(rows []data.Row, has [][]int32) error {
+	err := s.each(held, func(rows []schemas.Row, has [][]int32) error {
 		if at += len(rows); at <= s.n {
 			stats.RowFeatures(rows, m.x[(at-len(rows))*width:at*width])
 			stats.RowLabels(rows, m.y[at-len(rows):at])
@@ -359,7 +360,7 @@ func (s *rows) matrix(stats *data.Statistics, held bool) (*set, error) {
 // copied returns copies of the rows.
 func (s *rows) copied() (*set, error) {
 	w := newWindow(s.n, s.values)
-	err := s.each(false, func(rows []data.Row, _ [][]int32) error {
+	err := s.each(false, func(rows []schemas.Row, _ [][]int32) error {
 		for _, row := range rows {
 			w.add(row)
 		}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
@@ -62,7 +63,7 @@ type lesson struct {
 	jobspec.Job
 	t      testing.TB
 	table  *store.Store
-	stats  *data.Statistics
+	stats  *schemas.Statistics
 	params []float32
 }
 
@@ -74,7 +75,7 @@ func lessonOf(t testing.TB, table *store.Store, settings fedavg.Settings) *lesso
 		Algorithm: algorithm, WeightCap: fedavg.MaxWeight}, nil)
 	check(t, err)
 	l := &lesson{Job: job, t: t, table: table}
-	l.stats, err = data.NewStatistics(job.Schema, data.Collect(job.Schema, l.rows(store.Train)))
+	l.stats, err = schemas.NewStatistics(job.Schema, schemas.Collect(job.Schema, l.rows(store.Train)))
 	check(t, err)
 	l.params = job.Initial(l.stats, 1)
 	return l
@@ -87,7 +88,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
-func (l *lesson) rows(part store.Part) []data.Row {
+func (l *lesson) rows(part store.Part) []schemas.Row {
 	rows, err := l.table.Rows(part)
 	check(l.t, err)
 	return rows
@@ -134,7 +135,7 @@ func (l *lesson) evaluate(p *Pool) model.Evaluation {
 	m := &model.Model{Network: l.Network, Params: l.params, Schema: l.Schema, Statistics: l.stats}
 	if p == nil {
 		all := slices.Concat(l.rows(store.Train), l.rows(store.Validation))
-		e, err := task.EvaluateRows(m, l.rows(store.Validation), data.NewHoldings(l.Schema, all))
+		e, err := task.EvaluateRows(m, l.rows(store.Validation), schemas.NewHoldings(l.Schema, all))
 		check(l.t, err)
 		return e
 	}
@@ -146,7 +147,7 @@ func (l *lesson) evaluate(p *Pool) model.Evaluation {
 }
 
 func network(strategy string) fedavg.Settings {
-	return fedavg.Settings{Inputs: data.InputsPiecewise,
+	return fedavg.Settings{Inputs: schemas.InputsPiecewise,
 		Strategy:     fedavg.StrategySettings{Name: strategy},
 		Architecture: model.Architecture{Name: model.WideDeepName, Hidden: []int{8}},
 		Local:        fedavg.LocalSettings{Epochs: 2, Batch: 32, LearningRate: .05}}
@@ -184,7 +185,7 @@ func TestStreamedSumsAreExact(t *testing.T) {
 		sums, n, err := l.reader(poolOf(50_000)).Statistics(most)
 		check(t, err)
 		if n != min(most, 3000) ||
-			!slices.Equal(sums, data.Collect(l.Schema, l.rows(store.Train)[:n])) {
+			!slices.Equal(sums, schemas.Collect(l.Schema, l.rows(store.Train)[:n])) {
 			t.Errorf("other statistics of %d rows, at most %d", n, most)
 		}
 	}
@@ -322,7 +323,7 @@ func TestHistoriesAreGatheredByOwner(t *testing.T) {
 			t.Errorf("in %d bytes: another update, of %d rows", room, u.Weight)
 		}
 	}
-	err := l.reader(poolOf(10_000)).Validation(func([]data.Row, [][]int32) {})
+	err := l.reader(poolOf(10_000)).Validation(func([]schemas.Row, [][]int32) {})
 	if short := (*ShortError)(nil); !errors.As(err, &short) {
 		t.Errorf("a history that does not fit gives %v", err)
 	}

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -131,7 +131,7 @@ func (r *Reader) count(f filter) (*rows, error) {
 		}
 		if n > 0 && !whole {
 			n = 0
-			if err := s.read(block, func(_ data.Row, mine bool) {
+			if err := s.read(block, func(_ schemas.Row, mine bool) {
 				if mine {
 					n++
 				}
@@ -157,7 +157,7 @@ func (r *Reader) countIn(block int, part store.Part) int {
 
 // read calls each for the rows of a block that it needs: its own, and those from which histories
 // are gathered. A row is valid during the call.
-func (s *rows) read(block int, each func(row data.Row, mine bool)) error {
+func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	if s.part == "" && !s.snapshot.TrainsPrivately(block) {
 		return nil
 	}
@@ -214,7 +214,7 @@ type ReadError struct{ error }
 func (e *ReadError) Unwrap() error { return e.error }
 
 // inOrder calls do with the rows in their order, without histories, at most so many at a time.
-func (s *rows) inOrder(most int, do func([]data.Row) error) error {
+func (s *rows) inOrder(most int, do func([]schemas.Row) error) error {
 	w, failed := newWindow(min(most, s.n), s.values), error(nil)
 	flush := func() {
 		if failed == nil && len(w.rows) > 0 {
@@ -227,7 +227,7 @@ func (s *rows) inOrder(most int, do func([]data.Row) error) error {
 		if n == 0 {
 			continue
 		}
-		if err := s.read(block, func(row data.Row, mine bool) {
+		if err := s.read(block, func(row schemas.Row, mine bool) {
 			if mine && s.tag != nil {
 				s.tags = append(s.tags, s.tag(s.at))
 			}
@@ -244,10 +244,10 @@ func (s *rows) inOrder(most int, do func([]data.Row) error) error {
 
 // each calls do with all rows and their histories, a window at a time. If held is set, do also gets
 // the items that each row's owner had already.
-func (s *rows) each(held bool, do func(rows []data.Row, has [][]int32) error) error {
+func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error) error {
 	if !s.gathers {
 		return s.inOrder(s.fit(min(s.room/8, inOrderBytes)),
-			func(rows []data.Row) error { return do(rows, nil) })
+			func(rows []schemas.Row) error { return do(rows, nil) })
 	}
 	o, err := s.histories()
 	if err != nil {
@@ -257,9 +257,9 @@ func (s *rows) each(held bool, do func(rows []data.Row, has [][]int32) error) er
 		if err := o.fill(); err != nil {
 			return err
 		}
-		var owned *data.Holdings
+		var owned *schemas.Holdings
 		if held {
-			owned = data.NewHoldings(s.schema, o.w.rows)
+			owned = schemas.NewHoldings(s.schema, o.w.rows)
 		}
 		rows := o.gathered()
 		if err := do(rows, owned.Before(rows)); err != nil {
@@ -281,18 +281,18 @@ func (r *Reader) fit(bytes int64) int { return int(min(max(bytes/r.rowBytes(), 1
 // window holds copies of rows, up to a fixed number.
 type window struct {
 	values []float64
-	rows   []data.Row
+	rows   []schemas.Row
 }
 
 func newWindow(rows, values int) *window {
-	return &window{make([]float64, 0, rows*values), make([]data.Row, 0, rows)}
+	return &window{make([]float64, 0, rows*values), make([]schemas.Row, 0, rows)}
 }
 
 func (w *window) reset()     { w.values, w.rows = w.values[:0], w.rows[:0] }
 func (w *window) full() bool { return len(w.rows) == cap(w.rows) }
 
 // add copies a row, and reports whether the window is full now.
-func (w *window) add(row data.Row) bool {
+func (w *window) add(row schemas.Row) bool {
 	at := len(w.values)
 	w.values = append(w.values, row...)
 	w.rows = append(w.rows, slices.Clip(w.values[at:]))

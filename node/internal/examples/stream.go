@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // stream is the model.Source of rows that stay in the store. A random pass takes blocks from all
@@ -14,20 +14,20 @@ import (
 // So a table that is sorted by time or label trains like a shuffled one.
 type stream struct {
 	*rows
-	stats  *data.Statistics
+	stats  *schemas.Statistics
 	width  int
 	owners *owners // nil unless the schema has histories
 	w      *window // otherwise
 
-	rng    *rand.Rand // nil in the rows' own order
-	blocks []int32    // that this pass has not read
-	left   []data.Row // of the window
+	rng    *rand.Rand    // nil in the rows' own order
+	blocks []int32       // that this pass has not read
+	left   []schemas.Row // of the window
 }
 
 // shuffleBytes is the largest window of a random pass. It holds some hundred blocks.
 const shuffleBytes = 16 * mib
 
-func (s *rows) stream(stats *data.Statistics) (_ *stream, err error) {
+func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
 	st := &stream{rows: s, stats: stats, width: stats.Schema().Features()}
 	if s.gathers {
 		st.owners, err = s.histories()
@@ -129,7 +129,7 @@ func (s *stream) fill() error {
 func (s *stream) fillBlocks() error {
 	s.w.reset()
 	for len(s.blocks) > 0 && len(s.w.rows)+int(s.counts[s.blocks[0]]) <= cap(s.w.rows) {
-		err := s.read(int(s.blocks[0]), func(row data.Row, _ bool) { s.w.add(s.withVectors(row)) })
+		err := s.read(int(s.blocks[0]), func(row schemas.Row, _ bool) { s.w.add(s.withVectors(row)) })
 		if err != nil {
 			return err
 		}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectorcache"
-	"choir.example/model/data"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/store"
 )
@@ -19,7 +19,7 @@ type encoded struct {
 	block    vectorcache.Block // of the rows that read passes on; nil until one is needed
 }
 
-func encodedIn(schema *data.Schema) (all []encoded) {
+func encodedIn(schema *schemas.Schema) (all []encoded) {
 	for _, e := range vectorcache.Encodings(schema) {
 		from, to := schema.Place(e.Column)
 		all = append(all, encoded{Encoding: e, from: from, to: to})
@@ -29,14 +29,14 @@ func encodedIn(schema *data.Schema) (all []encoded) {
 
 // withVectors replaces the texts by their vectors in the row that read has just passed on. Only
 // rows that become examples pay for that. If it fails, read returns the error.
-func (s *rows) withVectors(row data.Row) data.Row {
+func (s *rows) withVectors(row schemas.Row) schemas.Row {
 	for i := 0; i < len(s.encoded) && s.unencoded == nil && !s.asTexts; i++ {
 		s.unencoded = s.putVector(&s.encoded[i], row)
 	}
 	return row
 }
 
-func (s *rows) putVector(e *encoded, row data.Row) (err error) {
+func (s *rows) putVector(e *encoded, row schemas.Row) (err error) {
 	text := textvalue.TextOf(row[e.from:e.to])
 	if text == "" {
 		return nil
@@ -77,7 +77,7 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 
 // IsFarBehind reports whether more than a small backlog of the table's texts lacks the vectors that
 // a schema needs.
-func (r *Reader) IsFarBehind(schema *data.Schema) bool {
+func (r *Reader) IsFarBehind(schema *schemas.Schema) bool {
 	return len(encodedIn(schema)) > 0 && embedding.Left(r.table, schema) > embedding.Small
 }
 
@@ -99,7 +99,7 @@ func (r *Reader) Owners(most int) (int, error) {
 			if s.counts[block] == 0 {
 				continue
 			}
-			if err := s.read(block, func(_ data.Row, mine bool) {
+			if err := s.read(block, func(_ schemas.Row, mine bool) {
 				number++
 				if mine {
 					seen[ownerID(s.batch.Row(s.index)[place], number)] = true

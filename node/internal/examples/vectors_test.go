@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/texttest"
@@ -28,7 +28,7 @@ func TestReadersGiveVectors(t *testing.T) {
 	storetest.Import(t, table, store.Train, texttest.CSV(0, n-1)+"7,,1\n")
 	rows, err := table.RowsAs(e.Schema, store.Train)
 	check(err)
-	stats, err := data.NewStatistics(e.Schema, data.Collect(e.Schema, rows))
+	stats, err := schemas.NewStatistics(e.Schema, schemas.Collect(e.Schema, rows))
 	check(err)
 	_, err = e.Set.Put(e.Schema, rows)
 	check(err)
@@ -72,7 +72,7 @@ func TestReadersGiveVectors(t *testing.T) {
 			t.Errorf("with %d bytes the features of a private job differ", room)
 		}
 		private.privacy.User = "who"
-		check(eachUsers(private.users(1), func(rows []data.Row) {
+		check(eachUsers(private.users(1), func(rows []schemas.Row) {
 			if x, _ := stats.Matrix(rows); slices.ContainsFunc(x, func(v float32) bool { return v != v }) {
 				t.Errorf("with %d bytes a user's rows lack vectors", room)
 			}

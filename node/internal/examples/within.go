@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -185,7 +185,7 @@ func (s *rows) byBand() (bands [review.Bands]int64, _ error) {
 		if band := bandOf(starts, span.oldest); err == nil && band == bandOf(starts, span.newest) {
 			bands[band] += int64(n)
 		} else if err == nil {
-			err = s.read(block, func(_ data.Row, mine bool) {
+			err = s.read(block, func(_ schemas.Row, mine bool) {
 				if mine {
 					bands[bandOf(starts, s.at)]++
 				}
@@ -200,7 +200,7 @@ func (s *rows) byBand() (bands [review.Bands]int64, _ error) {
 
 // Chunk has some validation rows. It is valid during the call that gets it.
 type Chunk struct {
-	Rows []data.Row
+	Rows []schemas.Row
 	Has  [][]int32 // the items that each row's owner had already; nil if the label is no item
 }
 
@@ -229,7 +229,7 @@ func (r *Reader) ByAge(do func(band int, judged bool, c Chunk) error) error {
 	}
 	r.reserve(0, r.passing())
 	var c Chunk
-	return s.each(true, func(rows []data.Row, has [][]int32) error {
+	return s.each(true, func(rows []schemas.Row, has [][]int32) error {
 		for class := range 2 * review.Bands {
 			c = Chunk{c.Rows[:0], c.Has[:0]}
 			for i, tag := range s.tags {
@@ -254,7 +254,7 @@ func (r *Reader) ByAge(do func(band int, judged bool, c Chunk) error) error {
 
 // Judged calls do with the training and validation rows of the judging window, some at a time and
 // without histories or vectors. They are valid during the call.
-func (r *Reader) Judged(do func(rows []data.Row) error) error {
+func (r *Reader) Judged(do func(rows []schemas.Row) error) error {
 	s, err := r.rowsOf(both, r.judge, allRows)
 	if err != nil {
 		return err

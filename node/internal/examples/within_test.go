@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
@@ -99,7 +100,7 @@ func (d *diary) reader(train, judge review.Window) *Reader {
 func (d *diary) read(r *Reader, part store.Part) (all []int) {
 	s, err := r.used(part)
 	check(d.t, err)
-	check(d.t, s.inOrder(100, func(rows []data.Row) error {
+	check(d.t, s.inOrder(100, func(rows []schemas.Row) error {
 		for _, row := range rows {
 			all = append(all, int(row[0]))
 		}
@@ -159,7 +160,7 @@ func TestWindowsFollowArrivals(t *testing.T) {
 		d := newDiary(t, keyColumn)
 		answer := func(from, to int) {
 			for n := from; n < to; n++ {
-				check(t, d.table.AddExample(fmt.Sprint(n), data.Row{float64(n), float64(n), 0}, time.Now()))
+				check(t, d.table.AddExample(fmt.Sprint(n), schemas.Row{float64(n), float64(n), 0}, time.Now()))
 			}
 			time.Sleep(time.Hour)
 		}
@@ -198,7 +199,7 @@ func TestImplausibleTimes(t *testing.T) {
 		d := newDiary(t, timeColumn)
 		d.add(0, numbers(0, 5))
 		for n, at := range []float64{4e9, 0, 17} {
-			check(t, d.table.AddExample(fmt.Sprint(n), data.Row{float64(5 + n), at, 0}, time.Now()))
+			check(t, d.table.AddExample(fmt.Sprint(n), schemas.Row{float64(5 + n), at, 0}, time.Now()))
 			time.Sleep(time.Hour)
 		}
 		d.want(newest(50), numbers(4, 8))
@@ -260,7 +261,7 @@ func TestKeptExamplesFollowTheWindows(t *testing.T) {
 		d.add(0, numbers(0, 1000))
 		rows, err := d.table.Rows(store.Train)
 		check(t, err)
-		stats, err := data.NewStatistics(d.table.Schema(), data.Collect(d.table.Schema(), rows))
+		stats, err := schemas.NewStatistics(d.table.Schema(), schemas.Collect(d.table.Schema(), rows))
 		check(t, err)
 		for _, percent := range []uint32{100, 50, 10, 100} {
 			var work fedavg.Work
@@ -297,7 +298,7 @@ func TestRowsByAge(t *testing.T) {
 			}
 			return nil
 		}))
-		check(t, r.Judged(func(rows []data.Row) error { both += len(rows); return nil }))
+		check(t, r.Judged(func(rows []schemas.Row) error { both += len(rows); return nil }))
 		if seen != 4096/5 || both != 496 {
 			t.Errorf("%d validation rows, and %d rows in the judging window", seen, both)
 		}
@@ -327,7 +328,7 @@ func TestHistoriesReachBeyondTheWindow(t *testing.T) {
 		for _, row := range all {
 			want[fmt.Sprint(row, row[1] >= year1996+1800)] = true
 		}
-		check(t, r.Validation(func(rows []data.Row, _ [][]int32) {
+		check(t, r.Validation(func(rows []schemas.Row, _ [][]int32) {
 			for _, row := range rows {
 				if !want[fmt.Sprint(row, true)] {
 					t.Errorf("row %v is judged", row)

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/drift"
 	"choir.example/node/internal/examples"
 	"choir.example/node/store"
@@ -65,18 +65,18 @@ func (r reference) holds(m *model.Model, hasTable bool) bool {
 
 // projection takes the watched columns out of a table's rows.
 type projection struct {
-	schema    *data.Schema
-	terms     *data.Terms
+	schema    *schemas.Schema
+	terms     *schemas.Terms
 	watched   []int
 	from, to  []int // places in the table and in the release; -1 if the table lacks the column
-	converted data.Row
+	converted schemas.Row
 	values    []float64
 }
 
-func newProjection(table, release *data.Schema) *projection {
-	p := &projection{schema: release, terms: data.NewTerms(table, release),
+func newProjection(table, release *schemas.Schema) *projection {
+	p := &projection{schema: release, terms: schemas.NewTerms(table, release),
 		watched: drift.Watched(release), to: placesOf(release),
-		converted: make(data.Row, release.Values())}
+		converted: make(schemas.Row, release.Values())}
 	for _, i := range p.watched {
 		from, end := table.Place(release.Columns[i].Name)
 		if from == end {
@@ -88,7 +88,7 @@ func newProjection(table, release *data.Schema) *projection {
 	return p
 }
 
-func placesOf(s *data.Schema) (places []int) {
+func placesOf(s *schemas.Schema) (places []int) {
 	for _, i := range drift.Watched(s) {
 		at, _ := s.Place(s.Columns[i].Name)
 		places = append(places, at)
@@ -98,7 +98,7 @@ func placesOf(s *data.Schema) (places []int) {
 
 // of returns the values of a row, which are valid until the next call. It counts in odd those that
 // the release does not know. odd may be nil.
-func (p *projection) of(row data.Row, odd []float64) []float64 {
+func (p *projection) of(row schemas.Row, odd []float64) []float64 {
 	p.terms.Into(p.converted, row) // a row that the release would leave out counts all the more
 	for k, i := range p.watched {
 		c, x, stored := &p.schema.Columns[i], p.converted[p.to[k]], math.NaN()
@@ -106,7 +106,7 @@ func (p *projection) of(row data.Row, odd []float64) []float64 {
 			stored = row[p.from[k]]
 		}
 		replaced := math.IsNaN(x) && !math.IsNaN(stored)
-		if c.Kind == data.Numeric {
+		if c.Kind == schemas.Numeric {
 			x, replaced = min(max(stored, c.Min), c.Max), stored < c.Min || stored > c.Max
 		}
 		if replaced && odd != nil {
@@ -137,7 +137,7 @@ func (w *Watch) referenceOf(
 	}
 	b := drift.NewBuilder(m.Statistics, stored.Len())
 	p := newProjection(rows.Snapshot().Schema(), m.Schema)
-	if err := stored.Each(w.pause(ctx), func(row data.Row) {
+	if err := stored.Each(w.pause(ctx), func(row schemas.Row) {
 		if b.Wants() {
 			b.Add(p.of(row, nil))
 		}
@@ -180,7 +180,7 @@ func (w *Watch) compareRows(
 	}
 	p, stride := newProjection(rows.Snapshot().Schema(), m.Schema), stored.Len()/mostSampled+1
 	s, seen, n := drift.Sample{Odd: make([]float64, len(p.watched))}, 0, 0
-	if err := stored.Each(w.pause(ctx), func(row data.Row) {
+	if err := stored.Each(w.pause(ctx), func(row schemas.Row) {
 		if seen%stride == 0 {
 			s.Values, n = append(s.Values, p.of(row, s.Odd)...), n+1
 		}

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
 )
@@ -91,7 +91,7 @@ func (g *gauge) measure(
 		}
 	}
 	m := g.release
-	err = from.Arrivals(after, d.Add(day), mostRows, func(rows []data.Row, has [][]int32) error {
+	err = from.Arrivals(after, d.Add(day), mostRows, func(rows []schemas.Row, has [][]int32) error {
 		g.pause()
 		shared.Add(task.EvaluateByBatch(g.judge, g.predictor, m.Network.Outputs(), m.Statistics, rows,
 			has...))

@@ -3,9 +3,9 @@ package nodetest
 import (
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Model returns a model of the toy schema, with parameters from a seed.
@@ -15,10 +15,10 @@ func Model(t testing.TB, name string, seed uint64) *model.Model {
 }
 
 // ModelOf returns a model of a schema like the toy schema, with parameters from a seed.
-func ModelOf(t testing.TB, schema *data.Schema, name string, seed uint64) *model.Model {
+func ModelOf(t testing.TB, schema *schemas.Schema, name string, seed uint64) *model.Model {
 	t.Helper()
-	rows := []data.Row{{20, 100, 0, 1, 1}, {40, 5000, 1, 0, 0}, {60, 900, 2, 1, 1}, {33, 70, 0, 0, 0}}
-	stats, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	rows := []schemas.Row{{20, 100, 0, 1, 1}, {40, 5000, 1, 0, 0}, {60, 900, 2, 1, 1}, {33, 70, 0, 0, 0}}
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/privacy/seal"
 
 	"filippo.io/age"
 )
 
 // Schema returns the toy schema, which has columns of several kinds.
-func Schema(t testing.TB) *data.Schema {
+func Schema(t testing.TB) *schemas.Schema {
 	t.Helper()
 	return ParseSchema(t, `{"name":"toy","unit":"row","label":"y","ignore":["note"],"columns":[
 		{"name":"age","kind":"numeric","min":0,"max":120},
@@ -27,9 +27,9 @@ func Schema(t testing.TB) *data.Schema {
 		{"name":"y","kind":"boolean","required":true}]}`)
 }
 
-func ParseSchema(t testing.TB, text string) *data.Schema {
+func ParseSchema(t testing.TB, text string) *schemas.Schema {
 	t.Helper()
-	s, err := data.ParseSchema([]byte(text))
+	s, err := schemas.ParseSchema([]byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func WriteFile(t testing.TB, path string, body []byte) {
 }
 
 // GrownSchema returns the toy schema with larger ranges and a new first colour.
-func GrownSchema(t testing.TB) *data.Schema {
+func GrownSchema(t testing.TB) *schemas.Schema {
 	t.Helper()
 	s := Schema(t)
 	s.Columns[0].Max, s.Columns[1].Max = 150, 2e6

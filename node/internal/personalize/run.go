@@ -6,10 +6,10 @@ import (
 	"errors"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
@@ -168,8 +168,8 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 			yield()
 		}
 	}
-	read := func(add func([]data.Row)) func([]data.Row) error {
-		return func(rows []data.Row) error {
+	read := func(add func([]schemas.Row)) func([]schemas.Row) error {
+		return func(rows []schemas.Row) error {
 			pause()
 			add(rows)
 			return ctx.Err()

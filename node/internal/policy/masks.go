@@ -10,8 +10,8 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
-	"choir.example/model/data"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
@@ -62,7 +62,7 @@ func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 // owner has imported rows under it. The public weight counts the rows that fit the job's schema, so
 // a coordinator that could choose ranges and categories could ask how many rows lie in them. What
 // a table has gained from its rows does not count, or it would leave its jobs overnight.
-func (p Rules) AllowsSchema(table *store.Store, job *data.Schema) error {
+func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 	if own := table.Schema(); !p.pinned() || !own.Grow && !narrower(job, own) || table.Declares(job) {
 		return nil
 	}
@@ -75,9 +75,9 @@ func (p Rules) AllowsSchema(table *store.Store, job *data.Schema) error {
 }
 
 // narrower reports whether a schema lacks values of one that covers it.
-func narrower(s, own *data.Schema) bool {
-	return slices.ContainsFunc(s.Columns, func(c data.Column) bool {
-		return slices.ContainsFunc(own.Columns, func(o data.Column) bool {
+func narrower(s, own *schemas.Schema) bool {
+	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
+		return slices.ContainsFunc(own.Columns, func(o schemas.Column) bool {
 			return o.Name == c.Name &&
 				(len(c.Categories) < len(o.Categories) || c.Min > o.Min || c.Max < o.Max)
 		})

@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -157,8 +157,8 @@ func TestReleasesAreComparedOnTheRowsThatBothTake(t *testing.T) {
 	blind := nodetest.ModelOf(t, nodetest.Schema(t), "toy", 1)
 	narrow.Columns = slices.Delete(narrow.Columns, 3, 4)
 	blind.Schema = narrow
-	blind.Statistics = fedtest.Must(data.NewStatistics(narrow,
-		data.Collect(narrow, []data.Row{{20, 100, 0, 1}, {40, 50, 1, 0}})))
+	blind.Statistics = fedtest.Must(schemas.NewStatistics(narrow,
+		schemas.Collect(narrow, []schemas.Row{{20, 100, 0, 1}, {40, 50, 1, 0}})))
 	blind.Network = fedtest.Must(model.MLP(narrow.Features(), 4).Compile())
 	blind.Params = blind.Network.Initial(1)
 	synctest.Test(t, func(t *testing.T) {

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -91,12 +91,12 @@ func (f *Follower) testEncoders(m *model.Model) error {
 	if !vectors.Needed(m.Schema) {
 		return nil
 	}
-	row := make(data.Row, m.Schema.Values())
+	row := make(schemas.Row, m.Schema.Values())
 	for c := range vectors.Columns(m.Schema) {
 		from, to := m.Schema.Place(c.Name)
 		textvalue.PutText(row[from:to], "a self-test")
 	}
-	_, err := f.Trainer.Encoders.Put(m.Schema, []data.Row{row})
+	_, err := f.Trainer.Encoders.Put(m.Schema, []schemas.Row{row})
 	if err == nil || errors.Is(err, encodercache.ErrMissing) { // then another try helps
 		return err
 	}

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/sealedfile"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/training"
 	"choir.example/privacy/audit"
 )
@@ -109,7 +109,7 @@ func (f *Follower) savedFiles() (names []string) {
 
 // SavedSchemas returns the schemas of the saved releases that are to be served, in the order of
 // their models' names. It passes over files that cannot be read.
-func SavedSchemas(cfg Config) (all []*data.Schema) {
+func SavedSchemas(cfg Config) (all []*schemas.Schema) {
 	f := &Follower{Config: cfg, Deps: Deps{Log: slog.New(slog.DiscardHandler)}}
 	for _, name := range slices.Sorted(slices.Values(f.savedFiles())) {
 		if !f.serves(savedName(name)) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -73,13 +73,13 @@ func WantCount(t testing.TB, s *store.Store, part store.Part, want int) {
 
 // Rows returns the rows of all parts in their order, in a schema; nil is the store's own.
 // Tests of feedback need it, because the random id of a prediction decides its part.
-func Rows(s *store.Store, schema *data.Schema) (rows []data.Row, err error) {
+func Rows(s *store.Store, schema *schemas.Schema) (rows []schemas.Row, err error) {
 	sn := s.Snapshot()
 	defer sn.Close()
 	schema = cmp.Or(schema, sn.Schema())
-	terms := data.NewTerms(sn.Schema(), schema)
-	err = sn.Scan(func(row data.Row, _ *store.Meta) error {
-		converted := make(data.Row, schema.Values())
+	terms := schemas.NewTerms(sn.Schema(), schema)
+	err = sn.Scan(func(row schemas.Row, _ *store.Meta) error {
+		converted := make(schemas.Row, schema.Values())
 		if schema == sn.Schema() {
 			rows = append(rows, slices.Clone(row))
 		} else if terms.Into(converted, row) {

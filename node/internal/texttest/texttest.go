@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
@@ -21,10 +21,10 @@ import (
 const Hashes = `"length":8,"buckets":100,"words":1`
 
 // Model returns an untrained model of a schema. It has the name toy.
-func Model(t testing.TB, schema *data.Schema) *model.Model {
+func Model(t testing.TB, schema *schemas.Schema) *model.Model {
 	t.Helper()
-	rows := []data.Row{make(data.Row, schema.Values())}
-	stats, err := data.NewStatistics(schema, data.Collect(schema, rows))
+	rows := []schemas.Row{make(schemas.Row, schema.Values())}
+	stats, err := schemas.NewStatistics(schema, schemas.Collect(schema, rows))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func Model(t testing.TB, schema *data.Schema) *model.Model {
 }
 
 // Schema has an owner, a text with some settings, and a label.
-func Schema(t testing.TB, settings string) *data.Schema {
+func Schema(t testing.TB, settings string) *schemas.Schema {
 	t.Helper()
 	return nodetest.ParseSchema(t, `{"name":"texts","unit":"row","label":"y","columns":[
 		{"name":"who","kind":"id","owner":true,"min":1,"max":1e6},
@@ -67,11 +67,11 @@ func CSV(from, to int) string {
 
 // Encoders has the tiny encoder, and counts its work.
 type Encoders struct {
-	Schema *data.Schema // of a job with that encoder
-	Set    vectors.Set  // does not count
-	Texts  atomic.Int64 // encoded so far
-	Gone   atomic.Bool  // whether the node has let the encoder go
-	Each   func()       // is called after each text; may be nil
+	Schema *schemas.Schema // of a job with that encoder
+	Set    vectors.Set     // does not count
+	Texts  atomic.Int64    // encoded so far
+	Gone   atomic.Bool     // whether the node has let the encoder go
+	Each   func()          // is called after each text; may be nil
 }
 
 // NewEncoders returns encoders that have done nothing yet.
@@ -83,7 +83,7 @@ func NewEncoders(t testing.TB) *Encoders {
 }
 
 // Add adds the encoder of a seed, and returns the schema of a job with it.
-func (e *Encoders) Add(t testing.TB, seed uint64) *data.Schema {
+func (e *Encoders) Add(t testing.TB, seed uint64) *schemas.Schema {
 	t.Helper()
 	encoder, file := encodertest.New(t, seed)
 	digest := vectors.Digest(file)

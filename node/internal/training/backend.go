@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	outside "choir.example/internal/job/trainer"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/refusal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,7 +22,7 @@ import (
 // backend is what runs a job's models on a node: choir's own code, or the node's trainer.
 type backend interface {
 	// check refuses a job that it has no program or no examples for. schema may be nil.
-	check(w *Trainer, job *Spec, schema *data.Schema) error
+	check(w *Trainer, job *Spec, schema *schemas.Schema) error
 	// bound limits the time of a task.
 	bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
 	// stage is what the node reports while it computes.
@@ -59,7 +59,7 @@ func (w *Trainer) takeBack() {
 // byChoir is the backend of choir's own models. With a model it is their runner.
 type byChoir struct{ model *model.Model }
 
-func (byChoir) check(_ *Trainer, job *Spec, schema *data.Schema) error {
+func (byChoir) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
 	if schema == nil {
 		return refusal.New(fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
 			"it has no tensors")
@@ -103,7 +103,7 @@ type byTrainer struct {
 	session *outside.Session
 }
 
-func (byTrainer) check(w *Trainer, job *Spec, schema *data.Schema) error {
+func (byTrainer) check(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	if w.Programs.rounds == nil {
 		return ErrNoTrainer
 	}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/rpc"
-	"choir.example/model/data"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
@@ -65,7 +65,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 
 // checkData explains why the node's data do not suit a job. schema is the job's, nil if it needs
 // tensors.
-func (w *Trainer) checkData(job *Spec, schema *data.Schema) error {
+func (w *Trainer) checkData(job *Spec, schema *schemas.Schema) error {
 	if err := job.backend.check(w, job, schema); err != nil || schema == nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (w *Trainer) checkData(job *Spec, schema *data.Schema) error {
 }
 
 // countRows returns the number of rows that a job's schema can use.
-func (w *Trainer) countRows(schema *data.Schema, part store.Part) (int, error) {
+func (w *Trainer) countRows(schema *schemas.Schema, part store.Part) (int, error) {
 	table, err := w.table(schema)
 	if err != nil {
 		return 0, err
@@ -119,7 +119,7 @@ func refusalOf(err error) error {
 }
 
 // table returns the table of a schema.
-func (w *Trainer) table(schema *data.Schema) (*store.Store, error) {
+func (w *Trainer) table(schema *schemas.Schema) (*store.Store, error) {
 	table, err := w.Tables.For(schema)
 	if errors.Is(err, store.ErrNoTable) {
 		return nil, refusal.New(err.Error(),
@@ -132,7 +132,7 @@ func (w *Trainer) table(schema *data.Schema) (*store.Store, error) {
 
 // checkTable refuses a job unless a table fits its schema. A node with one table of another name
 // says how that differs.
-func (w *Trainer) checkTable(job *Spec, schema *data.Schema) error {
+func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
 		switch all, damage := w.Tables.All(); {
@@ -152,7 +152,7 @@ func (w *Trainer) checkTable(job *Spec, schema *data.Schema) error {
 }
 
 // otherSchema refuses a job whose schema the node's does not fit.
-func (w *Trainer) otherSchema(job *Spec, want *data.Schema, how string) error {
+func (w *Trainer) otherSchema(job *Spec, want *schemas.Schema, how string) error {
 	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 		job.Name, want.Name, how)
 	how = job.guard.tell(w, how)

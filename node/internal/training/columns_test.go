@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/columncheck"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -29,10 +29,10 @@ func TestRoundsLetANodeFindItsOddLabel(t *testing.T) {
 		task.Kind, task.Job.Schema = choirv1.RoundKind_ROUND_KIND_STATISTICS, schema.Encode()
 	})
 	sums := b.do(task).Scalars
-	for i, x := range data.Collect(schema, []data.Row{{1, 8}, {5, 40}, {9, 72}}) {
+	for i, x := range schemas.Collect(schema, []schemas.Row{{1, 8}, {5, 40}, {9, 72}}) {
 		sums[i] += 40 * x
 	}
-	b.follow(t.Context(), b.lastJob, fedtest.Must(data.NewStatistics(schema, sums)))
+	b.follow(t.Context(), b.lastJob, fedtest.Must(schemas.NewStatistics(schema, sums)))
 	if told := b.Columns.Told(); len(told) != 1 || told[0].Column != "total" {
 		t.Errorf("it tells %v", told)
 	}

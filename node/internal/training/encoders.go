@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
@@ -15,7 +15,7 @@ import (
 
 // wantEncoders has the node fetch the encoders of a job that its data suit, and then encode
 // its texts in the background.
-func (w *Trainer) wantEncoders(job *Spec, schema *data.Schema) {
+func (w *Trainer) wantEncoders(job *Spec, schema *schemas.Schema) {
 	if w.Encoders == nil {
 		return
 	}

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/storetest"
@@ -41,13 +41,13 @@ func TestNodesThatHaveGrownApartSendTheSame(t *testing.T) {
 // Growth takes a node with pins out of no job, and gives a coordinator no new way to count rows.
 func TestPinsAndGrowth(t *testing.T) {
 	t.Parallel()
-	job := func(edit func(colour *data.Column)) *data.Schema {
+	job := func(edit func(colour *schemas.Column)) *schemas.Schema {
 		s := nodetest.Schema(t)
 		s.Label = "colour"
 		edit(&s.Columns[2])
 		return s
 	}
-	first := job(func(*data.Column) {})
+	first := job(func(*schemas.Column) {})
 	own := *first
 	own.Grow = true
 	table, pins := storetest.Open(t, t.TempDir()), policy.Rules{Peers: "peers.txt"}
@@ -55,17 +55,17 @@ func TestPinsAndGrowth(t *testing.T) {
 		t.Fatal(err)
 	}
 	storetest.Import(t, table, store.Train, nodetest.Header+"500,1,pink,1,1\n")
-	others := job(func(c *data.Column) { c.Categories = append(c.Categories, "teal") })
+	others := job(func(c *schemas.Column) { c.Categories = append(c.Categories, "teal") })
 	others.Columns[0].Max = 50
-	for _, s := range []*data.Schema{first, others} {
+	for _, s := range []*schemas.Schema{first, others} {
 		if err := pins.AllowsSchema(table, s); err != nil {
 			t.Error(err)
 		}
 	}
-	fewer := job(func(c *data.Column) { c.Categories = []string{"red", "a", "b", "c", "d"} })
-	required := job(func(*data.Column) {})
+	fewer := job(func(c *schemas.Column) { c.Categories = []string{"red", "a", "b", "c", "d"} })
+	required := job(func(*schemas.Column) {})
 	required.Columns[0].Required = true
-	for _, s := range []*data.Schema{fewer, required} {
+	for _, s := range []*schemas.Schema{fewer, required} {
 		nodetest.WantError(t, pins.AllowsSchema(table, s), "narrower")
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,7 +18,7 @@ type guard interface {
 	// admit refuses a job that the node cannot afford, or has too few rows for by what it has told.
 	admit(w *Trainer, job *Spec) error
 	// checkCount refuses a job that wants more rows than the node has.
-	checkCount(w *Trainer, job *Spec, schema *data.Schema) error
+	checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error
 	// checkRows says why the node can do no round of a job with its present rows.
 	checkRows(w *Trainer, of Needs) error
 	// tell returns what coordinators may hear of a difference between two schemas.
@@ -50,7 +50,7 @@ type plain struct{}
 func (plain) admit(*Trainer, *Spec) error { return nil }
 func (plain) mark(*Spec) []byte           { return nil }
 
-func (plain) checkCount(w *Trainer, job *Spec, schema *data.Schema) error {
+func (plain) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	n, err := w.countRows(schema, store.Train)
 	most := w.Examples.Budget().Limit(schema, store.Train)
 	if err == nil && int64(most) < job.MinimumExamples {

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"errors"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/footprint"
-	"choir.example/model/data"
 	"choir.example/node/internal/refusal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -14,9 +14,9 @@ import (
 // Needs is what a job needs of the node's data.
 type Needs struct {
 	job    *Spec
-	schema *data.Schema // of the job; nil if it needs tensors
-	memory int64        // bytes that its model takes
-	terms  []byte       // as in the task
+	schema *schemas.Schema // of the job; nil if it needs tensors
+	memory int64           // bytes that its model takes
+	terms  []byte          // as in the task
 }
 
 // checkExamples explains why the node cannot work for a job with its present data.

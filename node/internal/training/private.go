@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
@@ -25,7 +25,7 @@ import (
 // other than by the noised count, so checkCount leaves that to admit.
 type private struct{}
 
-func (private) checkCount(*Trainer, *Spec, *data.Schema) error { return nil }
+func (private) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
 
 func (private) checkRows(w *Trainer, of Needs) error {
 	return w.checkImports(of.job, of.schema)
@@ -83,7 +83,7 @@ func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 
 // checkImports refuses a private job that the node's imports do not suit. The job's own schema has
 // its user as a required owner, so rows from before the table had that column are left out.
-func (w *Trainer) checkImports(job *Spec, schema *data.Schema) error {
+func (w *Trainer) checkImports(job *Spec, schema *schemas.Schema) error {
 	table, err := w.table(schema)
 	if err != nil {
 		return err

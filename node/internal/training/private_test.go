@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -101,7 +101,7 @@ func TestOneRowMore(t *testing.T) {
 	gradient := func(u *fedavg.Update, i int) float64 { // summed over rows
 		return float64(u.Vectors[0][i]) * job.Grid.Step() * float64(u.Weight) / 10
 	}
-	exact, noise := data.CollectBounded(schema, rows, nil), map[string][]float64{}
+	exact, noise := schemas.CollectBounded(schema, rows, nil), map[string][]float64{}
 	var before *fedavg.Update
 	for seed := range uint64(seeds) {
 		var sums, steps []*fedavg.Update
@@ -111,7 +111,7 @@ func TestOneRowMore(t *testing.T) {
 			sums, steps = append(sums, b.do(b.round(0, 0))), append(steps, b.do(b.round(1, 0)))
 		}
 		noise["count"] = append(noise["count"], float64(sums[0].Weight-300)/20)
-		for name, part := range map[string]data.BoundedPart{"moments": exact.Moments,
+		for name, part := range map[string]schemas.BoundedPart{"moments": exact.Moments,
 			"shares": exact.Shares} {
 			var moved float64
 			for _, at := range part.Places {
@@ -327,7 +327,7 @@ func TestUserOfGrownTable(t *testing.T) {
 	b.Rand, b.settings.Privacy.User = protect.Seeded(1, b.Name), "customer"
 	owned := nodetest.Schema(t)
 	owned.Columns = append(owned.Columns,
-		data.Column{Name: "customer", Kind: data.ID, Min: 1, Max: 1000, Owner: true, Required: true})
+		schemas.Column{Name: "customer", Kind: schemas.ID, Min: 1, Max: 1000, Owner: true, Required: true})
 	owned = nodetest.ParseSchema(t, string(owned.Encode()))
 	b.ok(b.store.SetSchema(owned))
 	csv := "customer," + nodetest.Header

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/query"
-	"choir.example/model/data"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
@@ -20,14 +20,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-func ordersSchema() *data.Schema {
-	s := &data.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: []data.Column{
+func ordersSchema() *schemas.Schema {
+	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: []schemas.Column{
 		{Name: "customer", Owner: true},
-		{Name: "at", Kind: data.Time, Zone: "Europe/Berlin"},
-		{Name: "kind", Kind: data.Category, Categories: strings.Fields("a b c d e f g h")},
-		{Name: "amount", Kind: data.Numeric, Max: 1e4},
-		{Name: "score", Kind: data.Numeric, Min: -10, Max: 10},
-		{Name: "paid", Kind: data.Boolean, Required: true},
+		{Name: "at", Kind: schemas.Time, Zone: "Europe/Berlin"},
+		{Name: "kind", Kind: schemas.Category, Categories: strings.Fields("a b c d e f g h")},
+		{Name: "amount", Kind: schemas.Numeric, Max: 1e4},
+		{Name: "score", Kind: schemas.Numeric, Min: -10, Max: 10},
+		{Name: "paid", Kind: schemas.Boolean, Required: true},
 	}}
 	s.Complete()
 	return s
@@ -86,7 +86,7 @@ func TestWhoAnswersNoQuery(t *testing.T) {
 		}},
 		{"column customer names the owners", func(_ *Trainer, job *choirv1.JobSpec) {
 			lying := ordersSchema()
-			lying.Columns[0] = data.Column{Name: "customer", Kind: data.Numeric, Max: 1}
+			lying.Columns[0] = schemas.Column{Name: "customer", Kind: schemas.Numeric, Max: 1}
 			job.Schema = lying.Encode()
 			job.Query = (&query.Question{Parts: query.Describe(lying)[:1]}).Encode()
 		}},

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/examples"
 	choirv1 "choir.example/proto/choir/v1"
@@ -18,8 +18,8 @@ import (
 // reviewer gathers a node's review while the candidates of an evaluation round pass, one at a time.
 type reviewer struct {
 	own    review.Own
-	unit   *data.Statistics // of the first candidate
-	judged [][]float32      // each model's losses in the judging window, if they will be compared
+	unit   *schemas.Statistics // of the first candidate
+	judged [][]float32         // each model's losses in the judging window, if they will be compared
 
 	comparer comparer
 }

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
@@ -62,7 +62,7 @@ func stillEncoding(job *Spec, rows int) error {
 }
 
 // checkBacklog says that a job must wait for the background.
-func (w *Trainer) checkBacklog(job *Spec, schema *data.Schema) error {
+func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 	if !vectors.Needed(schema) || w.hidesBacklog(job) {
 		return nil
 	}
@@ -90,7 +90,7 @@ func tooFewOwners(job *Spec, n int) error {
 
 // blameHashes adds the cure to a refusal for too few rows, if the job's encoder leaves out rows
 // that have only hashes. Where rows are hidden, only the node's owner hears of those.
-func (w *Trainer) blameHashes(job *Spec, schema *data.Schema, tooFew error) error {
+func (w *Trainer) blameHashes(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
 	if !refused || !vectors.Needed(schema) {
 		return tooFew

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/fedtest"
@@ -24,7 +24,7 @@ import (
 
 // newTextTrainer returns a trainer with a table of texts, and a task of a job with an encoder.
 func newTextTrainer(
-	t *testing.T, e *texttest.Encoders, own *data.Schema, csv string,
+	t *testing.T, e *texttest.Encoders, own *schemas.Schema, csv string,
 ) (*testTrainer, *choirv1.Task) {
 	b, dir := newTestTrainer(t, "node-01", 0, 0), t.TempDir()
 	b.store = fedtest.Must(b.Tables.SetSchema("", own))

@@ -9,13 +9,13 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -149,7 +149,7 @@ func (w *Trainer) globalModel(
 		if err != nil {
 			return nil, err
 		}
-		if m.Statistics, err = data.DecodeStatistics(s.Schema, body); err != nil {
+		if m.Statistics, err = schemas.DecodeStatistics(s.Schema, body); err != nil {
 			return nil, fmt.Errorf("statistics %x: %w", t.Statistics, err)
 		}
 	}
@@ -266,7 +266,7 @@ func (w *Trainer) candidate(
 // model fetches a model. If the model has a schema, it must be the job's, or if older is set one
 // that the job's rows suit.
 func (w *Trainer) model(
-	ctx context.Context, id []byte, schema *data.Schema, older bool,
+	ctx context.Context, id []byte, schema *schemas.Schema, older bool,
 ) (*model.Model, error) {
 	body, err := w.fetch(ctx, id)
 	if err != nil {

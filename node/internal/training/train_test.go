@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
 	"choir.example/model/codec"
-	"choir.example/model/data"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -434,7 +434,7 @@ func TestFeedbackIsLearntFrom(t *testing.T) {
 	t.Parallel()
 	b := newTestTrainer(t, "node-01", 10, 4)
 	before := bytesOf(b.do(b.task(nil)))
-	if err := b.store.AddExample("p", data.Row{30, 1, 0, 1, 1}, time.Now()); err != nil {
+	if err := b.store.AddExample("p", schemas.Row{30, 1, 0, 1, 1}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	after := b.do(b.task(nil))

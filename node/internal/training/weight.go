@@ -5,10 +5,10 @@ import (
 	"math"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/job/weight"
-	"choir.example/model/data"
 	"choir.example/node/internal/masking"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -83,14 +83,14 @@ func (w *Trainer) boundWindows(
 
 // toldRows returns the number of training rows by which a node meets a job's minimum_examples.
 // Under masks that is its public weight, or else refusals would count its rows.
-func (w *Trainer) toldRows(job *Spec, schema *data.Schema, rows int) int64 {
+func (w *Trainer) toldRows(job *Spec, schema *schemas.Schema, rows int) int64 {
 	if !job.Declared.Masks.On || rows < weight.Least {
 		return int64(rows)
 	}
 	return max(w.Records.Weight(counted(job, schema), int64(rows)), int64(rows))
 }
 
-func counted(job *Spec, schema *data.Schema) masking.Counted {
+func counted(job *Spec, schema *schemas.Schema) masking.Counted {
 	if schema == nil {
 		return masking.Counted{Schema: job.Model}
 	}

@@ -14,9 +14,9 @@ import (
 	"log"
 	"os"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
 
@@ -49,11 +49,11 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	if !personal.Covers(m) || m.Schema.LabelColumn().Kind == data.Category {
+	if !personal.Covers(m) || m.Schema.LabelColumn().Kind == schemas.Category {
 		return fmt.Errorf("%s is no model of a table with a boolean or numeric label", path)
 	}
 	loader := dataset.Loader{
-		Schema: func(string) (*data.Schema, error) { return m.Schema.WithInputs("") }}
+		Schema: func(string) (*schemas.Schema, error) { return m.Schema.WithInputs("") }}
 	d, err := loader.LoadRows(files, seed)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 // answer adapts the model to each node's rows, and has each test row answered by its own node.
 func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answers, err error) {
 	p, validation := m.Predictor(), byNode(d.ValidationRows, d.ValidationOwners)
-	adjust := map[int32]func([]data.Row, []float32){} // none for a node without training rows
+	adjust := map[int32]func([]schemas.Row, []float32){} // none for a node without training rows
 	for node, train := range byNode(d.TrainRows, d.Columns[d.Natural]) {
 		own, err := personal.Adapt(ctx, m, p, train, validation[node])
 		if err != nil {
@@ -77,7 +77,7 @@ func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answer
 		adjust[node] = own.Adjust
 	}
 	value := m.Statistics.Value
-	if m.Schema.LabelColumn().Kind == data.Boolean {
+	if m.Schema.LabelColumn().Kind == schemas.Boolean {
 		value = model.Probability
 	}
 	for i, node := range d.TestOwners {
@@ -90,8 +90,8 @@ func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answer
 	return all, nil
 }
 
-func byNode(rows []data.Row, owners []int32) map[int32][]data.Row {
-	dealt := map[int32][]data.Row{}
+func byNode(rows []schemas.Row, owners []int32) map[int32][]schemas.Row {
+	dealt := map[int32][]schemas.Row{}
 	for i, node := range owners {
 		dealt[node] = append(dealt[node], rows[i])
 	}

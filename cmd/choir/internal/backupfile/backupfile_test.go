@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -28,7 +28,7 @@ func TestBackupHints(t *testing.T) {
 	}
 	lock, unlock := seal.Lock{Passphrase: "right", Work: 4}, seal.Unlock{Passphrase: "right"}
 	full, empty := store(), store()
-	schema, err := data.ParseSchema([]byte(`{"name":"toy","unit":"visit","label":"y","columns":[{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`))
+	schema, err := schemas.ParseSchema([]byte(`{"name":"toy","unit":"visit","label":"y","columns":[{"name":"x","kind":"numeric","max":9},{"name":"y","kind":"boolean"}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/recommend"
 	"choir.example/model/task"
 )
@@ -64,7 +64,7 @@ func (s *Set) measure(p *model.Predictor, of *recommend.Queries) (out Metrics, e
 	if of.Seen != nil {
 		return s.ranking(p, of)
 	}
-	if s.Schema != nil && s.Schema.LabelColumn().Kind == data.ID {
+	if s.Schema != nil && s.Schema.LabelColumn().Kind == schemas.ID {
 		m := &model.Model{Network: s.network, Schema: s.Schema, Statistics: s.Statistics}
 		if asked, err := task.OfModel(m); err == nil { // otherwise there is no history
 			e := task.Evaluate(asked, p, of.Classes, of.X, of.Y)
@@ -77,7 +77,7 @@ func (s *Set) measure(p *model.Predictor, of *recommend.Queries) (out Metrics, e
 	outputs := make([]float32, len(of.Y)*of.Classes)
 	p.Predict(of.X, outputs)
 	asked := task.ForClasses(of.Classes)
-	if s.Schema != nil && s.Schema.LabelColumn().Kind == data.Numeric {
+	if s.Schema != nil && s.Schema.LabelColumn().Kind == schemas.Numeric {
 		if asked, err = task.For(s.Schema, s.Statistics); err != nil {
 			return nil, err
 		}

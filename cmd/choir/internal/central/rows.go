@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
@@ -46,7 +47,7 @@ func (l *loader) rows() (*Set, error) {
 	return l.divideRows(schema.WithZone(cmp.Or(l.skipped[0].Zone, schema.Zone())), rows, test)
 }
 
-func (l *loader) readBoth(schema *data.Schema) (rows, test []data.Row, err error) {
+func (l *loader) readBoth(schema *schemas.Schema) (rows, test []schemas.Row, err error) {
 	if rows, err = l.read(l.Data, schema); err != nil || l.Test == "" {
 		return rows, nil, err
 	}
@@ -57,7 +58,7 @@ func (l *loader) readBoth(schema *data.Schema) (rows, test []data.Row, err error
 }
 
 // read reads one file of rows with the settings in the flags.
-func (l *loader) read(path string, schema *data.Schema) (rows []data.Row, err error) {
+func (l *loader) read(path string, schema *schemas.Schema) (rows []schemas.Row, err error) {
 	format, how, err := l.Rows.How(l.Format)
 	if err != nil {
 		return nil, err
@@ -71,7 +72,7 @@ func (l *loader) read(path string, schema *data.Schema) (rows []data.Row, err er
 	if l.bad != nil {
 		how.Bad = l.bad.Of(path)
 	}
-	skipped, err := format.Read(f, path, schema, how, func(_ int, row data.Row) error {
+	skipped, err := format.Read(f, path, schema, how, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
 	})
@@ -83,7 +84,7 @@ func (l *loader) read(path string, schema *data.Schema) (rows []data.Row, err er
 }
 
 // divideRows divides the rows. Without test rows it takes a part of them for the test.
-func (l *loader) divideRows(schema *data.Schema, rows, test []data.Row) (*Set, error) {
+func (l *loader) divideRows(schema *schemas.Schema, rows, test []schemas.Row) (*Set, error) {
 	schema, err := schema.WithInputs(l.Inputs)
 	if err != nil {
 		return nil, err
@@ -101,7 +102,7 @@ func (l *loader) divideRows(schema *data.Schema, rows, test []data.Row) (*Set, e
 // idArchitectures reports whether rows have columns of ids. names are the architectures for rows
 // that have only such columns: text for a text, next-item for a
 // history, recommend-mlp for a user and an item.
-func idArchitectures(schema *data.Schema) (names []string, tables []int, found bool) {
+func idArchitectures(schema *schemas.Schema) (names []string, tables []int, found bool) {
 	var kinds string
 	for i := range schema.Columns {
 		c := &schema.Columns[i]

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -19,10 +20,10 @@ import (
 // Set has the examples to learn from and to measure with.
 type Set struct {
 	Train            data.Set
-	Validation, Test recommend.Queries // Test may be empty
-	Schema           *data.Schema      // of rows; nil for all else
-	Statistics       *data.Statistics  // of rows: they standardise features
-	Encoders         encoders.Files    // that the schema names
+	Validation, Test recommend.Queries   // Test may be empty
+	Schema           *schemas.Schema     // of rows; nil for all else
+	Statistics       *schemas.Statistics // of rows: they standardise features
+	Encoders         encoders.Files      // that the schema names
 
 	ids     bool     // inputs are ids, which need an embedding
 	names   []string // architectures that fit these ids

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 	"choir.example/simulate/dataset"
@@ -28,7 +29,7 @@ type Source struct {
 	Rows    rowsfile.Flags
 	BadRows string
 	Model   string // architecture: a name or a file
-	Inputs  string // of rows, as data.Schema.WithInputs takes them
+	Inputs  string // of rows, as schemas.Schema.WithInputs takes them
 	Length  int    // length of an example of ids; 0 means the default
 	Seed    uint64
 }
@@ -43,8 +44,8 @@ type loader struct {
 
 // encoding gets and runs the encoders of a schema, for the command that has called Load.
 type encoding struct {
-	resolve func(path string) (*data.Schema, error)
-	put     func(*data.Schema, []data.Row) error
+	resolve func(path string) (*schemas.Schema, error)
+	put     func(*schemas.Schema, []schemas.Row) error
 }
 
 // publicSets reads the public data sets by name.
@@ -61,11 +62,11 @@ var publicSets = map[string]func(l *loader) (*Set, error){
 func (s Source) Load(ctx context.Context, t *cli.Terminal) (*Set, error) {
 	l := &loader{Source: s}
 	var files encoders.Files
-	l.resolve = func(path string) (schema *data.Schema, err error) {
+	l.resolve = func(path string) (schema *schemas.Schema, err error) {
 		schema, files, err = modelfile.ResolveSchema(ctx, t, path)
 		return schema, err
 	}
-	l.put = func(schema *data.Schema, rows []data.Row) error {
+	l.put = func(schema *schemas.Schema, rows []schemas.Row) error {
 		cut, err := files.Put(ctx, t, schema, rows)
 		encoders.WarnOfCut(t, cut)
 		return explained(err)

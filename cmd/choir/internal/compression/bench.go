@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -15,10 +15,10 @@ import (
 // bench measures models on rows that no student has learnt from. The first model is the teacher,
 // with which it compares the others.
 type bench struct {
-	rows     []data.Row
-	labelled bool       // otherwise their labels are stand-ins, and no gate applies
-	further  []data.Row // labelled rows that the teacher has not answered; may be nil
-	owned    [][]int32  // the items of each row's owner, if more rows tell them than these
+	rows     []schemas.Row
+	labelled bool          // otherwise their labels are stand-ins, and no gate applies
+	further  []schemas.Row // labelled rows that the teacher has not answered; may be nil
+	owned    [][]int32     // the items of each row's owner, if more rows tell them than these
 
 	teacher *answers
 }
@@ -46,7 +46,7 @@ func (l *listener) Predict(x, outputs []float32) {
 }
 
 // answerOf returns the class or the number that a row of outputs stands for.
-func answerOf(s *data.Schema, outputs []float32) float32 {
+func answerOf(s *schemas.Schema, outputs []float32) float32 {
 	switch {
 	case numeric(s):
 		return outputs[0]
@@ -58,7 +58,7 @@ func answerOf(s *data.Schema, outputs []float32) float32 {
 	return 0
 }
 
-func numeric(s *data.Schema) bool { return s.LabelColumn().Kind == data.Numeric }
+func numeric(s *schemas.Schema) bool { return s.LabelColumn().Kind == schemas.Numeric }
 
 // replay is a predictor that gives recorded outputs, in their order.
 type replay struct{ outputs []float32 }
@@ -74,7 +74,7 @@ func (b *bench) ask(m *model.Model, p task.Predictor) (*answers, error) {
 	heard := gate.Listen(m, p)
 	l := &listener{Predictor: heard, outputs: m.Network.Outputs()}
 	if b.owned == nil {
-		b.owned = data.NewHoldings(m.Schema, b.rows).Before(b.rows)
+		b.owned = schemas.NewHoldings(m.Schema, b.rows).Before(b.rows)
 	}
 	sums := task.EvaluateByBatch(judge, l, m.Network.Outputs(), m.Statistics, b.rows, b.owned...)
 	return &answers{judge, sums, heard, l.best}, nil
@@ -106,7 +106,7 @@ func (b *bench) measure(m *model.Model, ppm int64) (v variant, err error) {
 		v.Passes = new(v.Reason == "")
 	}
 	if b.further != nil {
-		sums, err := task.EvaluateRows(m, b.further, data.NewHoldings(m.Schema, b.further))
+		sums, err := task.EvaluateRows(m, b.further, schemas.NewHoldings(m.Schema, b.further))
 		v.Metrics = qualityOf(a.judge, &sums)
 		return v, err
 	}
@@ -127,7 +127,7 @@ func qualityOf(judge task.Task, sums *model.Evaluation) quality.Quality {
 
 // agreement is R² of the answers, as the gates have it. For a recommender it is the share of rows
 // with the same best item.
-func (a *answers) agreement(s *data.Schema, teacher *answers) float64 {
+func (a *answers) agreement(s *schemas.Schema, teacher *answers) float64 {
 	if gate.Compares(s) {
 		return 1 - gate.Between(teacher.heard, a.heard).Share()
 	}

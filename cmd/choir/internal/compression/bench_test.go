@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Few buy, so no answer reaches a half. Shrunken logits keep the order of the rows, and so the AUC.
 func TestGatesSeeProbabilities(t *testing.T) {
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean"}]}`))
 	if err != nil {
 		t.Fatal(err)
@@ -21,10 +21,10 @@ func TestGatesSeeProbabilities(t *testing.T) {
 	for range 2000 {
 		x := rng.Float64()
 		y := math.Floor(rng.Float64() + model.Probability(float32(4*x-5)))
-		b.rows = append(b.rows, data.Row{x, y})
+		b.rows = append(b.rows, schemas.Row{x, y})
 	}
 	m := &model.Model{Schema: s}
-	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, b.rows)); err != nil {
+	if m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, b.rows)); err != nil {
 		t.Fatal(err)
 	}
 	if m.Network, err = model.MLP(1).Compile(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -25,7 +26,7 @@ import (
 // withEncoders prepares the variants of a model with encoders. The rows hold texts.
 func (f *StudentFlags) withEncoders(
 	ctx context.Context, t *cli.Terminal, p *jobfile.Pushed, files encoders.Files,
-	public, validation []data.Row,
+	public, validation []schemas.Row,
 ) (*work, error) {
 	p.Student, p.StudentEpochs = model.Architecture{}, 0 // they are for the n-grams
 	s := p.Model.Schema
@@ -53,15 +54,15 @@ func (f *StudentFlags) withEncoders(
 // publicTexts reads a public file that was refused for its columns, if it has the texts. The other
 // columns come from the validation rows in turn, so that the student sees usual values in them.
 func (f *StudentFlags) publicTexts(
-	t *cli.Terminal, source modelfile.Source, s *data.Schema, validation []data.Row, refusal error,
-) ([]data.Row, error) {
+	t *cli.Terminal, source modelfile.Source, s *schemas.Schema, validation []schemas.Row, refusal error,
+) ([]schemas.Row, error) {
 	if !errors.Is(refusal, data.ErrMissingColumn) && !errors.Is(refusal, data.ErrUnknownColumn) {
 		return nil, refusal
 	}
-	only := &data.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Ignore: slices.Clone(s.Ignore)}
+	only := &schemas.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label, Ignore: slices.Clone(s.Ignore)}
 	var texts []string
 	for _, c := range s.Columns {
-		if c.Kind == data.Text {
+		if c.Kind == schemas.Text {
 			texts = append(texts, c.Name)
 		} else if c.Name != s.Label {
 			only.Ignore = append(only.Ignore, c.Name)
@@ -104,15 +105,15 @@ func (w *work) of(variant string) *work {
 
 // encoded returns rows with vectors in place of their texts.
 func encoded(
-	ctx context.Context, t *cli.Terminal, files encoders.Files, s *data.Schema, rows []data.Row,
-) ([]data.Row, error) {
+	ctx context.Context, t *cli.Terminal, files encoders.Files, s *schemas.Schema, rows []schemas.Row,
+) ([]schemas.Row, error) {
 	rows, cut, err := files.Encoded(ctx, t, s, rows)
 	encoders.WarnOfCut(t, cut)
 	return rows, err
 }
 
 // answersOf returns a model's outputs for each row: logits, or the label's number.
-func answersOf(m *model.Model, rows []data.Row) ([][]float32, error) {
+func answersOf(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 	width := m.Network.Outputs()
 	outputs := make([]float32, len(rows)*width)
 	m.Predictor().Predict(features(m, rows), outputs)
@@ -133,13 +134,13 @@ func answersOf(m *model.Model, rows []data.Row) ([][]float32, error) {
 // hashedStudent prepares the student. It learns the teacher's answers to the public rows, and is
 // measured on the validation rows. Both hold texts; encoded are the public rows with vectors.
 func (f *StudentFlags) hashedStudent(
-	teacher *model.Model, public, encoded, validation []data.Row,
+	teacher *model.Model, public, encoded, validation []schemas.Row,
 ) (*work, error) {
 	outputs, err := answersOf(teacher, encoded)
 	if err != nil {
 		return nil, err
 	}
-	s, err := encoders.Hashed(teacher.Schema, public, false).WithInputs(data.InputsStandard)
+	s, err := encoders.Hashed(teacher.Schema, public, false).WithInputs(schemas.InputsStandard)
 	if err != nil {
 		return nil, err
 	}
@@ -165,8 +166,8 @@ func (f *StudentFlags) hashedStudent(
 }
 
 // hashedRows converts rows with texts to a schema that differs only in hashing them.
-func hashedRows(from, to *data.Schema, rows []data.Row) []data.Row {
-	terms, all := data.NewTerms(from, to), make([]data.Row, len(rows))
+func hashedRows(from, to *schemas.Schema, rows []schemas.Row) []schemas.Row {
+	terms, all := schemas.NewTerms(from, to), make([]schemas.Row, len(rows))
 	for i, row := range rows {
 		all[i] = terms.Convert(row)
 	}

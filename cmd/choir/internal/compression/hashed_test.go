@@ -9,10 +9,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // The student has its own statistics, so a teacher's numbers must be converted. Here no public row
@@ -28,12 +28,12 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 	_, file := encodertest.New(t, 1)
 	digest, dim, err := files.Add(file)
 	check(err)
-	s := &data.Schema{Name: "q", Unit: "question", Label: "minutes", Columns: []data.Column{
-		{Name: "text", Kind: data.Text, Encoder: "tiny", Digest: digest, Dim: dim},
-		{Name: "minutes", Kind: data.Numeric, Max: 1000}}}
-	rowsWith := func(label func(i int) float64) (rows []data.Row) {
+	s := &schemas.Schema{Name: "q", Unit: "question", Label: "minutes", Columns: []schemas.Column{
+		{Name: "text", Kind: schemas.Text, Encoder: "tiny", Digest: digest, Dim: dim},
+		{Name: "minutes", Kind: schemas.Numeric, Max: 1000}}}
+	rowsWith := func(label func(i int) float64) (rows []schemas.Row) {
 		for i := range 40 {
-			row := make(data.Row, s.Values())
+			row := make(schemas.Row, s.Values())
 			textvalue.PutText(row[:s.LabelPlace()], fmt.Sprint(encodertest.Words[i%10], " please"))
 			row[s.LabelPlace()] = label(i)
 			rows = append(rows, row)
@@ -42,7 +42,7 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 	}
 	labelled := rowsWith(func(i int) float64 { return float64(400 + 5*i) })
 	teacher := &model.Model{Name: "q", Variant: model.VariantFloat32, Schema: s}
-	teacher.Statistics, err = data.NewStatistics(s, data.Collect(s, labelled))
+	teacher.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, labelled))
 	check(err)
 	spec := model.MLP(dim)
 	spec.Loss = "squared"

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // latency returns the median time of a whole prediction for one row: from its values, through the
 // features and the model of a file, to the answer. It is 0 if the model answers none of the rows.
-func latency(file []byte, s *data.Schema, rows []data.Row) (time.Duration, error) {
+func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration, error) {
 	release, err := predict.Load(file)
 	if err != nil {
 		return 0, err
@@ -44,38 +44,38 @@ func latency(file []byte, s *data.Schema, rows []data.Row) (time.Duration, error
 
 // request returns the values that a caller sends for a row. A row keeps only hashes of some texts and
 // ids, so these are replaced by others that take as long.
-func request(s *data.Schema, row data.Row) map[string]any {
+func request(s *schemas.Schema, row schemas.Row) map[string]any {
 	values := map[string]any{}
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		from, to := s.Place(c.Name)
-		if c.Name != s.Label && c.Part == "" && c.Kind != data.Key && !math.IsNaN(row[from]) {
+		if c.Name != s.Label && c.Part == "" && c.Kind != schemas.Key && !math.IsNaN(row[from]) {
 			values[c.Name] = valueOf(s, c, row[from:to])
 		}
 	}
 	return values
 }
 
-func valueOf(s *data.Schema, c *data.Column, own []float64) any {
+func valueOf(s *schemas.Schema, c *schemas.Column, own []float64) any {
 	x := own[0]
 	switch c.Kind {
-	case data.Boolean:
+	case schemas.Boolean:
 		return x != 0
-	case data.Category:
+	case schemas.Category:
 		return c.Categories[int(x)]
-	case data.ID:
+	case schemas.ID:
 		return idOf(c, x)
-	case data.Time:
+	case schemas.Time:
 		return time.Unix(int64(x), 0).UTC().Format(time.RFC3339)
-	case data.Image:
+	case schemas.Image:
 		return imagefile.PackedText(own, imagefile.SizeOf(s.Image))
-	case data.Text:
+	case schemas.Text:
 		if text := textvalue.TextOf(own); text != "" {
 			return text
 		}
 		return textOf(c, len(usedIDs(own)))
-	case data.Sequence:
-		at := slices.IndexFunc(s.Columns, func(o data.Column) bool { return o.Name == c.Of })
+	case schemas.Sequence:
+		at := slices.IndexFunc(s.Columns, func(o schemas.Column) bool { return o.Name == c.Of })
 		if at < 0 || !s.Columns[at].Hashed && s.Columns[at].Categories == nil {
 			return usedIDs(own)
 		}
@@ -92,7 +92,7 @@ func usedIDs(ids []float64) []float64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id float64) bool { return id == 0 })
 }
 
-func idOf(c *data.Column, id float64) string {
+func idOf(c *schemas.Column, id float64) string {
 	if id >= 1 && int(id) <= len(c.Categories) {
 		return c.Categories[int(id)-1]
 	}
@@ -100,7 +100,7 @@ func idOf(c *data.Column, id float64) string {
 }
 
 // textOf returns a text that gives about so many ids.
-func textOf(c *data.Column, ids int) string {
+func textOf(c *schemas.Column, ids int) string {
 	const letters = 4 // of a word
 	each := c.Words
 	for n := 3; n <= c.Characters; n++ {

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/model/predict"
 )
 
 // A timed prediction begins with values that a reader takes for the row again.
 func TestARequestHasTheValuesOfItsRow(t *testing.T) {
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"x","kind":"numeric","min":0,"max":9},{"name":"b","kind":"boolean"},
 		{"name":"c","kind":"category","categories":["u","v"]},
 		{"name":"i","kind":"id","min":1,"max":2,"categories":["p","q"]},
@@ -23,9 +24,9 @@ func TestARequestHasTheValuesOfItsRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	const header = "x,b,c,i,t,h,w,y\n"
-	read := func(line string) (row data.Row) {
+	read := func(line string) (row schemas.Row) {
 		err := data.ReadCSV(strings.NewReader(header+line), "rows", s,
-			func(_ int, r data.Row) error { row = slices.Clone(r); return nil })
+			func(_ int, r schemas.Row) error { row = slices.Clone(r); return nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,14 +61,14 @@ func TestEachKindOfColumnIsTimed(t *testing.T) {
 			{"name":"w","kind":"text","length":4,"buckets":99,"words":1},{"name":"y","kind":"boolean"}`,
 			"b,c,i,j,w,y\ntrue,v,4,ada,my card,true\n"},
 	} {
-		s, err := data.ParseSchema(
+		s, err := schemas.ParseSchema(
 			[]byte(`{"name":"s","unit":"row","label":"y","columns":[` + c.columns + `]}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		var last []data.Row
+		var last []schemas.Row
 		err = data.ReadCSV(strings.NewReader(c.rows), "rows", s,
-			func(_ int, r data.Row) error { last = []data.Row{slices.Clone(r)}; return nil })
+			func(_ int, r schemas.Row) error { last = []schemas.Row{slices.Clone(r)}; return nil })
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,12 +8,12 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // readOutputs returns a teacher's outputs for each row: logits as choir's models have them, or a
 // number in the label's unit. gives is the flag --teacher-gives.
-func readOutputs(path, gives string, s *data.Schema, rows []data.Row) ([][]float32, error) {
+func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][]float32, error) {
 	m, err := matrixfile.Read(path)
 	if err != nil {
 		return nil, err
@@ -39,12 +39,12 @@ func readOutputs(path, gives string, s *data.Schema, rows []data.Row) ([][]float
 // matrix has a teacher's outputs.
 type matrix struct{ *matrixfile.Matrix }
 
-func (m matrix) outputs(gives string, s *data.Schema) ([][]float32, error) {
+func (m matrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
 	if numeric(s) {
 		return m.Rows, m.checkNumbers(gives, s.LabelColumn())
 	}
 	classes := s.LabelColumn().Categories
-	if s.LabelColumn().Kind == data.Boolean {
+	if s.LabelColumn().Kind == schemas.Boolean {
 		classes = []string{"false", "true"}
 	}
 	if width := len(m.Rows[0]); width != len(classes) && (width != 1 || len(classes) != 2) {
@@ -66,7 +66,7 @@ func (m matrix) outputs(gives string, s *data.Schema) ([][]float32, error) {
 }
 
 // checkNumbers refuses what is not one number in the label's unit for each row.
-func (m matrix) checkNumbers(gives string, label *data.Column) error {
+func (m matrix) checkNumbers(gives string, label *schemas.Column) error {
 	outside := 0
 	for _, row := range m.Rows {
 		if v := float64(row[0]); v < label.Min || v > label.Max {
@@ -135,7 +135,7 @@ func logits(row []float32, probabilities bool, width int) []float32 {
 
 // checkAligned refuses outputs that have nothing to do with the labels of their rows: their
 // correlation is within three standard errors of 0, or below. Few labels show nothing.
-func checkAligned(s *data.Schema, rows []data.Row, outputs [][]float32) error {
+func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) error {
 	const fewest = 100
 	width, n := len(outputs[0]), 0.0
 	sums := make([]struct{ a, b, ab, aa, bb float64 }, width)

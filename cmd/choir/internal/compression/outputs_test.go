@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 func npy(header string, values any) string {
@@ -31,12 +31,12 @@ func write(t *testing.T, name, text string) string {
 }
 
 func TestReadOutputs(t *testing.T) {
-	yes, number := data.Column{Kind: data.Boolean}, data.Column{Kind: data.Numeric, Min: 5, Max: 50}
-	abc := data.Column{Kind: data.Category, Categories: []string{"a", "b", "c"}}
-	digits := data.Column{Kind: data.Category, Categories: []string{"3", "5"}}
+	yes, number := schemas.Column{Kind: schemas.Boolean}, schemas.Column{Kind: schemas.Numeric, Min: 5, Max: 50}
+	abc := schemas.Column{Kind: schemas.Category, Categories: []string{"a", "b", "c"}}
+	digits := schemas.Column{Kind: schemas.Category, Categories: []string{"3", "5"}}
 	const plain, turned = "'<f4', 'fortran_order': False, ", "'<f8', 'fortran_order': True, "
 	for _, c := range []struct {
-		label             data.Column
+		label             schemas.Column
 		file, gives, want string
 	}{
 		{yes, "2\n-1\n", "", "[[2.0] [-1.0]]"},
@@ -71,8 +71,8 @@ func TestReadOutputs(t *testing.T) {
 		{abc, "\x93NUMPY\x01\x00\xff\xff{'de", "", "unexpected EOF"},
 	} {
 		c.label.Name = "y"
-		s := &data.Schema{Label: "y", Columns: []data.Column{c.label}}
-		rows := []data.Row{{math.NaN()}, {math.NaN()}}
+		s := &schemas.Schema{Label: "y", Columns: []schemas.Column{c.label}}
+		rows := []schemas.Row{{math.NaN()}, {math.NaN()}}
 		got, err := readOutputs(write(t, "t", c.file), c.gives, s, rows)
 		if err == nil && fmt.Sprintf("%.1f", got) != c.want ||
 			err != nil && !(strings.Contains(err.Error(), c.want) && errors.As(err, new(*cli.Hinted))) {

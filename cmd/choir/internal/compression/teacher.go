@@ -11,10 +11,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -88,7 +88,7 @@ func (f *StudentFlags) fromOutputs(
 		return nil, err
 	}
 	var w *work
-	if schema.LabelColumn().Kind == data.ID {
+	if schema.LabelColumn().Kind == schemas.ID {
 		w, err = f.teachItems(t.Err, schema, rows)
 	} else {
 		w, err = f.teach(schema, rows)
@@ -113,7 +113,7 @@ func (f *StudentFlags) fromOutputs(
 }
 
 // teach divides the answered rows between student and bench. It fills in missing labels.
-func (f *StudentFlags) teach(s *data.Schema, rows []data.Row) (*work, error) {
+func (f *StudentFlags) teach(s *schemas.Schema, rows []schemas.Row) (*work, error) {
 	outputs, err := readOutputs(f.TeacherOutputs, f.TeacherGives, s, rows)
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (f *StudentFlags) teach(s *data.Schema, rows []data.Row) (*work, error) {
 // studentWork prepares a student that learns from the rows, for so many epochs unless a flag says
 // otherwise; 0 is a job's usual number.
 func (f *StudentFlags) studentWork(
-	s *data.Schema, rows []data.Row, epochs int, repeats bool,
+	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
 ) (*work, error) {
 	p := &jobfile.Pushed{}
 	err := f.into(p)
@@ -167,7 +167,7 @@ func (f *StudentFlags) studentWork(
 }
 
 // holdOut draws a fifth of the rows. If enough rows have labels, it draws only from these.
-func holdOut(s *data.Schema, rows []data.Row) (held, taught []int, labelled bool, _ error) {
+func holdOut(s *schemas.Schema, rows []schemas.Row) (held, taught []int, labelled bool, _ error) {
 	if len(rows) < fewestAnswered {
 		return nil, nil, false, fmt.Errorf("the teacher answered %d rows, want at least %d, and "+
 			"better thousands", len(rows), fewestAnswered)
@@ -188,9 +188,9 @@ func holdOut(s *data.Schema, rows []data.Row) (held, taught []int, labelled bool
 }
 
 // untrained returns the default student for a schema, with its initial weights.
-func untrained(s *data.Schema, rows []data.Row, repeats bool) (m *model.Model, err error) {
+func untrained(s *schemas.Schema, rows []schemas.Row, repeats bool) (m *model.Model, err error) {
 	m = &model.Model{Name: s.Name, Variant: model.VariantFloat32, Schema: s}
-	if m.Statistics, err = data.NewStatistics(s, data.Collect(s, rows)); err != nil {
+	if m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, rows)); err != nil {
 		return nil, err
 	}
 	spec, err := jobspec.SmallStudent(s).For(s).Spec(s.Input(), s.Classes(), s.Tables()...)
@@ -206,7 +206,7 @@ func untrained(s *data.Schema, rows []data.Row, repeats bool) (m *model.Model, e
 }
 
 // clamped returns an answer as a label that the schema allows.
-func clamped(s *data.Schema, answer float32) float64 {
+func clamped(s *schemas.Schema, answer float32) float64 {
 	label := s.LabelColumn()
 	if numeric(s) {
 		return min(max(float64(answer), label.Min), label.Max)
@@ -215,10 +215,10 @@ func clamped(s *data.Schema, answer float32) float64 {
 }
 
 // standardise turns a teacher's numbers into outputs of a model with these statistics.
-func standardise(stats *data.Statistics, rows []data.Row, outputs [][]float32) {
+func standardise(stats *schemas.Statistics, rows []schemas.Row, outputs [][]float32) {
 	s, row := stats.Schema(), slices.Clone(rows[0])
 	for _, out := range outputs {
 		row[s.LabelPlace()] = clamped(s, out[0])
-		stats.RowLabels([]data.Row{row}, out)
+		stats.RowLabels([]schemas.Row{row}, out)
 	}
 }

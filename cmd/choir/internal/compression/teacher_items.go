@@ -8,15 +8,15 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/variants"
-	"choir.example/model/data"
 )
 
 // A recommender's student sees about so many examples, in at least fewestItemEpochs.
 const itemExamplesSeen, fewestItemEpochs = 1_000_000, 3
 
 // teachItems is teach for a recommender, of which the best items for each row are known.
-func (f *StudentFlags) teachItems(talk io.Writer, s *data.Schema, rows []data.Row) (*work, error) {
+func (f *StudentFlags) teachItems(talk io.Writer, s *schemas.Schema, rows []schemas.Row) (*work, error) {
 	best, err := readBest(f.TeacherOutputs, f.TeacherGives, s.LabelColumn(), len(rows))
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (f *StudentFlags) teachItems(talk io.Writer, s *data.Schema, rows []data.Ro
 }
 
 // readBest returns a teacher's best items for so many rows. gives is the flag --teacher-gives.
-func readBest(path, gives string, label *data.Column, rows int) ([]variants.Best, error) {
+func readBest(path, gives string, label *schemas.Column, rows int) ([]variants.Best, error) {
 	all, err := matrixfile.ReadItems(path, label, rows)
 	if err != nil {
 		return nil, err
@@ -112,12 +112,12 @@ func logitsOfAll(best []variants.Best, ids int) []float32 {
 }
 
 // ownedItems returns the items that each row's owner had before it, as far as the rows tell.
-func ownedItems(s *data.Schema, rows []data.Row) [][]int32 {
-	if owned := data.NewHoldings(s, rows).Before(rows); owned != nil {
+func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
+	if owned := schemas.NewHoldings(s, rows).Before(rows); owned != nil {
 		return owned
 	}
-	history := slices.IndexFunc(s.Columns, func(c data.Column) bool {
-		return c.Kind == data.Sequence && c.Of == "" && c.Max == s.LabelColumn().Max
+	history := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
+		return c.Kind == schemas.Sequence && c.Of == "" && c.Max == s.LabelColumn().Max
 	})
 	from, to := s.Place(s.Columns[history].Name)
 	owned := make([][]int32, len(rows))
@@ -134,13 +134,13 @@ func ownedItems(s *data.Schema, rows []data.Row) [][]int32 {
 // events are rows with their owners' earlier items, and the teacher's answers.
 type events struct {
 	label int // its place in a row, where it may be NaN
-	rows  []data.Row
+	rows  []schemas.Row
 	owned [][]int32
 	best  []variants.Best
 }
 
 // check refuses rows and answers from which a student would learn nothing.
-func (e events) check(path string, s *data.Schema) error {
+func (e events) check(path string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
 		return cli.WithHint(fmt.Errorf("no row that %s answers has a history", path),

@@ -10,12 +10,12 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // work is a teacher, the variants to make of it, and the rows to measure them on.
@@ -29,13 +29,13 @@ type work struct {
 
 	// for a model with encoders:
 	encoders encoders.Files
-	texts    []data.Row // rows that still hold texts, to time predictions with
-	hashed   *work      // makes and measures the students; nil if there are none
+	texts    []schemas.Row // rows that still hold texts, to time predictions with
+	hashed   *work         // makes and measures the students; nil if there are none
 }
 
 // newWork prepares the job that a push of the model would run. The student learns from public,
 // which may be empty.
-func newWork(p *jobfile.Pushed, public []data.Row) (*work, error) {
+func newWork(p *jobfile.Pushed, public []schemas.Row) (*work, error) {
 	p.Name = "compress"
 	req, _, err := p.Job()
 	if err != nil {
@@ -112,8 +112,8 @@ func compressible(m *model.Model, path string) (*model.Model, error) {
 
 // studentRows returns the rows that a student learns from, and the validation rows that remain.
 func (f *StudentFlags) studentRows(
-	t *cli.Terminal, source modelfile.Source, schema *data.Schema, validation []data.Row,
-) (public, rest []data.Row, err error) {
+	t *cli.Terminal, source modelfile.Source, schema *schemas.Schema, validation []schemas.Row,
+) (public, rest []schemas.Row, err error) {
 	if f.Student == none {
 		return nil, validation, nil
 	}
@@ -234,7 +234,7 @@ func (w *work) describe(
 }
 
 // features returns the features of rows, which need no labels.
-func features(m *model.Model, rows []data.Row) []float32 {
+func features(m *model.Model, rows []schemas.Row) []float32 {
 	x := make([]float32, len(rows)*m.Schema.Features())
 	m.Statistics.RowFeatures(rows, x)
 	return x

@@ -4,14 +4,14 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Attach returns a model's file that carries the encoders of its schema, which may be nil.
-func (f Files) Attach(head []byte, s *data.Schema) ([]byte, error) {
+func (f Files) Attach(head []byte, s *schemas.Schema) ([]byte, error) {
 	if err := f.Cover(s); err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (f *Files) Detach(file []byte) (head []byte, _ error) {
 }
 
 // Cover returns an error unless there is the encoder of each column of a model file's schema.
-func (f Files) Cover(s *data.Schema) error {
+func (f Files) Cover(s *schemas.Schema) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] == nil {
 			return cli.WithHint(fmt.Errorf("column %s needs the encoder %s, which the file does not carry",
@@ -52,7 +52,7 @@ func (f Files) Cover(s *data.Schema) error {
 
 // Complete adds those encoders of a schema that are missing. fetch gets one that is not in the
 // user's cache.
-func (f *Files) Complete(s *data.Schema, fetch func(*data.Column) ([]byte, error)) error {
+func (f *Files) Complete(s *schemas.Schema, fetch func(*schemas.Column) ([]byte, error)) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] != nil {
 			continue

@@ -14,9 +14,9 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // Files has encoders by their digests. The zero value has none.
@@ -43,8 +43,8 @@ func (f *Files) Add(file []byte) (digest string, dim int, _ error) {
 // Folders are relative to dir; the copy has only their last names. A column that has a digest keeps
 // it. A schema without encoders, or nil, is returned as it is, and nothing is read.
 func Resolve(
-	ctx context.Context, t *cli.Terminal, s *data.Schema, dir string,
-) (*data.Schema, Files, error) {
+	ctx context.Context, t *cli.Terminal, s *schemas.Schema, dir string,
+) (*schemas.Schema, Files, error) {
 	var files Files
 	if !vectors.Needed(s) {
 		return s, files, nil
@@ -59,7 +59,7 @@ func Resolve(
 	return &resolved, files, nil
 }
 
-func (f *Files) resolve(ctx context.Context, t *cli.Terminal, c *data.Column, dir string) error {
+func (f *Files) resolve(ctx context.Context, t *cli.Terminal, c *schemas.Column, dir string) error {
 	from := locate(c.Encoder, dir)
 	file, err := userCache().byDigest(c.Digest), error(nil)
 	if file == nil {

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 var quiet = &cli.Terminal{Out: io.Discard, Err: io.Discard}
@@ -28,12 +28,12 @@ func ownCaches(t *testing.T) {
 	t.Setenv("HF_HUB_OFFLINE", "1")
 }
 
-func schemaWith(encoder string) *data.Schema {
-	return &data.Schema{Name: "q", Unit: "question", Label: "urgent", Columns: []data.Column{
-		{Name: "text", Kind: data.Text, Encoder: encoder}, {Name: "urgent", Kind: data.Boolean}}}
+func schemaWith(encoder string) *schemas.Schema {
+	return &schemas.Schema{Name: "q", Unit: "question", Label: "urgent", Columns: []schemas.Column{
+		{Name: "text", Kind: schemas.Text, Encoder: encoder}, {Name: "urgent", Kind: schemas.Boolean}}}
 }
 
-func resolved(t *testing.T, s *data.Schema, dir string) *data.Schema {
+func resolved(t *testing.T, s *schemas.Schema, dir string) *schemas.Schema {
 	t.Helper()
 	got, files, err := Resolve(t.Context(), quiet, s, dir)
 	if err != nil || files.Cover(got) != nil {

@@ -4,15 +4,15 @@ import (
 	"slices"
 	"unicode/utf8"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // Hashed returns a copy of the schema with hashed n-grams in place of its encoders. They are those
 // that a draft gives to the texts of the rows. With keep, rows have the same values in both
 // schemas.
-func Hashed(s *data.Schema, rows []data.Row, keep bool) *data.Schema {
+func Hashed(s *schemas.Schema, rows []schemas.Row, keep bool) *schemas.Schema {
 	const perLetter, step = 3, 32
 	hashed := *s
 	hashed.Columns = slices.Clone(s.Columns)

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // rowsAtOnce is the number of rows that a core takes between two looks at the context.
@@ -21,7 +21,7 @@ const rowsAtOnce = 16
 // Put replaces the texts in rows by their vectors, on all cores, and shows its progress. It returns
 // how many texts were cut. It does nothing if the schema has no encoder, or is nil.
 func (f Files) Put(
-	ctx context.Context, t *cli.Terminal, s *data.Schema, rows []data.Row,
+	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
 ) (cut int, _ error) {
 	if !vectors.Needed(s) {
 		return 0, nil
@@ -53,12 +53,12 @@ func (f Files) Put(
 
 // Encoded is Put on copies of the rows.
 func (f Files) Encoded(
-	ctx context.Context, t *cli.Terminal, s *data.Schema, rows []data.Row,
-) (_ []data.Row, cut int, err error) {
+	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
+) (_ []schemas.Row, cut int, err error) {
 	if !vectors.Needed(s) {
 		return rows, 0, nil
 	}
-	copies := make([]data.Row, len(rows))
+	copies := make([]schemas.Row, len(rows))
 	for i, row := range rows {
 		copies[i] = slices.Clone(row)
 	}

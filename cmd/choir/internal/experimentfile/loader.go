@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
@@ -21,15 +22,15 @@ type Loader struct {
 
 	mu    sync.Mutex     // guards the fields below, and lets one file at a time show its progress
 	files encoders.Files // of all schemas so far; their encoders remember
-	last  *data.Schema
+	last  *schemas.Schema
 }
 
 // NewLoader returns a loader that stops fetching and encoding when ctx ends.
 func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 	var told sync.Map // by path
 	l := &Loader{files: encoders.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
-	l.Schema = func(path string) (*data.Schema, error) { return l.resolve(ctx, t, path) }
-	l.Encode = func(s *data.Schema, rows []data.Row) error {
+	l.Schema = func(path string) (*schemas.Schema, error) { return l.resolve(ctx, t, path) }
+	l.Encode = func(s *schemas.Schema, rows []schemas.Row) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		cut, err := l.files.Put(ctx, t, s, rows)
@@ -45,7 +46,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 }
 
 // resolve reads a schema, and gets its encoders.
-func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*data.Schema, error) {
+func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*schemas.Schema, error) {
 	s, err := rowsfile.ReadSchema(path)
 	if err != nil {
 		return nil, err

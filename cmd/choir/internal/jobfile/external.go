@@ -6,11 +6,11 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -49,7 +49,7 @@ func (s *source) readExternal(j *job.Description, talk io.Writer) ([]byte, error
 
 // decideImport gives an external model variants if choir can run it, and otherwise says why not.
 func (s *source) decideImport(
-	j *job.Description, m model.Model, view *data.Schema, talk io.Writer,
+	j *job.Description, m model.Model, view *schemas.Schema, talk io.Writer,
 ) {
 	if view == nil || j.Publish == jobspec.PublishNone {
 		return

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -16,8 +17,8 @@ import (
 
 // A set of images keeps its pixels if it can, becomes JPEG if it must, and else says how many fit.
 func TestImageSetsFitTheirRoom(t *testing.T) {
-	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{80, 80},
-		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{80, 80},
+		Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
 	s.Complete()
 	pixels, rng := make([]byte, 80*80), rand.New(rand.NewPCG(1, 2))
 	text := "image,cat\n"
@@ -37,7 +38,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 			t.Fatalf("room %d: %d bytes, %v", room, len(set), err)
 		}
 		last, rows := make([]byte, len(pixels)), 0
-		err = data.ReadCSV(bytes.NewReader(set), "set", s, func(_ int, row data.Row) error {
+		err = data.ReadCSV(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
 			imagefile.Unpack(row[:len(row)-1], last, 1)
 			rows++
 			return nil
@@ -60,8 +61,8 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 // Noise does not shrink, so these images are more than the first message of a push holds.
 func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
 	tier.Long.Require(t)
-	s := &data.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{224, 224, 3},
-		Columns: []data.Column{{Name: "cat", Kind: data.Boolean}}}
+	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "cat", Image: []int{224, 224, 3},
+		Columns: []schemas.Column{{Name: "cat", Kind: schemas.Boolean}}}
 	s.Complete()
 	pixels, text := make([]byte, 224*224*3), []byte("image,cat\n")
 	_, _ = rand.NewChaCha8([32]byte{}).Read(pixels)

@@ -16,11 +16,11 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -73,8 +73,8 @@ type Submission struct {
 type source struct {
 	file   job.Description
 	path   string
-	lines  map[string]int // of the keys that it names
-	schema *data.Schema   // nil if the job has none
+	lines  map[string]int  // of the keys that it names
+	schema *schemas.Schema // nil if the job has none
 	start  *fedavg.Settings
 
 	external *model.External // nil unless the file names an external model's

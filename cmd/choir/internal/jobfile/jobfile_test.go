@@ -10,8 +10,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
-	"choir.example/model/data"
 )
 
 // Errors in a job's file name the file, the line, the key and the valid range in the file's units.
@@ -158,7 +158,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		j := job.Defaults()
 		_ = yamlfile.Decode("f.yaml", b, &j) // it must come back
-		var s data.Schema
+		var s schemas.Schema
 		_ = yamlfile.Decode("f.yaml", b, &s)
 	})
 }

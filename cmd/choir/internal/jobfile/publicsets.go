@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
@@ -28,7 +29,7 @@ func tooLarge(path string, limit int64) error {
 
 // readSmall reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
 func readSmall(path string, limit int64) ([]byte, error) {
-	f, err := new(data.CSV).Open(path, &data.Schema{})
+	f, err := new(data.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +49,7 @@ func roomForSets(schema []byte) int {
 
 // readSets reads the public sets that the file at path names.
 func readSets(
-	j *job.Description, path string, schema *data.Schema, req *choirv1.SubmitJobRequest,
+	j *job.Description, path string, schema *schemas.Schema, req *choirv1.SubmitJobRequest,
 ) (err error) {
 	format, how, err := j.Read.How()
 	if err != nil {
@@ -77,7 +78,7 @@ func readSets(
 // readSet reads a public set and returns it in the form that every coordinator reads. It checks the
 // rows before anything leaves this machine, because a wrong file may hold private data.
 func readSet(
-	path string, schema *data.Schema, format data.Format, how data.CSV, room int,
+	path string, schema *schemas.Schema, format data.Format, how data.CSV, room int,
 ) ([]byte, error) {
 	if schema.ImageInput() != "" {
 		return readImageSet(path, schema, format, how, room)

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
@@ -59,7 +60,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	j.Student, j.StudentEpochs = p.Student, cmp.Or(p.StudentEpochs, j.StudentEpochs)
 	j.GateAnswers = new(!p.earlier)
 	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
-	if inputs := p.Model.Schema.Inputs(); inputs != data.InputsStandard {
+	if inputs := p.Model.Schema.Inputs(); inputs != schemas.InputsStandard {
 		j.Inputs = inputs
 	}
 	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure

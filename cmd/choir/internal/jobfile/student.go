@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/model"
@@ -30,9 +31,9 @@ const fewestDivided = 40
 // Divide says which of n validation rows teach a student that has no other public rows, and which
 // measure the variants. If synthetic rows will do, none teach unless the user has asked for it. It
 // tells talk what it decided.
-func Divide(talk io.Writer, s *data.Schema, n int, asked bool) (teach, gate []int) {
+func Divide(talk io.Writer, s *schemas.Schema, n int, asked bool) (teach, gate []int) {
 	order, half := rand.New(rand.NewPCG(1, 1)).Perm(n), 0
-	gathers := slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Of != "" })
+	gathers := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Of != "" })
 	switch {
 	case modelcompress.Synthesises(s) && !asked:
 	case gathers || n < fewestDivided: // half of a history is no history
@@ -53,9 +54,9 @@ func SameFile(a, b string) bool {
 }
 
 // WarnOfOverlap warns if most validation rows are among the public ones. Some may be by chance.
-func WarnOfOverlap(talk io.Writer, s *data.Schema, public, validation []data.Row) {
+func WarnOfOverlap(talk io.Writer, s *schemas.Schema, public, validation []schemas.Row) {
 	seed, place := maphash.MakeSeed(), s.LabelPlace()
-	hash := func(row data.Row) uint64 {
+	hash := func(row schemas.Row) uint64 {
 		var h maphash.Hash
 		h.SetSeed(seed)
 		for i, v := range row {
@@ -110,9 +111,9 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 }
 
 // rowsOfSet returns the rows of a set that readSet has checked; none if it is empty.
-func rowsOfSet(s *data.Schema, set []byte) (rows []data.Row) {
+func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 	how := data.CSV{Numbers: data.NumbersPoint, Unlabelled: true, AsIs: true}
-	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row data.Row) error {
+	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
 	})

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
-	"choir.example/model/data"
 )
 
 // fitZone leaves out the schema's zone, which drafts write unasked, if members are too old for it.
@@ -79,7 +79,7 @@ func (s *Submission) ZoneNote() string {
 	if s.schema == nil || s.schema.Zone() != "" || s.zoneLeftOut {
 		return ""
 	}
-	at := slices.IndexFunc(s.schema.Columns, func(c data.Column) bool { return c.Part != "" })
+	at := slices.IndexFunc(s.schema.Columns, func(c schemas.Column) bool { return c.Part != "" })
 	if at < 0 {
 		return ""
 	}

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -98,10 +98,10 @@ func TestAPushedZoneDoesNotKeepOlderNodesOut(t *testing.T) {
 }
 
 func TestAJobWithHoursButNoZoneIsWarnedOf(t *testing.T) {
-	at, hour := data.Column{Name: "at", Kind: data.Time}, data.Column{Part: data.PartHour, Of: "at"}
-	hours := &data.Schema{Columns: []data.Column{at, hour}}
-	onlyTime := &data.Schema{Columns: []data.Column{at}}
-	for _, schema := range []*data.Schema{hours, hours.WithZone("UTC"), onlyTime, nil} {
+	at, hour := schemas.Column{Name: "at", Kind: schemas.Time}, schemas.Column{Part: schemas.PartHour, Of: "at"}
+	hours := &schemas.Schema{Columns: []schemas.Column{at, hour}}
+	onlyTime := &schemas.Schema{Columns: []schemas.Column{at}}
+	for _, schema := range []*schemas.Schema{hours, hours.WithZone("UTC"), onlyTime, nil} {
 		s := Submission{source: source{schema: schema}}
 		if note := s.ZoneNote(); strings.Contains(note, "column at has no zone") != (schema == hours) {
 			t.Errorf("%v: %q", schema, note)

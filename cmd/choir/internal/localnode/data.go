@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -26,17 +27,17 @@ type Data interface {
 	Tables(ctx context.Context) ([]store.Table, error)
 	Drop(ctx context.Context) (store.Table, error)
 	DropEmpty(ctx context.Context) (store.Table, error)
-	SetSchema(ctx context.Context, s *data.Schema) error
+	SetSchema(ctx context.Context, s *schemas.Schema) error
 	SetDialect(ctx context.Context, d data.Dialect) error
-	Schema(ctx context.Context) (*data.Schema, error)
-	SchemaToShare(ctx context.Context) (*data.Schema, error)
-	DeclaredSchema(ctx context.Context) (*data.Schema, error)
+	Schema(ctx context.Context) (*schemas.Schema, error)
+	SchemaToShare(ctx context.Context) (*schemas.Schema, error)
+	DeclaredSchema(ctx context.Context) (*schemas.Schema, error)
 	List(ctx context.Context) ([]node.Import, error)
 	Delete(ctx context.Context, id string) (node.Import, error)
 	Import(ctx context.Context, file io.Reader, src node.Source) (node.Imported, error)
 	ImportIDX(ctx context.Context, images io.Reader, length int64, labels io.Reader,
 		src node.Source) (node.Imported, error)
-	DryRun(ctx context.Context, schema *data.Schema, file, labels io.Reader,
+	DryRun(ctx context.Context, schema *schemas.Schema, file, labels io.Reader,
 		src node.Source) (node.Imported, error)
 	NoteRefusal(ctx context.Context, kind importlog.Kind) error
 	// Budget opens the privacy ledger. Backups and restores carry it only after this call.
@@ -93,7 +94,7 @@ func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error
 	if err != nil {
 		return nil, nil, errors.Join(err, done())
 	}
-	tables.SetServed(func() []*data.Schema { return node.SavedSchemas(file.Config()) })
+	tables.SetServed(func() []*schemas.Schema { return node.SavedSchemas(file.Config()) })
 	openBudget := func() (Budget, error) {
 		return node.OpenBudget(file.Config(), box, tables, clock.Now)
 	}
@@ -133,7 +134,7 @@ func (s stoppedStore) DropEmpty(ctx context.Context) (store.Table, error) {
 	return s.tables.DropEmpty(ctx, s.name)
 }
 
-func (s stoppedStore) SetSchema(_ context.Context, schema *data.Schema) error {
+func (s stoppedStore) SetSchema(_ context.Context, schema *schemas.Schema) error {
 	_, err := s.tables.SetSchema(s.name, schema)
 	return err
 }
@@ -146,7 +147,7 @@ func (s stoppedStore) SetDialect(ctx context.Context, d data.Dialect) error {
 	return table.SetDialect(ctx, d)
 }
 
-func (s stoppedStore) SchemaToShare(context.Context) (*data.Schema, error) {
+func (s stoppedStore) SchemaToShare(context.Context) (*schemas.Schema, error) {
 	table, err := s.tables.Find(s.name)
 	if err != nil {
 		return nil, err
@@ -154,7 +155,7 @@ func (s stoppedStore) SchemaToShare(context.Context) (*data.Schema, error) {
 	return table.SchemaToShare()
 }
 
-func (s stoppedStore) DeclaredSchema(context.Context) (*data.Schema, error) {
+func (s stoppedStore) DeclaredSchema(context.Context) (*schemas.Schema, error) {
 	table, err := s.tables.Find(s.name)
 	if err != nil {
 		return nil, err
@@ -162,7 +163,7 @@ func (s stoppedStore) DeclaredSchema(context.Context) (*data.Schema, error) {
 	return table.DeclaredSchema(), nil
 }
 
-func (s stoppedStore) Schema(context.Context) (*data.Schema, error) {
+func (s stoppedStore) Schema(context.Context) (*schemas.Schema, error) {
 	table, err := s.tables.Find(s.name)
 	if errors.Is(err, store.ErrNoSchema) {
 		return nil, nil
@@ -219,7 +220,7 @@ func (s stoppedStore) NoteRefusal(ctx context.Context, kind importlog.Kind) erro
 }
 
 func (s stoppedStore) DryRun(
-	ctx context.Context, schema *data.Schema, file, labels io.Reader, src node.Source,
+	ctx context.Context, schema *schemas.Schema, file, labels io.Reader, src node.Source,
 ) (node.Imported, error) {
 	src.Overlap = s.policy.Overlap(src.Overlap)
 	return s.tables.DryRun(ctx, s.name, schema, file, labels, src)

@@ -13,8 +13,8 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 )
 
 // Ranking is what a recommender answered to one row: one or more different ids with their finite
@@ -33,7 +33,7 @@ const itemsCure = "write a row's k best items and then their k scores, without a
 // ReadItems reads a recommender's answers to so many rows, from a CSV or .npy file. A line has k
 // items and their k scores, in either order, or a score for each id from 0. Items are written as in
 // the label's column. A score of -inf, or an empty one, leaves its item out.
-func ReadItems(path string, label *data.Column, rows int) ([]Ranking, error) {
+func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) {
 	file, err := readFile(path)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func ReadItems(path string, label *data.Column, rows int) ([]Ranking, error) {
 	return all, nil
 }
 
-func parseItems(file []byte, label *data.Column, rows int) ([]Ranking, error) {
+func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error) {
 	if label.Hashed {
 		return nil, cli.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be told apart",
 			label.Name), "list the items in its categories, or number them from 1")
@@ -166,11 +166,11 @@ func isHeader(line []cell, spare bool) bool {
 
 // catalogue has the items of a label.
 type catalogue struct {
-	*data.Column
+	*schemas.Column
 	ids map[string]int32 // by name; empty if items are numbers
 }
 
-func newCatalogue(label *data.Column) catalogue {
+func newCatalogue(label *schemas.Column) catalogue {
 	c := catalogue{label, map[string]int32{}}
 	for i, name := range label.Categories {
 		c.ids[name] = int32(i + 1)

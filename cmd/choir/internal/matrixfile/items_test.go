@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 func oneRowOfNumPy(values ...float32) string {
@@ -19,12 +19,12 @@ func oneRowOfNumPy(values ...float32) string {
 }
 
 func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
-	numbered := &data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 9}
-	three := &data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 3}
-	named := &data.Column{Name: "item", Kind: data.ID, Min: 1, Max: 4,
+	numbered := &schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 9}
+	three := &schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 3}
+	named := &schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 4,
 		Categories: []string{"oat milk", "22720", "1.5", "16777216"}}
 	for _, c := range []struct {
-		label      *data.Column
+		label      *schemas.Column
 		file, want string
 	}{
 		{numbered, "7,2,0.5,0.25", "[{[7 2] [0.5 0.25]}]"},
@@ -56,7 +56,7 @@ func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
 		{numbered, "7,0.5,2,0.25", "4 values in a row, which are neither"},
 		{numbered, "7,0.5\n7,0.5", "answers to 2 rows, want 1"},
 		{numbered, "", "answers to 0 rows, want 1"},
-		{&data.Column{Name: "item", Kind: data.ID, Hashed: true}, "1,1", "hashed"},
+		{&schemas.Column{Name: "item", Kind: schemas.ID, Hashed: true}, "1,1", "hashed"},
 	} {
 		all, err := parseItems([]byte(c.file), c.label, 1)
 		got := fmt.Sprint(all)

@@ -11,9 +11,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/cmd/choir/internal/original"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // OriginalFlags say how an imported model answered at home, and what it read.
@@ -59,7 +59,7 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 		return nil
 	}
 	compare := s.compareAnswers
-	if m.Schema.LabelColumn().Kind == data.ID {
+	if m.Schema.LabelColumn().Kind == schemas.ID {
 		compare = s.compareItems
 	}
 	n, err := compare(m, rows)
@@ -104,7 +104,7 @@ func (s Source) withCodes(
 ) (_ *model.Model, codes []string) {
 	const mostMixed = 4 // further columns are always tried as codes
 	columns := original.Codes(m.Schema)
-	if len(columns) == 0 || m.Schema.LabelColumn().Kind == data.ID {
+	if len(columns) == 0 || m.Schema.LabelColumn().Kind == schemas.ID {
 		return m, nil
 	}
 	answered, err := s.answered(m, rows)
@@ -147,10 +147,10 @@ func (s Source) answerColumns() []string {
 }
 
 // validation reads the validation rows, without any columns of answers.
-func (s Source) validation(t *cli.Terminal, schema *data.Schema) (table, error) {
+func (s Source) validation(t *cli.Terminal, schema *schemas.Schema) (table, error) {
 	without := *schema
 	for _, name := range s.answerColumns() {
-		if slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Name == name }) {
+		if slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name }) {
 			return table{}, cli.Usage("--answers names column "+name+", which the schema has",
 				"if it has the original's answers, take it out of the schema")
 		}
@@ -166,7 +166,7 @@ func (s Source) validation(t *cli.Terminal, schema *data.Schema) (table, error) 
 }
 
 // answers returns the original's answers for each row, with classes in the schema's order.
-func (s Source) answers(schema *data.Schema, rows table) ([][]float32, error) {
+func (s Source) answers(schema *schemas.Schema, rows table) ([][]float32, error) {
 	if s.answerColumns() != nil {
 		return s.answersInColumns(schema, rows)
 	}
@@ -175,7 +175,7 @@ func (s Source) answers(schema *data.Schema, rows table) ([][]float32, error) {
 		return nil, err
 	}
 	classes := schema.LabelColumn().Categories
-	if schema.LabelColumn().Kind == data.Boolean {
+	if schema.LabelColumn().Kind == schemas.Boolean {
 		classes = []string{"false", "true"}
 	}
 	if len(m.Rows) == len(rows.rows)+1 {
@@ -194,10 +194,10 @@ func (s Source) answers(schema *data.Schema, rows table) ([][]float32, error) {
 }
 
 // answersInColumns reads the validation file again, for its columns of answers.
-func (s Source) answersInColumns(schema *data.Schema, rows table) ([][]float32, error) {
-	only := &data.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
+func (s Source) answersInColumns(schema *schemas.Schema, rows table) ([][]float32, error) {
+	only := &schemas.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
 	for _, name := range s.answerColumns() {
-		only.Columns = append(only.Columns, data.Column{Name: name, Kind: data.Numeric,
+		only.Columns = append(only.Columns, schemas.Column{Name: name, Kind: schemas.Numeric,
 			Min: -mostAnswer, Max: mostAnswer, Required: true})
 	}
 	only.Columns = append(only.Columns, *schema.LabelColumn())

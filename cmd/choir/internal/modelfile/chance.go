@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -19,7 +19,7 @@ const (
 
 // warnOfChance warns if a model does not clearly beat guessing on the rows. The usual cause is a
 // graph that expects other inputs than the raw values.
-func warnOfChance(w io.Writer, m *model.Model, rows []data.Row) error {
+func warnOfChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
 	m, external := m.Native()
 	if external != nil || len(rows) == 0 {
 		return nil
@@ -54,18 +54,18 @@ func spread[Row any](rows []Row, n int) []Row {
 
 // guessing names a figure, and returns what a model that ignores its inputs gets on the rows, with
 // the standard error.
-func guessing(s *data.Schema, rows []data.Row) (key string, chance, noise float64) {
+func guessing(s *schemas.Schema, rows []schemas.Row) (key string, chance, noise float64) {
 	n, counts, most := float64(len(rows)), map[float32]float64{}, 0.
 	for _, row := range rows {
 		counts[row.Label(s)]++
 		most = max(most, counts[row.Label(s)])
 	}
 	switch s.LabelColumn().Kind {
-	case data.Numeric:
+	case schemas.Numeric:
 		return "r2", 0, 0
-	case data.Boolean: // the deviation of the Mann-Whitney statistic
+	case schemas.Boolean: // the deviation of the Mann-Whitney statistic
 		return "auc", .5, math.Sqrt((n + 1) / (12 * counts[0] * counts[1]))
-	case data.ID:
+	case schemas.ID:
 		key, chance = "hr@10", min(1, 10/float64(s.Classes()-1))
 	default:
 		key, chance = "accuracy", most/n

@@ -8,8 +8,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/cmd/choir/internal/original"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // compareItems compares a recommender's best items, and returns on how many rows.
@@ -22,15 +22,15 @@ func (s Source) compareItems(m *model.Model, rows table) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	n, owned := compared(m, len(best)), data.NewHoldings(m.Schema, rows.rows).Before(rows.rows)
+	n, owned := compared(m, len(best)), schemas.NewHoldings(m.Schema, rows.rows).Before(rows.rows)
 	return n, original.CompareItems(m, original.Ranked{File: s.Validation, Best: spread(best, n),
 		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Owned: spread(owned, n)})
 }
 
 // AnsweredRows reads rows that may lack labels, in the order in which a file of answers has them.
 func (s Source) AnsweredRows(
-	t *cli.Terminal, path string, schema *data.Schema,
-) ([]data.Row, error) {
+	t *cli.Terminal, path string, schema *schemas.Schema,
+) ([]schemas.Row, error) {
 	all, err := s.read(t, path, schema, true)
 	if err == nil {
 		all, err = all.inFileOrder(path, schema)
@@ -39,7 +39,7 @@ func (s Source) AnsweredRows(
 }
 
 // inFileOrder undoes the sorting by time with which histories are gathered.
-func (t table) inFileOrder(path string, schema *data.Schema) (sorted table, _ error) {
+func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _ error) {
 	if !schema.Gathers() {
 		return t, nil
 	}

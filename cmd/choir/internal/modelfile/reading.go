@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/original"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // probedBytes bounds the work of reading: the file's size times the number of its imports.
@@ -29,7 +29,7 @@ func reading(path string, from model.ONNXSource, m *model.Model) original.Readin
 	if info, err := os.Stat(path); err == nil {
 		size = max(info.Size(), 4*int64(len(m.Params)))
 	}
-	ignores := func(columns []data.Column, codes []string) bool {
+	ignores := func(columns []schemas.Column, codes []string) bool {
 		schema, other := *from.Schema, from
 		schema.Columns, other.Schema, other.Codes = columns, &schema, codes
 		if left -= size; left < 0 || schema.Validate() != nil {
@@ -53,7 +53,7 @@ func reading(path string, from model.ONNXSource, m *model.Model) original.Readin
 }
 
 // renamed returns the columns, in which each input has the name of the next, and codes to match.
-func renamed(s *data.Schema, codes []string) ([]data.Column, []string) {
+func renamed(s *schemas.Schema, codes []string) ([]schemas.Column, []string) {
 	columns, codes := slices.Clone(s.Columns), slices.Clone(codes)
 	var inputs []int
 	for i, c := range columns {
@@ -74,8 +74,8 @@ func renamed(s *data.Schema, codes []string) ([]data.Column, []string) {
 
 // warnOfScaling warns of a pipeline that scales numbers for trees. The converter rounds otherwise
 // than scikit-learn. That shows only at a threshold, so answers to other rows do not rule it out.
-func warnOfScaling(w io.Writer, path string, s *data.Schema) {
-	if s.Inputs() != data.InputsRawNaN || !IsONNX(path) {
+func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
+	if s.Inputs() != schemas.InputsRawNaN || !IsONNX(path) {
 		return
 	}
 	file, _ := readAtMost(path, model.MaxONNX) // the import has read it
@@ -87,7 +87,7 @@ func warnOfScaling(w io.Writer, path string, s *data.Schema) {
 	}
 	var numbers []string
 	for _, c := range s.Columns {
-		if c.Kind == data.Numeric && c.Name != s.Label {
+		if c.Kind == schemas.Numeric && c.Name != s.Label {
 			numbers = append(numbers, c.Name)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
@@ -55,7 +56,7 @@ type Source struct {
 // of one that is no better than chance. The rows hold texts, not their vectors.
 func (s Source) Load(
 	ctx context.Context, t *cli.Terminal, path string,
-) (m *model.Model, _ []data.Row, err error) {
+) (m *model.Model, _ []schemas.Row, err error) {
 	if s.Answers != "" && s.Validation == "" {
 		return nil, nil, cli.Usage("--answers needs --validation", "name the rows that were answered")
 	}
@@ -93,7 +94,7 @@ func (s Source) check(
 
 // table has the rows of a file.
 type table struct {
-	rows  []data.Row
+	rows  []schemas.Row
 	lines []int // of each row
 	// how an imported model reads them; with answers, only its codes
 	reading original.Reading
@@ -146,12 +147,12 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 
 // warnOfClasses warns if the schema may have the classes in another order than a file of XGBoost or
 // LightGBM, which does not name them. Answers without names have the same order, and cannot tell.
-func (s Source) warnOfClasses(w io.Writer, label *data.Column) {
+func (s Source) warnOfClasses(w io.Writer, label *schemas.Column) {
 	const unnamed = "warning: the file does not name its classes, and scikit-learn sorts them; "
 	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
 	switch {
-	case label.Kind == data.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
+	case label.Kind == schemas.Boolean && s.Positive != "" && s.Positive != "0" && s.Positive != "1":
 		fmt.Fprintf(w, unnamed+"--positive names the first only with a word such as 0, no or false. If "+
 			"%.40q is the other class, make label %s a category\n", s.Positive, label.Name)
 	case digits && slices.IsSortedFunc(label.Categories, byNumber):
@@ -183,14 +184,14 @@ func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, err
 
 // Rows reads a file of rows. If they may be unlabelled, a missing label is NaN.
 func (s Source) Rows(
-	t *cli.Terminal, path string, schema *data.Schema, unlabelled bool,
-) ([]data.Row, error) {
+	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
+) ([]schemas.Row, error) {
 	all, err := s.read(t, path, schema, unlabelled)
 	return all.rows, err
 }
 
 func (s Source) read(
-	t *cli.Terminal, path string, schema *data.Schema, unlabelled bool,
+	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
 ) (all table, _ error) {
 	format, how, err := s.How("")
 	if err != nil {
@@ -202,7 +203,7 @@ func (s Source) read(
 	}
 	defer f.Close()
 	how.Unlabelled = unlabelled
-	skipped, err := format.Read(f, path, schema, how, func(line int, row data.Row) error {
+	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
 		if n := len(all.rows); n&(n-1) == 0 { // at each doubling: rows take twice what features do
 			return data.CheckMemory(schema, 2*n)

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // cause guesses why some rows differ, and gives the cure. The surest guesses come first.
@@ -21,7 +21,7 @@ func (c *comparison) cause(differing []int) string {
 
 // otherOutputs finds answers that are of another kind than the model's.
 func (c *comparison) otherOutputs() string {
-	if c.label.Kind == data.Numeric {
+	if c.label.Kind == schemas.Numeric {
 		return c.lostLink()
 	}
 	unsure := func(p float64) bool { return p > 0 && p < 1 }
@@ -100,12 +100,12 @@ func (c *comparison) lostLink() string {
 
 // input is a column that the model reads as one value.
 type input struct {
-	*data.Column
+	*schemas.Column
 	at    int  // its place in a row
 	coded bool // whether the graph gets the numbers that its categories spell
 }
 
-func inputsOf(s *data.Schema, codes []string) (all []input) {
+func inputsOf(s *schemas.Schema, codes []string) (all []input) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		from, to := s.Place(c.Name)
@@ -120,13 +120,13 @@ func inputsOf(s *data.Schema, codes []string) (all []input) {
 func (c *comparison) otherOrder(differing []int) string {
 	const triedRows, mostColumns = 8, 60
 	numbers := slices.DeleteFunc(inputsOf(c.scorer.Model.Schema, c.Codes),
-		func(in input) bool { return in.Kind != data.Numeric })
+		func(in input) bool { return in.Kind != schemas.Numeric })
 	if len(differing) < triedRows || len(numbers) > mostColumns {
 		return ""
 	}
 	for i, a := range numbers {
 		for _, b := range numbers[:i] {
-			var rows []data.Row
+			var rows []schemas.Row
 			for _, at := range differing[:triedRows] {
 				row := slices.Clone(c.Rows[at])
 				row[a.at], row[b.at] = row[b.at], row[a.at]
@@ -169,7 +169,7 @@ func (c *comparison) oneColumn(differing []int) (cure string) {
 			switch {
 			case math.IsNaN(value):
 				value = missing
-			case in.Kind == data.Numeric:
+			case in.Kind == schemas.Numeric:
 				value = 0
 			}
 			t := groups[value]
@@ -195,7 +195,7 @@ func (c *comparison) oneColumn(differing []int) (cure string) {
 func (in input) cure(whereMissing bool) string {
 	text := "the likely cause is column " + in.Name + ": "
 	switch {
-	case whereMissing || in.Kind == data.Numeric:
+	case whereMissing || in.Kind == schemas.Numeric:
 		return text + "the rows differ where it is missing. Fill it in before the model and in the " +
 			"rows, as a category of its own; or distil a student with --teacher-outputs"
 	case in.misread() != "":

@@ -4,20 +4,20 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Clipped counts the rows for which a model computes a number outside the label's range.
-func Clipped(m *model.Model, rows []data.Row) (n int) {
+func Clipped(m *model.Model, rows []schemas.Row) (n int) {
 	label := m.Schema.LabelColumn()
-	if label.Kind != data.Numeric || len(rows) == 0 {
+	if label.Kind != schemas.Numeric || len(rows) == 0 {
 		return 0
 	}
 	low, high := slices.Clone(rows[0]), slices.Clone(rows[0])
 	low[m.Schema.LabelPlace()], high[m.Schema.LabelPlace()] = label.Min, label.Max
-	_, ends := m.Statistics.Matrix([]data.Row{low, high}) // in the unit of the outputs
+	_, ends := m.Statistics.Matrix([]schemas.Row{low, high}) // in the unit of the outputs
 	predictor := m.Predictor()
 	x, outputs := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
 	for _, row := range rows {
@@ -31,7 +31,7 @@ func Clipped(m *model.Model, rows []data.Row) (n int) {
 }
 
 // ClippedWarning says that n of so many rows are clipped, with the cure.
-func ClippedWarning(label *data.Column, n, rows int) string {
+func ClippedWarning(label *schemas.Column, n, rows int) string {
 	return fmt.Sprintf("warning: the model answers %d of %s outside the range of label %s, %g to "+
 		"%g, and choir serves the nearest end\nhint: to keep such answers, widen the label's min or "+
 		"max in the schema", n, format.Count(rows, "validation row"), label.Name, label.Min, label.Max)

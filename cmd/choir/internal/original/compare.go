@@ -12,19 +12,19 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Answered has rows, and the original's answers to them.
 type Answered struct {
 	File  string
 	Codes []string // the columns that the model already reads as their numbers
-	Rows  []data.Row
+	Rows  []schemas.Row
 	Lines []int
 	// for each row: a number, or the probabilities or logits of the classes in the schema's order.
 	// A single one is that of the second of two classes.
@@ -38,7 +38,7 @@ type Answered struct {
 type comparison struct {
 	Answered
 	scorer    scoring.Scorer
-	label     *data.Column
+	label     *schemas.Column
 	want, got [][]float64
 	slack     float64 // by which any answer may differ
 }
@@ -85,7 +85,7 @@ func compared(m *model.Model, a Answered) (c *comparison, differing []int, _ err
 }
 
 // serve returns the model's answers.
-func (c *comparison) serve(rows []data.Row) (all [][]float64, _ error) {
+func (c *comparison) serve(rows []schemas.Row) (all [][]float64, _ error) {
 	answers, err := c.scorer.Score(scoring.Question{Items: 1}, rows, nil)
 	if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ const noise, relativeNoise = 1e-5, 1e-3
 func (c *comparison) same(got, want []float64) bool {
 	for k, x := range want {
 		most := c.slack + noise*math.Abs(x)
-		if c.label.Kind != data.Numeric {
+		if c.label.Kind != schemas.Numeric {
 			most = c.slack + noise + relativeNoise*min(x, 1-x)
 		}
 		if !(math.Abs(got[k]-x) <= most) {

@@ -10,18 +10,18 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // sample is a graph of another library, with rows and onnxruntime's answers for them.
 type sample struct {
 	Answered
 	graph  []byte
-	schema *data.Schema
+	schema *schemas.Schema
 }
 
-func load(t *testing.T, name string, label data.Column) *sample {
+func load(t *testing.T, name string, label schemas.Column) *sample {
 	t.Helper()
 	const dir = "../../../../model/internal/classic/testdata/"
 	graph, err := os.ReadFile(dir + name + ".onnx")
@@ -34,15 +34,15 @@ func load(t *testing.T, name string, label data.Column) *sample {
 		t.Fatal(err)
 	}
 	label.Name = "y"
-	number := func(name string) data.Column {
-		return data.Column{Name: name, Kind: data.Numeric, Min: -1e6, Max: 1e6}
+	number := func(name string) schemas.Column {
+		return schemas.Column{Name: name, Kind: schemas.Numeric, Min: -1e6, Max: 1e6}
 	}
 	s := &sample{Answered{File: "rows.csv", Answers: file.Answers}, graph,
-		&data.Schema{Name: "m", Unit: "row", Label: "y", Columns: []data.Column{
+		&schemas.Schema{Name: "m", Unit: "row", Label: "y", Columns: []schemas.Column{
 			number("x0"), number("x1"), number("x2"),
-			{Name: "x3", Kind: data.Category, Categories: []string{"101", "205", "310", "422"}}, label}}}
+			{Name: "x3", Kind: schemas.Category, Categories: []string{"101", "205", "310", "422"}}, label}}}
 	for i, values := range file.Rows {
-		row := data.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}
+		row := schemas.Row{math.NaN(), math.NaN(), math.NaN(), math.NaN(), float64(i % 2)}
 		for k, v := range values {
 			if v != nil {
 				row[k] = *v
@@ -63,32 +63,32 @@ func (s *sample) model(t *testing.T) *model.Model {
 }
 
 // change replaces each answer.
-func (s *sample) change(to func(row data.Row, answer []float32) []float32) {
+func (s *sample) change(to func(row schemas.Row, answer []float32) []float32) {
 	for i, answer := range s.Answers {
 		s.Answers[i] = to(s.Rows[i], answer)
 	}
 }
 
 var (
-	boolean = data.Column{Kind: data.Boolean}
-	classes = data.Column{Kind: data.Category, Categories: []string{"0", "1", "2"}}
+	boolean = schemas.Column{Kind: schemas.Boolean}
+	classes = schemas.Column{Kind: schemas.Category, Categories: []string{"0", "1", "2"}}
 )
 
 func TestTheOriginalsAnswersPass(t *testing.T) {
-	same := func(_ data.Row, p []float32) []float32 { return p }
+	same := func(_ schemas.Row, p []float32) []float32 { return p }
 	for name, c := range map[string]struct {
 		graph  string
-		label  data.Column
-		change func(data.Row, []float32) []float32
+		label  schemas.Column
+		change func(schemas.Row, []float32) []float32
 	}{
 		"two classes":   {"xgboost-two", boolean, same},
 		"three classes": {"lightgbm-three", classes, same},
-		"numbers":       {"lightgbm-number", data.Column{Kind: data.Numeric, Min: -99, Max: 99}, same},
-		"out of range":  {"lightgbm-number", data.Column{Kind: data.Numeric, Max: 1}, same},
-		"a rounded probability": {"xgboost-two", boolean, func(_ data.Row, p []float32) []float32 {
+		"numbers":       {"lightgbm-number", schemas.Column{Kind: schemas.Numeric, Min: -99, Max: 99}, same},
+		"out of range":  {"lightgbm-number", schemas.Column{Kind: schemas.Numeric, Max: 1}, same},
+		"a rounded probability": {"xgboost-two", boolean, func(_ schemas.Row, p []float32) []float32 {
 			return []float32{float32(math.Round(1e3*float64(p[1])) / 1e3)}
 		}},
-		"a logit": {"xgboost-two", boolean, func(_ data.Row, p []float32) []float32 {
+		"a logit": {"xgboost-two", boolean, func(_ schemas.Row, p []float32) []float32 {
 			return []float32{float32(math.Log(float64(p[1] / p[0])))}
 		}},
 	} {
@@ -101,9 +101,9 @@ func TestTheOriginalsAnswersPass(t *testing.T) {
 }
 
 func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
-	where := func(differs func(data.Row) bool) func(*sample) {
+	where := func(differs func(schemas.Row) bool) func(*sample) {
 		return func(s *sample) {
-			s.change(func(row data.Row, p []float32) []float32 {
+			s.change(func(row schemas.Row, p []float32) []float32 {
 				if differs(row) {
 					return []float32{.98 * p[1]}
 				}
@@ -113,15 +113,15 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 	}
 	each := func(to func(p float64) float64) func(*sample) {
 		return func(s *sample) {
-			s.change(func(_ data.Row, p []float32) []float32 {
+			s.change(func(_ schemas.Row, p []float32) []float32 {
 				return []float32{float32(to(float64(p[1])))}
 			})
 		}
 	}
 	for want, spoil := range map[string]func(*sample){
 		"column x1: the rows differ where it is missing": where(
-			func(row data.Row) bool { return math.IsNaN(row[1]) }),
-		"the likely cause is column x3: unless": where(func(row data.Row) bool { return row[3] > 0 }),
+			func(row schemas.Row) bool { return math.IsNaN(row[1]) }),
+		"the likely cause is column x3: unless": where(func(row schemas.Row) bool { return row[3] > 0 }),
 		"the two classes are exchanged":         each(func(p float64) float64 { return 1 - p }),
 		"as predict_proba gives them":           each(math.Round),
 		"1 of 1 row otherwise than the original: line 2 gets": func(s *sample) {
@@ -134,7 +134,7 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 			}
 		},
 		"3 answers for a row, but label y has 2 classes": func(s *sample) {
-			s.change(func(_ data.Row, p []float32) []float32 { return append(p, 0) })
+			s.change(func(_ schemas.Row, p []float32) []float32 { return append(p, 0) })
 		},
 	} {
 		s := load(t, "xgboost-two", boolean)
@@ -162,7 +162,7 @@ func TestCodesThatAreNoPlacesAreDoubted(t *testing.T) {
 }
 
 func TestAListOfIDsHasItsOwnCure(t *testing.T) {
-	id := input{Column: &data.Column{Kind: data.ID, Categories: []string{"7", "9"}}}
+	id := input{Column: &schemas.Column{Kind: schemas.ID, Categories: []string{"7", "9"}}}
 	if how := id.misread(); !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
 		t.Errorf("ids 7 and 9: %q", how)
 	}
@@ -173,8 +173,8 @@ func TestAListOfIDsHasItsOwnCure(t *testing.T) {
 }
 
 func TestClippedRowsAreThoseThatTheOriginalAnswersOutOfRange(t *testing.T) {
-	for _, label := range []data.Column{{Max: 1}, {Min: -99, Max: 1}, {Min: -99, Max: 99}} {
-		label.Kind = data.Numeric
+	for _, label := range []schemas.Column{{Max: 1}, {Min: -99, Max: 1}, {Min: -99, Max: 99}} {
+		label.Kind = schemas.Numeric
 		s, want := load(t, "lightgbm-number", label), 0
 		for _, a := range s.Answers {
 			if float64(a[0]) < label.Min || float64(a[0]) > label.Max {

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Reading says how a foreign model gets the columns of a schema.
@@ -22,7 +22,7 @@ type Reading struct {
 
 // Doubts names the columns that a foreign model may have known otherwise than it gets them. Only
 // the original's answers can tell.
-func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
+func Doubts(m *model.Model, rows []schemas.Row, r Reading) (all []string) {
 	var names, words, gaps, zeros []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
 		names = append(names, in.Name)
@@ -37,12 +37,12 @@ func Doubts(m *model.Model, rows []data.Row, r Reading) (all []string) {
 		if r.XGBoost && r.InOrder && slices.ContainsFunc(rows, in.isZero) {
 			zeros = append(zeros, in.Name)
 		}
-		at := slices.IndexFunc(rows, func(row data.Row) bool { return math.IsNaN(row[in.at]) })
+		at := slices.IndexFunc(rows, func(row schemas.Row) bool { return math.IsNaN(row[in.at]) })
 		switch inputs := m.Schema.Inputs(); {
 		case at < 0:
-		case inputs == data.InputsRawNaN && r.Converted:
+		case inputs == schemas.InputsRawNaN && r.Converted:
 			gaps = append(gaps, in.Name)
-		case inputs == data.InputsRaw && in.Kind == data.Category && !in.keepsGap(m, rows[at]):
+		case inputs == schemas.InputsRaw && in.Kind == schemas.Category && !in.keepsGap(m, rows[at]):
 			all = append(all, "column "+in.Name+": where it is missing, the model gets the most "+
 				"frequent category; if it has learnt from the gaps, give them a category of their own")
 		}
@@ -77,17 +77,17 @@ func Columns(names []string) string {
 }
 
 // keepsGap reports whether a category that the row lacks has an input of its own.
-func (in input) keepsGap(m *model.Model, row data.Row) bool {
-	x, _ := m.Statistics.Matrix([]data.Row{row})
+func (in input) keepsGap(m *model.Model, row schemas.Row) bool {
+	x, _ := m.Statistics.Matrix([]schemas.Row{row})
 	at := slices.IndexFunc(m.Schema.FeatureColumns(),
-		func(c data.Column) bool { return c.Name == in.Name })
+		func(c schemas.Column) bool { return c.Name == in.Name })
 	return int(x[at]) == len(in.Categories)
 }
 
 // Codes names the columns whose categories are numbers other than their places.
-func Codes(s *data.Schema) (columns []string) {
+func Codes(s *schemas.Schema) (columns []string) {
 	for _, in := range inputsOf(s, nil) {
-		if in.Kind == data.Category && in.misread() != "" {
+		if in.Kind == schemas.Category && in.misread() != "" {
 			columns = append(columns, in.Name)
 		}
 	}
@@ -101,7 +101,7 @@ func (in input) misread() string {
 			"themselves, take hashed out of the schema"
 	}
 	first, cure := 0, "name the column in --codes"
-	if in.Kind == data.ID { // 0 is a missing id
+	if in.Kind == schemas.ID { // 0 is a missing id
 		first, cure = 1, "give the column min and max in place of its list"
 	}
 	if in.coded || !in.spellsNumbers() {

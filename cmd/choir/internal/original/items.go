@@ -9,16 +9,16 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
 // Ranked has rows, and the best items that the original recommender found for them.
 type Ranked struct {
 	File  string
-	Rows  []data.Row
+	Rows  []schemas.Row
 	Lines []int
 	Owned [][]int32 // the items of each row's owner; may be empty
 	Best  []matrixfile.Ranking
@@ -97,7 +97,7 @@ func asSigmoids(logit, _, _ float64) (float64, float64) {
 }
 
 type itemComparison struct {
-	label *data.Column
+	label *schemas.Column
 	slack float64 // by which the file has rounded a score
 }
 

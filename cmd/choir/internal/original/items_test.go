@@ -8,24 +8,24 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/matrixfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // recommender returns a model of nine items, and rows with its three best items that the history
 // lacks.
 func recommender(t *testing.T) (*model.Model, Ranked) {
 	t.Helper()
-	s, err := data.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
+	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"h","kind":"sequence","length":1,"max":9},{"name":"y","kind":"id","min":1,"max":9}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r, m := Ranked{File: "rows.csv"}, &model.Model{Schema: s}
 	for id := range 9 {
-		r.Rows, r.Lines = append(r.Rows, data.Row{float64(id + 1), 1}), append(r.Lines, id+2)
+		r.Rows, r.Lines = append(r.Rows, schemas.Row{float64(id + 1), 1}), append(r.Lines, id+2)
 	}
-	m.Statistics, err = data.NewStatistics(s, data.Collect(s, r.Rows))
+	m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, r.Rows))
 	spec, err2 := model.DefaultArchitecture(s).Spec(s.Input(), s.Classes(), s.Tables()...)
 	if err := cmp.Or(err, err2); err != nil {
 		t.Fatal(err)

@@ -3,18 +3,18 @@ package original
 import (
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 func TestOutputsThatLookLikeProbabilities(t *testing.T) {
-	s := &data.Schema{Name: "m", Unit: "row", Label: "y", Columns: []data.Column{
-		{Name: "x", Kind: data.Boolean}, {Name: "y", Kind: data.Boolean}}}
-	var rows []data.Row
+	s := &schemas.Schema{Name: "m", Unit: "row", Label: "y", Columns: []schemas.Column{
+		{Name: "x", Kind: schemas.Boolean}, {Name: "y", Kind: schemas.Boolean}}}
+	var rows []schemas.Row
 	for i := range 40 {
-		rows = append(rows, data.Row{float64(i % 2), 1})
+		rows = append(rows, schemas.Row{float64(i % 2), 1})
 	}
-	stats, err := data.NewStatistics(s, data.Collect(s, rows))
+	stats, err := schemas.NewStatistics(s, schemas.Collect(s, rows))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 const sparseAdvice = "XGBoost took zeros as missing values. Train it on a dense array, or write " +
 	"zeros as empty fields in the validation rows and in every row to predict"
 
 // isZero reports whether the model gets 0 for this column of a row.
-func (in input) isZero(row data.Row) bool {
+func (in input) isZero(row schemas.Row) bool {
 	value := row[in.at]
 	if !in.coded || math.IsNaN(value) || int(value) >= len(in.Categories) {
 		return value == 0
@@ -26,11 +26,11 @@ func (c *comparison) sparse(differing []int) string {
 	const maxRows = 50
 	differing = differing[:min(len(differing), maxRows)]
 	inputs := inputsOf(c.scorer.Model.Schema, c.Codes)
-	var rows []data.Row
+	var rows []schemas.Row
 	for _, at := range differing {
 		row := slices.Clone(c.Rows[at])
 		for _, in := range inputs {
-			if in.Kind != data.ID && in.isZero(row) {
+			if in.Kind != schemas.ID && in.isZero(row) {
 				row[in.at] = math.NaN()
 			}
 		}

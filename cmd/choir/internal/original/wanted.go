@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // readWanted converts the original's answers, and finds how exact they are.
 func (c *comparison) readWanted() error {
 	width, classes := len(c.Answers[0]), max(len(c.label.Categories), 2)
 	switch {
-	case c.label.Kind == data.Numeric && width != 1:
+	case c.label.Kind == schemas.Numeric && width != 1:
 		return cli.WithHint(fmt.Errorf("%d answers for a row, but label %s is one number", width,
 			c.label.Name), "write only the predicted number, without an index")
-	case c.label.Kind != data.Numeric && width != classes && (width != 1 || classes != 2):
+	case c.label.Kind != schemas.Numeric && width != classes && (width != 1 || classes != 2):
 		return cli.WithHint(fmt.Errorf("%d answers for a row, but label %s has %d classes", width,
 			c.label.Name, classes), "write the probability of each class, in the schema's order")
 	}
@@ -26,7 +26,7 @@ func (c *comparison) readWanted() error {
 	}
 	c.slack = rounding(all)
 	switch {
-	case c.label.Kind == data.Numeric:
+	case c.label.Kind == schemas.Numeric:
 		for i, x := range all { // no answer leaves the label's range
 			all[i] = min(max(x, c.label.Min), c.label.Max)
 		}

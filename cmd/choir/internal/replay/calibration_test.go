@@ -10,22 +10,22 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 func TestMeanRatioByHand(t *testing.T) {
 	for _, c := range []struct {
-		kind    data.Kind
+		kind    schemas.Kind
 		labels  []string
 		answers [2]float64
 		want    float64 // 0: there is none
 		warns   bool
 	}{
-		{data.Boolean, []string{"TRUE", "FALSE"}, [2]float64{.2, .05}, .25, true},
-		{data.Boolean, []string{"FALSE", "FALSE"}, [2]float64{.2, .05}, 0, false},
-		{data.Numeric, []string{"1", "9"}, [2]float64{4, 7}, 1.1, false},
+		{schemas.Boolean, []string{"TRUE", "FALSE"}, [2]float64{.2, .05}, .25, true},
+		{schemas.Boolean, []string{"FALSE", "FALSE"}, [2]float64{.2, .05}, 0, false},
+		{schemas.Numeric, []string{"1", "9"}, [2]float64{4, 7}, 1.1, false},
 	} {
 		s, r := &scorer{kind: c.kind, calibration: true}, Result{Periods: []*Period{{}}}
 		answers := []answer{{numbers: c.answers[:1]}, {numbers: c.answers[1:]}}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/inference"
@@ -155,7 +156,7 @@ func (r *inferred) offers(questions []question, repeats bool) (answers []answer,
 
 // labelsOf returns the classes of the release that a node serves; nil unless the label has classes.
 func (f *fleet) labelsOf(ctx context.Context, at int) ([]string, error) {
-	if f.table.schema.LabelColumn().Kind != data.Category {
+	if f.table.schema.LabelColumn().Kind != schemas.Category {
 		return nil, nil
 	}
 	var reply struct{ Properties struct{ Labels string } }

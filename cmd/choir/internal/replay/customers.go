@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // question is a row that is asked. For a recommender it says what the customer had bought until
@@ -27,8 +27,8 @@ type customer struct {
 type customers map[string]*customer
 
 // historyOf returns the column that has the history of a recommender's label, or nil.
-func historyOf(s *data.Schema) *data.Column {
-	at := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Of == s.Label })
+func historyOf(s *schemas.Schema) *schemas.Column {
+	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Of == s.Label })
 	if at < 0 {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/federation"
 )
@@ -27,7 +28,7 @@ type Source struct {
 	Name   string
 	File   io.Reader
 	Read   data.Options
-	Schema *data.Schema // of the nodes' tables
+	Schema *schemas.Schema // of the nodes' tables
 
 	Time  string // the column that orders the rows; empty: the schema's time column
 	Every string // length of a period; empty: one that suits the file
@@ -90,9 +91,9 @@ func Read(s Source) (*File, error) {
 }
 
 // timeColumn returns the name of a schema's time column; empty if it has none.
-func timeColumn(s *data.Schema) string {
+func timeColumn(s *schemas.Schema) string {
 	for _, c := range s.Columns {
-		if c.Kind == data.Time {
+		if c.Kind == schemas.Time {
 			return c.Name
 		}
 	}
@@ -145,7 +146,7 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 
 // include makes a schema read the texts of a column that it ignores. It returns the column's index
 // among those of a file.
-func include(s *data.Schema, name, flag string) (int, error) {
+func include(s *schemas.Schema, name, flag string) (int, error) {
 	same := func(other string) bool { return strings.EqualFold(other, name) }
 	columns := newTable(s).columns
 	switch at, ignored := slices.IndexFunc(columns, same), slices.IndexFunc(s.Ignore, same); {
@@ -158,14 +159,14 @@ func include(s *data.Schema, name, flag string) (int, error) {
 			strings.Join(slices.Concat(columns, s.Ignore), ", ")), "")
 	default:
 		s.Columns = append(slices.Clip(s.Columns),
-			data.Column{Name: s.Ignore[ignored], Kind: data.ID, Hashed: true, Min: 1, Max: 2})
+			schemas.Column{Name: s.Ignore[ignored], Kind: schemas.ID, Hashed: true, Min: 1, Max: 2})
 		s.Ignore = slices.Delete(slices.Clone(s.Ignore), ignored, ignored+1)
 		return len(columns), nil
 	}
 }
 
 // ownerColumn returns the column that says whose a row is, if every row has it.
-func ownerColumn(s *data.Schema) string {
+func ownerColumn(s *schemas.Schema) string {
 	for _, c := range s.Columns {
 		if c.Owner && c.Required {
 			return c.Name
@@ -175,7 +176,7 @@ func ownerColumn(s *data.Schema) string {
 }
 
 // readTexts returns the values of a schema's columns, in any format of the file.
-func (f *File) readTexts(s *data.Schema) (rows []row, err error) {
+func (f *File) readTexts(s *schemas.Schema) (rows []row, err error) {
 	format, how, err := f.source.Read.How()
 	if err != nil {
 		return nil, err

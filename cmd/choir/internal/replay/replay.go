@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -151,21 +151,21 @@ func (p *player) play(ctx context.Context, one period, feedback bool) (*Period, 
 
 // table says what the texts of a row mean.
 type table struct {
-	schema  *data.Schema // of the nodes' tables
-	columns []string     // those of the schema that files have
-	label   int          // index in columns
+	schema  *schemas.Schema // of the nodes' tables
+	columns []string        // those of the schema that files have
+	label   int             // index in columns
 
-	history *data.Column // that a recommender reads; nil for other labels
-	owner   int          // index in columns of the customer, if there is a history
+	history *schemas.Column // that a recommender reads; nil for other labels
+	owner   int             // index in columns of the customer, if there is a history
 }
 
 // row has a text for each column of a table, written so that it needs no flags. A missing value is
 // empty.
 type row []string
 
-func newTable(s *data.Schema) *table {
+func newTable(s *schemas.Schema) *table {
 	t := &table{schema: s}
-	if s.LabelColumn().Kind == data.ID {
+	if s.LabelColumn().Kind == schemas.ID {
 		t.history = historyOf(s)
 	}
 	for _, c := range s.Columns {

@@ -1,6 +1,6 @@
 package replay
 
-import "choir.example/model/data"
+import "choir.example/internal/data/schemas"
 
 // Result is the outcome of a replay. Scripts rely on its JSON form.
 type Result struct {
@@ -26,7 +26,7 @@ type Result struct {
 
 	Periods []*Period `json:"periods"`
 
-	kind    data.Kind // of the label
+	kind    schemas.Kind // of the label
 	figures []figure
 	axis    string
 }

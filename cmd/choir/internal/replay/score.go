@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
-	"choir.example/model/data"
 )
 
 // answer is what a model says about one row: a probability, a value, a probability for each of
@@ -53,18 +53,18 @@ var (
 	ratio   = figure{meanratio.Key, meanratio.Title, meanRatio}
 
 	// figures has the figures for each kind of label. The page lists the first by period.
-	figures = map[data.Kind][]figure{
-		data.Boolean:  {logLoss, {"auc", "AUC", auc}},
-		data.Category: {logLoss, {"accuracy", "accuracy", accuracy}},
-		data.Numeric:  {rmse, {"mae", "MAE", meanError}},
-		data.ID:       {{"hr@10", "HR@10", accuracy}, {"ndcg@10", "NDCG@10", meanGain}},
+	figures = map[schemas.Kind][]figure{
+		schemas.Boolean:  {logLoss, {"auc", "AUC", auc}},
+		schemas.Category: {logLoss, {"accuracy", "accuracy", accuracy}},
+		schemas.Numeric:  {rmse, {"mae", "MAE", meanError}},
+		schemas.ID:       {{"hr@10", "HR@10", accuracy}, {"ndcg@10", "NDCG@10", meanGain}},
 	}
 )
 
 // scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived,
 // the shares of their classes, or the most popular items.
 type scorer struct {
-	kind        data.Kind
+	kind        schemas.Kind
 	rows, sum   float64
 	counts      map[string]float64 // of classes or items
 	classes     []string           // the keys of counts, the most frequent first
@@ -72,9 +72,9 @@ type scorer struct {
 	repeats     bool               // a recommender also offers what a customer has
 }
 
-func newScorer(s *data.Schema) (*scorer, error) {
+func newScorer(s *schemas.Schema) (*scorer, error) {
 	kind := s.LabelColumn().Kind
-	if kind == data.ID && historyOf(s) == nil {
+	if kind == schemas.ID && historyOf(s) == nil {
 		return nil, cli.WithHint(fmt.Errorf("label %s holds ids, and has no history", s.Label),
 			"add a column of kind sequence, with of: "+s.Label+" and by: the column of its owner")
 	}
@@ -102,7 +102,7 @@ func number(label string) float64 {
 func (s *scorer) learn(labels []string) {
 	for _, label := range labels {
 		s.rows++
-		if s.kind != data.Category && s.kind != data.ID {
+		if s.kind != schemas.Category && s.kind != schemas.ID {
 			s.sum += number(label)
 			continue
 		}
@@ -117,12 +117,12 @@ func (s *scorer) learn(labels []string) {
 
 func (s *scorer) trivial(q question) (a answer) {
 	switch s.kind {
-	case data.Category:
+	case schemas.Category:
 		a.classes = s.classes
 		for _, class := range s.classes {
 			a.numbers = append(a.numbers, s.counts[class]/s.rows)
 		}
-	case data.ID:
+	case schemas.ID:
 		for i := 0; i < len(s.classes) && len(a.items) < offered; i++ {
 			if !s.rulesOut(q, s.classes[i]) {
 				a.items = append(a.items, s.classes[i])
@@ -136,14 +136,14 @@ func (s *scorer) trivial(q question) (a answer) {
 
 // rulesOut reports whether a recommender may not offer an item, because the customer has it.
 func (s *scorer) rulesOut(q question, item string) bool {
-	return s.kind == data.ID && !s.repeats && q.has(item)
+	return s.kind == schemas.ID && !s.repeats && q.has(item)
 }
 
 // leastProbability bounds the log loss of one row, such as one of a new class.
 const leastProbability = 1e-6
 
 func (s *scorer) mark(label string, a answer) mark {
-	if s.kind == data.ID {
+	if s.kind == schemas.ID {
 		if at := slices.Index(a.items, label); at >= 0 {
 			return mark{right: true, gain: 1 / math.Log2(float64(at+2))}
 		}
@@ -151,11 +151,11 @@ func (s *scorer) mark(label string, a answer) mark {
 	}
 	m, p := mark{said: a.numbers[0], label: number(label)}, 0.
 	switch s.kind {
-	case data.Numeric:
+	case schemas.Numeric:
 		miss := m.said - m.label
 		m.loss = miss * miss
 		return m
-	case data.Boolean:
+	case schemas.Boolean:
 		m.right, p = m.label == 1, m.said
 		if !m.right {
 			p = 1 - p

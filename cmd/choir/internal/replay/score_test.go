@@ -4,25 +4,25 @@ import (
 	"math"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 func TestFiguresByHand(t *testing.T) {
 	one := func(x float64) answer { return answer{numbers: []float64{x}} }
 	abc := answer{[]float64{.5, .25, .25}, []string{"a", "b", "c"}, nil}
 	for _, c := range []struct {
-		kind    data.Kind
+		kind    schemas.Kind
 		labels  []string
 		answers []answer
 		want    Figures
 	}{
 		// one pair is in order and one is tied
-		{data.Boolean, []string{"TRUE", "FALSE", "TRUE"}, []answer{one(.8), one(.5), one(.5)},
+		{schemas.Boolean, []string{"TRUE", "FALSE", "TRUE"}, []answer{one(.8), one(.5), one(.5)},
 			Figures{"log_loss": -math.Log(.8*.5*.5) / 3, "auc": .75}},
-		{data.Boolean, []string{"TRUE"}, []answer{one(0)}, Figures{"log_loss": math.Log(1e6)}},
-		{data.Category, []string{"a", "b", "new"}, []answer{abc, abc, abc},
+		{schemas.Boolean, []string{"TRUE"}, []answer{one(0)}, Figures{"log_loss": math.Log(1e6)}},
+		{schemas.Category, []string{"a", "b", "new"}, []answer{abc, abc, abc},
 			Figures{"log_loss": -math.Log(.5*.25*1e-6) / 3, "accuracy": 1. / 3}},
-		{data.Numeric, []string{"1", "10"}, []answer{one(2), one(3)}, Figures{"rmse": 5, "mae": 4}},
+		{schemas.Numeric, []string{"1", "10"}, []answer{one(2), one(3)}, Figures{"rmse": 5, "mae": 4}},
 	} {
 		s, scores := &scorer{kind: c.kind, counts: map[string]float64{}}, Scores{}
 		s.learn(c.labels)
@@ -33,7 +33,7 @@ func TestFiguresByHand(t *testing.T) {
 				t.Errorf("%v: %v, want %v", c.labels, scores.Served, c.want)
 			}
 		}
-		if c.kind == data.Numeric && scores.Trivial["rmse"] != 4.5 {
+		if c.kind == schemas.Numeric && scores.Trivial["rmse"] != 4.5 {
 			t.Errorf("the mean of %v has %v", c.labels, scores.Trivial)
 		}
 	}

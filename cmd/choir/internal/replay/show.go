@@ -10,9 +10,9 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/plot"
-	"choir.example/model/data"
 )
 
 // Setting says in a sentence how the rows were played.
@@ -30,7 +30,7 @@ func (r *Result) Setting() string {
 
 // TrivialWords says what the trivial answer is.
 func (r *Result) TrivialWords() string {
-	if r.kind == data.ID {
+	if r.kind == schemas.ID {
 		return "the most popular items so far"
 	}
 	return "the mean of all earlier labels"

@@ -19,10 +19,10 @@ import (
 
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -269,13 +269,13 @@ func (y *year) report(t *testing.T) (out report) {
 	return out
 }
 
-func yearJob(t *testing.T, vehicles string) (*data.Schema, *choirv1.SubmitJobRequest) {
+func yearJob(t *testing.T, vehicles string) (*schemas.Schema, *choirv1.SubmitJobRequest) {
 	return readJob(t, yearSchema(vehicles),
 		"duration: 10s\n"+yearKeys)
 }
 
 // readJob reads a schema and a job's keys as the command does.
-func readJob(t *testing.T, schema, keys string) (*data.Schema, *choirv1.SubmitJobRequest) {
+func readJob(t *testing.T, schema, keys string) (*schemas.Schema, *choirv1.SubmitJobRequest) {
 	t.Helper()
 	jobFile := writeJob(t, schema, keys)
 	s, err := rowsfile.ReadTableSchema(filepath.Join(filepath.Dir(jobFile), "schema.yaml"))

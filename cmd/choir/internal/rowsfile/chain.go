@@ -10,12 +10,13 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
 // Chain is one schema for the files of several shops.
 type Chain struct {
-	Schema *data.Schema     // of their tables
+	Schema *schemas.Schema  // of their tables
 	Text   []byte           // the schema file
 	Shops  []shopsfile.Shop // with the spelling of each file
 
@@ -28,7 +29,7 @@ type exports struct {
 	names []string
 	files []io.ReadSeeker
 	hows  []data.CSV
-	given *data.Schema
+	given *schemas.Schema
 	owner string // see SchemaSource
 
 	personalNodes bool
@@ -38,7 +39,7 @@ func (e *exports) Exports() ([]string, []io.ReadSeeker, []data.CSV) {
 	return e.names, e.files, e.hows
 }
 
-func (e *exports) Schema() *data.Schema { return e.given }
+func (e *exports) Schema() *schemas.Schema { return e.given }
 
 func (e *exports) NodesArePeople() { e.personalNodes = true }
 
@@ -94,7 +95,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 }
 
 // openFor opens a file for a draft, or to be read with a schema, which may want images.
-func openFor(how *data.CSV, path string, s *data.Schema) (io.ReadSeekCloser, error) {
+func openFor(how *data.CSV, path string, s *schemas.Schema) (io.ReadSeekCloser, error) {
 	if s == nil {
 		return OpenTable(path)
 	}
@@ -121,7 +122,7 @@ func fileNames(shops []shopsfile.Shop) (names []string) {
 
 // explain says which key and zone a draft has, on the terminal and in its comments.
 func explain(t *cli.Terminal, d *data.Draft) {
-	if keys := data.NewKeys(d.Schema); keys == nil {
+	if keys := schemas.NewKeys(d.Schema); keys == nil {
 		fmt.Fprintln(t.Err, "note: no key: no column surely identifies a row, and row numbers do not. "+
 			"Later exports must not overlap, unless you give the schema a key (docs/how-to/keys.md)")
 	} else {

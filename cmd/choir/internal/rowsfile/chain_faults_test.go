@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 )
@@ -80,7 +81,7 @@ func TestStraysInOtherSpellings(t *testing.T) {
 	} {
 		for _, given := range []string{"", schema} {
 			d, err := draftChain(t, Flags{}, given, labelled("yes no"), file)
-			if err != nil || d.Schema.Columns[0].Kind != data.Numeric || d.yes[1] != 30 ||
+			if err != nil || d.Schema.Columns[0].Kind != schemas.Numeric || d.yes[1] != 30 ||
 				!strings.Contains(d.said, `b.csv:9: column total: "tbd" is not a number`) {
 				t.Errorf("%v: %s", err, d.said)
 			}
@@ -109,15 +110,15 @@ func TestATypoIsNoClass(t *testing.T) {
 	}
 	for _, c := range []struct {
 		words, typo string
-		kind        data.Kind
+		kind        schemas.Kind
 		said        string
 	}{
-		{"yes no no", "yse", data.Boolean, `FILE:9: column back: "yse" is not yes or no`},
-		{"sent kept kept", "snet", data.Boolean, `FILE:9: column back: "snet" is not "kept" or "sent"`},
-		{"low mid high", "hihg", data.Category, `FILE:9: column back: "hihg", in 1 row, is a class`},
-		{"0 1", "11", data.Category, `FILE:9: column back: "11", in 1 row, is a class`},
-		{"yes no open", "no", data.Category, "leave such rows out with --missing open"},
-		{"yes no no", "", data.Boolean, "rows without a value of back are left out: 1 in FILE"},
+		{"yes no no", "yse", schemas.Boolean, `FILE:9: column back: "yse" is not yes or no`},
+		{"sent kept kept", "snet", schemas.Boolean, `FILE:9: column back: "snet" is not "kept" or "sent"`},
+		{"low mid high", "hihg", schemas.Category, `FILE:9: column back: "hihg", in 1 row, is a class`},
+		{"0 1", "11", schemas.Category, `FILE:9: column back: "11", in 1 row, is a class`},
+		{"yes no open", "no", schemas.Category, "leave such rows out with --missing open"},
+		{"yes no no", "", schemas.Boolean, "rows without a value of back are left out: 1 in FILE"},
 	} {
 		aloneAndBeside(t, file(cycle(c.words)), file(spoil(cycle(c.words), c.typo)),
 			func(d drafted, _ data.Options) {
@@ -154,7 +155,7 @@ func TestAKeyIsNotUniqueByChance(t *testing.T) {
 		file := rows(header+",total,back", 300,
 			func(i int) string { return fmt.Sprintf("%s,%d.5,%v", values(i), i%17, i%7 < 2) })
 		aloneAndBeside(t, file, file, func(d drafted, _ data.Options) {
-			if data.NewKeys(d.Schema) != nil {
+			if schemas.NewKeys(d.Schema) != nil {
 				t.Errorf("%s: %s", header, d.said)
 			}
 		})

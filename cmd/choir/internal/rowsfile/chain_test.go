@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -93,7 +94,7 @@ func draftChainFrom(
 	for i, shop := range d.Shops {
 		format, how, _ := shop.Read.How()
 		yes := 0
-		_, err := format.Read(strings.NewReader(files[i]), "", s, how, func(_ int, row data.Row) error {
+		_, err := format.Read(strings.NewReader(files[i]), "", s, how, func(_ int, row schemas.Row) error {
 			yes += int(row.Label(s))
 			return nil
 		})
@@ -180,17 +181,17 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 func TestLabelsOfSeveralFiles(t *testing.T) {
 	for _, c := range []struct {
 		a, b, positive string
-		kind           data.Kind
+		kind           schemas.Kind
 		yes            []int
 		err            string
 	}{
-		{a: "1 0 0", b: "TRUE FALSE", kind: data.Boolean, yes: []int{20, 30}},
-		{a: "yes no no", b: "nein", kind: data.Boolean, yes: []int{20, 0}},
-		{a: "sent kept kept", b: "Sent Kept", kind: data.Boolean, yes: []int{20, 30}},
-		{a: "sent kept kept", b: "kept", kind: data.Category, yes: []int{20, 0}},
-		{a: "2 1 1", b: "1", kind: data.Category, yes: []int{20, 0}},
-		{a: "yes no no", b: "sent kept", positive: "sent", kind: data.Boolean, yes: []int{20, 30}},
-		{a: "0 1", b: "0 1 2", kind: data.Category, yes: []int{30, 60}},
+		{a: "1 0 0", b: "TRUE FALSE", kind: schemas.Boolean, yes: []int{20, 30}},
+		{a: "yes no no", b: "nein", kind: schemas.Boolean, yes: []int{20, 0}},
+		{a: "sent kept kept", b: "Sent Kept", kind: schemas.Boolean, yes: []int{20, 30}},
+		{a: "sent kept kept", b: "kept", kind: schemas.Category, yes: []int{20, 0}},
+		{a: "2 1 1", b: "1", kind: schemas.Category, yes: []int{20, 0}},
+		{a: "yes no no", b: "sent kept", positive: "sent", kind: schemas.Boolean, yes: []int{20, 30}},
+		{a: "0 1", b: "0 1 2", kind: schemas.Category, yes: []int{30, 60}},
 		{a: "yes no", b: "sent kept", err: "b.csv: column back has other values than yes and no"},
 		{a: "0 1", b: "1 2", err: "b.csv: column back has other values than yes and no"},
 		{a: "2 1", b: "1", positive: "2", err: `b.csv: column back: no row has the label "2"`},
@@ -313,7 +314,7 @@ func TestKeyOfAChain(t *testing.T) {
 				t.Fatal(err)
 			}
 			key, said := "", "no key"
-			if keys := data.NewKeys(d.Schema); keys != nil {
+			if keys := schemas.NewKeys(d.Schema); keys != nil {
 				key, said = strings.Join(keys.Columns(), " "), "the key is "+keys.Columns()[0]
 			}
 			if key != c.key || strings.Count(string(d.Text), "key: true") != len(strings.Fields(key)) ||

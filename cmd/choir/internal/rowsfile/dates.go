@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -18,10 +19,10 @@ const fewBadDates = 20
 func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 	names := slices.Clone(d.Schema.Ignore)
 	for _, c := range d.Schema.Columns {
-		if c.Kind == data.Time {
+		if c.Kind == schemas.Time {
 			return false
 		}
-		if c.Name != d.Schema.Label && (c.Kind == data.Category || c.Hashed || c.Kind == data.Text) {
+		if c.Name != d.Schema.Label && (c.Kind == schemas.Category || c.Hashed || c.Kind == schemas.Text) {
 			names = append(names, c.Name)
 		}
 	}
@@ -46,18 +47,18 @@ func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 }
 
 // withTime returns a schema in which a column is the first, and the time column.
-func withTime(s data.Schema, name string) *data.Schema {
+func withTime(s schemas.Schema, name string) *schemas.Schema {
 	s.Ignore = slices.DeleteFunc(slices.Clone(s.Ignore), func(n string) bool { return n == name })
 	s.Columns = slices.DeleteFunc(slices.Clone(s.Columns),
-		func(c data.Column) bool { return c.Name == name })
-	s.Columns = slices.Insert(s.Columns, 0, data.Column{Name: name, Kind: data.Time})
+		func(c schemas.Column) bool { return c.Name == name })
+	s.Columns = slices.Insert(s.Columns, 0, schemas.Column{Name: name, Kind: schemas.Time})
 	return &s
 }
 
 var errNoDates = errors.New("the column has no dates")
 
 // readDates fails unless nearly all rows have a date in the schema's first column.
-func readDates(d *Drafted, path string, s *data.Schema) (skipped data.Skipped, err error) {
+func readDates(d *Drafted, path string, s *schemas.Schema) (skipped data.Skipped, err error) {
 	format, how, err := d.Read.How()
 	if err != nil {
 		return skipped, err
@@ -69,7 +70,7 @@ func readDates(d *Drafted, path string, s *data.Schema) (skipped data.Skipped, e
 	defer file.Close()
 	few, dates := 1+d.Rows/fewBadDates, 0
 	how.SkipBad = d.Skipped.Rows + few
-	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row data.Row) error {
+	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row schemas.Row) error {
 		if row[0] > 0 && data.TimeOf(row[0]).Year() >= 1980 { // smaller numbers are counters
 			dates++
 		}

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -143,14 +144,14 @@ func (w *draftWriter) suggestIdentity(d *data.Draft) {
 	}
 	for _, name := range d.Key {
 		if slices.Contains(d.Schema.Ignore, name) {
-			w.line("  # - ", data.Column{Name: name, Key: true}, "")
+			w.line("  # - ", schemas.Column{Name: name, Key: true}, "")
 		} else {
 			w.line("  ", nil, "add key: true to the column "+w.flow(name))
 		}
 	}
 	if d.Owner != "" {
 		w.line("", nil, "to show and erase the rows of one customer, take this column out of ignore:")
-		w.line("  # - ", data.Column{Name: d.Owner, Owner: true}, "")
+		w.line("  # - ", schemas.Column{Name: d.Owner, Owner: true}, "")
 	}
 }
 

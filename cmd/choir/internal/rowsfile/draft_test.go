@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -55,7 +56,7 @@ func TestDraftSuggestsKeyAndOwner(t *testing.T) {
 		if err == nil {
 			_, err = data.FormatCSV.Check(strings.NewReader(file), "orders.csv", s, data.CSV{})
 		}
-		if err != nil || !slices.Equal(data.NewKeys(s).Columns(), c.key) {
+		if err != nil || !slices.Equal(schemas.NewKeys(s).Columns(), c.key) {
 			t.Errorf("%v in\n%s", err, followed)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 )
@@ -50,7 +51,7 @@ func noteLanguages(d *data.Draft, format data.Format, file io.ReadSeeker, how da
 	}
 	rows := 0
 	// An error only shortens the sample: the draft has judged the file.
-	_, _ = format.Read(file, "", &s, how, func(_ int, row data.Row) error {
+	_, _ = format.Read(file, "", &s, how, func(_ int, row schemas.Row) error {
 		for name, seen := range texts {
 			from, to := s.Place(name)
 			seen.add(textvalue.TextOf(row[from:to]))
@@ -82,7 +83,7 @@ func (l *letters) add(text string) {
 	}
 }
 
-func hashesText(c data.Column) bool { return c.Kind == data.Text && c.Encoder == "" }
+func hashesText(c schemas.Column) bool { return c.Kind == schemas.Text && c.Encoder == "" }
 
 // errNoText is the error of --encoder for rows without texts.
 var errNoText = cli.WithHint(
@@ -91,13 +92,13 @@ var errNoText = cli.WithHint(
 
 // setEncoder gives each text column of a draft an encoder in place of its n-grams. An empty name
 // changes nothing. It names these columns if there are others, which the user may have meant.
-func setEncoder(t *cli.Terminal, s *data.Schema, name string) error {
+func setEncoder(t *cli.Terminal, s *schemas.Schema, name string) error {
 	if name == "" {
 		return nil
 	}
 	var texts []string
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == data.Text {
+		if c := &s.Columns[i]; c.Kind == schemas.Text {
 			c.Encoder, texts = name, append(texts, c.Name)
 			c.Length, c.Buckets, c.Words, c.Characters = 0, 0, 0, 0
 		}
@@ -125,12 +126,12 @@ func (d *Drafted) SetEncoder(t *cli.Terminal, name, file string) (err error) {
 // are named as seen from there, and from.Encoder replaces them all. It changes s, and returns the
 // copy's text, which keeps its comments.
 func (from SchemaSource) moveEncoders(
-	s *data.Schema, text []byte, to string,
+	s *schemas.Schema, text []byte, to string,
 ) (_ []byte, err error) {
 	texts := 0
 	for i := range s.Columns {
 		c := &s.Columns[i]
-		if c.Kind != data.Text {
+		if c.Kind != schemas.Text {
 			continue
 		}
 		texts++

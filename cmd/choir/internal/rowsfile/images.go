@@ -16,6 +16,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -41,7 +42,7 @@ func OpenTable(path string) (io.ReadSeekCloser, error) {
 		return nil, fmt.Errorf("%s is a folder of images; choir data schema --draft writes its schema",
 			path)
 	}
-	file, err := new(data.CSV).Open(path, &data.Schema{})
+	file, err := new(data.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
 		return nil, cli.FileError("data", err)
 	}
@@ -50,7 +51,7 @@ func OpenTable(path string) (io.ReadSeekCloser, error) {
 
 // NamesImages reports whether a file from CSV.Open has a field with whole images, and not one for
 // each pixel. It leaves the file at its start.
-func NamesImages(file io.ReadSeeker, s *data.Schema) (bool, error) {
+func NamesImages(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return false, err
 	}
@@ -78,7 +79,7 @@ type Embedded struct {
 
 // Embed starts to convert a file to one with decimal points. The caller must call End.
 func Embed(
-	file io.Reader, name string, s *data.Schema, format data.Format, how data.CSV,
+	file io.Reader, name string, s *schemas.Schema, format data.Format, how data.CSV,
 ) *Embedded {
 	out, in := io.Pipe()
 	e := &Embedded{pipe: &pipe{PipeReader: out}, done: make(chan struct{}), Format: data.FormatCSV}
@@ -129,8 +130,8 @@ func WithImage(values []string, input string, shape []int) ([]string, error) {
 
 // WithResized is WithImage for a shape from a server, as JSON.
 func WithResized(values []string, input, shape string) ([]string, error) {
-	s := &data.Schema{Name: "s", Unit: "u", Label: "l",
-		Columns: []data.Column{{Name: "l", Kind: data.Boolean}}}
+	s := &schemas.Schema{Name: "s", Unit: "u", Label: "l",
+		Columns: []schemas.Column{{Name: "l", Kind: schemas.Boolean}}}
 	err := json.Unmarshal([]byte(shape), &s.Image)
 	s.Complete()
 	if err != nil || s.Validate() != nil {
@@ -169,7 +170,7 @@ func DraftFolder(path, label string) ([]byte, error) {
 	if err != nil {
 		return nil, cli.FileError("data", err)
 	}
-	class := data.Column{Name: label, Kind: data.Category}
+	class := schemas.Column{Name: label, Kind: schemas.Category}
 	for _, e := range entries {
 		if !strings.HasPrefix(e.Name(), ".") && IsFolder(filepath.Join(path, e.Name())) {
 			class.Categories = append(class.Categories, e.Name())
@@ -187,6 +188,6 @@ func DraftFolder(path, label string) ([]byte, error) {
 	w.line("grow: ", true, "a table takes new classes; they stay on its node")
 	w.line("columns:", nil, "")
 	w.line("  - ", class, "the subfolders, in the order of torchvision's ImageFolder")
-	w.line("  # - ", data.Column{Name: "file", Key: true}, "then later imports add only new files")
+	w.line("  # - ", schemas.Column{Name: "file", Key: true}, "then later imports add only new files")
 	return w.text.Bytes(), w.err
 }

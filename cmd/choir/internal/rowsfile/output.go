@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -111,8 +112,8 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (data.Options, e
 // model has seen. It reports whether the draft has changed.
 func ignorePeriod(d *data.Draft, name string) bool {
 	s := d.Schema
-	at := slices.IndexFunc(s.Columns, func(c data.Column) bool {
-		return strings.EqualFold(c.Name, name) && c.Kind != data.Time && c.Of == "" && c.Name != s.Label
+	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
+		return strings.EqualFold(c.Name, name) && c.Kind != schemas.Time && c.Of == "" && c.Name != s.Label
 	})
 	if at < 0 {
 		return false
@@ -135,7 +136,7 @@ func (o Output) copySchema(from SchemaSource) (read data.Options, err error) {
 }
 
 // given reads the user's schema, and also returns the text for its copy.
-func (from SchemaSource) given() (*data.Schema, []byte, error) {
+func (from SchemaSource) given() (*schemas.Schema, []byte, error) {
 	s, err := ReadTableSchema(from.Schema)
 	if err != nil {
 		return nil, nil, err

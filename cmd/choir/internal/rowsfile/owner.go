@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -20,7 +21,7 @@ func (e *exports) Owner() (column string, none bool) {
 }
 
 // ownerNames returns the names of a schema's owner columns.
-func ownerNames(s *data.Schema) (names []string) {
+func ownerNames(s *schemas.Schema) (names []string) {
 	for _, c := range s.Columns {
 		if c.Owner {
 			names = append(names, c.Name)
@@ -30,7 +31,7 @@ func ownerNames(s *data.Schema) (names []string) {
 }
 
 // checkOwner returns an error if --owner contradicts the user's schema.
-func (from SchemaSource) checkOwner(s *data.Schema) error {
+func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 	owners := ownerNames(s)
 	agrees := from.Owner == NoOwner && owners == nil || slices.Contains(owners, from.Owner)
 	if from.Owner == "" || agrees {

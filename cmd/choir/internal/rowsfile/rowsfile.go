@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 )
@@ -78,7 +79,7 @@ var hints = []struct {
 		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +
 			"--numbers 1249.5 or --numbers 1249,5"},
 	{data.ErrDecimalComma, "use --numbers 1249,5"},
-	{data.ErrDates, "use --dates day-first or --dates month-first"},
+	{schemas.ErrDates, "use --dates day-first or --dates month-first"},
 	{data.ErrMissingWord,
 		"--missing says which words mean a missing value, such as --missing NA,NULL"},
 	{data.ErrLabelWords, "if a word means that the outcome is not known yet, name it, such as " +
@@ -109,7 +110,7 @@ func Hint(err error) string {
 			cures = append(cures, c.cure)
 		}
 	}
-	if len(cures) == 0 && errors.Is(err, data.ErrNewID) { // the causes above are likelier
+	if len(cures) == 0 && errors.Is(err, schemas.ErrNewID) { // the causes above are likelier
 		cures = append(cures, Growth)
 	}
 	if errors.Is(err, data.ErrStrict) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
@@ -27,7 +27,7 @@ const (
 // The same table, as people, spreadsheets and databases save it, gives the same rows, or an error
 // with the cause and a hint. With the flags in the hint, the rows are the same, too.
 func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
-	schema, err := data.ParseSchema([]byte(teaShop))
+	schema, err := schemas.ParseSchema([]byte(teaShop))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestRowsFromSpreadsheetsAndDatabases(t *testing.T) {
 			return "", err
 		}
 		_, err = format.Read(strings.NewReader(file), "tea", schema, how,
-			func(_ int, row data.Row) error {
+			func(_ int, row schemas.Row) error {
 				text += fmt.Sprintln(row)
 				return nil
 			})

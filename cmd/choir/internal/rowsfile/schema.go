@@ -6,17 +6,17 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // withoutDerived removes the values that ReadSchema fills in.
-func withoutDerived(c data.Column) data.Column {
+func withoutDerived(c schemas.Column) schemas.Column {
 	switch {
 	case c.Part != "":
 		c.Kind, c.Categories = "", nil
-	case c.Kind == data.ID && len(c.Categories) > 0:
+	case c.Kind == schemas.ID && len(c.Categories) > 0:
 		c.Min, c.Max = 0, 0
-	case c.Kind == data.Key:
+	case c.Kind == schemas.Key:
 		c.Kind = ""
 	case c.Hashed && c.Owner:
 		c.Min, c.Max = 0, 0
@@ -28,7 +28,7 @@ func withoutDerived(c data.Column) data.Column {
 
 // ReadSchema reads a schema file for a job or a model. These know nothing of keys, of grow and of
 // aliases.
-func ReadSchema(path string) (*data.Schema, error) {
+func ReadSchema(path string) (*schemas.Schema, error) {
 	s, err := ReadTableSchema(path)
 	if err != nil {
 		return nil, err
@@ -37,8 +37,8 @@ func ReadSchema(path string) (*data.Schema, error) {
 }
 
 // ReadTableSchema reads a schema file for a node's store, and fills in what it may leave out.
-func ReadTableSchema(path string) (*data.Schema, error) {
-	s := &data.Schema{}
+func ReadTableSchema(path string) (*schemas.Schema, error) {
+	s := &schemas.Schema{}
 	if err := yamlfile.Read(path, s); err != nil {
 		return nil, cli.FileError("schema", err)
 	}
@@ -50,14 +50,14 @@ func ReadTableSchema(path string) (*data.Schema, error) {
 }
 
 // ColumnValues describes the values of a column.
-func ColumnValues(c *data.Column) string {
+func ColumnValues(c *schemas.Column) string {
 	switch {
 	case len(c.Aliases) > 0:
 		plain := *c
 		plain.Aliases = nil
 		return strings.TrimPrefix(ColumnValues(&plain)+"; also named "+strings.Join(c.Aliases, ", "),
 			"; ")
-	case c.Kind == data.Key:
+	case c.Kind == schemas.Key:
 		return "texts that identify the row"
 	case c.Key:
 		plain := *c
@@ -69,19 +69,19 @@ func ColumnValues(c *data.Column) string {
 		return "zone " + c.Zone
 	case c.Part != "":
 		return fmt.Sprintf("%s of %s", c.Part, c.Of)
-	case c.Kind == data.ID && len(c.Categories) > 0:
+	case c.Kind == schemas.ID && len(c.Categories) > 0:
 		return fmt.Sprintf("%d ids: %s", len(c.Categories), joinFirst(c.Categories))
-	case c.Kind == data.Numeric, c.Kind == data.ID:
+	case c.Kind == schemas.Numeric, c.Kind == schemas.ID:
 		return fmt.Sprintf("%v to %v", c.Min, c.Max)
-	case c.Kind == data.Image:
+	case c.Kind == schemas.Image:
 		return fmt.Sprint(c.Shape)
-	case c.Kind == data.Text && c.Encoder != "":
+	case c.Kind == schemas.Text && c.Encoder != "":
 		return "texts, kept for the encoder " + c.Encoder
-	case c.Kind == data.Text && c.Keep:
+	case c.Kind == schemas.Text && c.Keep:
 		return fmt.Sprintf("texts, kept; %d ids of 1 to %d", c.Length, c.Buckets)
-	case c.Kind == data.Text:
+	case c.Kind == schemas.Text:
 		return fmt.Sprintf("%d ids of 1 to %d", c.Length, c.Buckets)
-	case c.Kind == data.Sequence:
+	case c.Kind == schemas.Sequence:
 		text := fmt.Sprintf("%d ids of 1 to %v", c.Length, c.Max)
 		if c.Of != "" {
 			text += fmt.Sprintf(", gathered from %s by %s", c.Of, c.By)

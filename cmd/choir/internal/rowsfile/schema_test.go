@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // schemaText reads a schema from a text.
-func schemaText(t *testing.T, text string) (*data.Schema, error) {
+func schemaText(t *testing.T, text string) (*schemas.Schema, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "visits.yaml")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -45,8 +45,8 @@ columns:
 	if user.Min != 1 || user.Max != 5000 {
 		t.Errorf("hashed ids: %+v, want 1 to 5000", user)
 	}
-	if day.Kind != data.Category ||
-		!slices.Equal(day.Categories, data.PartCategories(data.PartWeekday)) {
+	if day.Kind != schemas.Category ||
+		!slices.Equal(day.Categories, schemas.PartCategories(schemas.PartWeekday)) {
 		t.Errorf("part: %+v, want the days of the week", day)
 	}
 	for i, want := range []string{"3 ids: north south München", "texts, hashed to 1 to 5000", "",

@@ -3,18 +3,18 @@ package rowsfile
 import (
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Widen returns a table's schema with the categories and ranges of a new draft added. A draft sees
 // one file, so it may lack values of the table, or judge a column in another way. Such a column
 // stays as it is.
-func Widen(held, draft *data.Schema) *data.Schema {
+func Widen(held, draft *schemas.Schema) *schemas.Schema {
 	wide := *held
 	wide.Columns = slices.Clone(held.Columns)
 	for i := range wide.Columns {
 		c := &wide.Columns[i]
-		k := slices.IndexFunc(draft.Columns, func(d data.Column) bool { return d.Name == c.Name })
+		k := slices.IndexFunc(draft.Columns, func(d schemas.Column) bool { return d.Name == c.Name })
 		if k >= 0 && draft.Columns[k].Kind == c.Kind && !draft.Columns[k].Hashed {
 			if next := widened(*c, &draft.Columns[k]); next.Covers(c) {
 				*c = next
@@ -23,7 +23,7 @@ func Widen(held, draft *data.Schema) *data.Schema {
 	}
 	for i := range wide.Columns { // a history holds the ids of its column
 		for _, of := range wide.Columns {
-			if c := &wide.Columns[i]; c.Kind == data.Sequence && c.Of == of.Name {
+			if c := &wide.Columns[i]; c.Kind == schemas.Sequence && c.Of == of.Name {
 				c.Max = max(c.Max, of.Max)
 			}
 		}
@@ -35,12 +35,12 @@ func Widen(held, draft *data.Schema) *data.Schema {
 }
 
 // WithAliases returns a table's schema with the aliases that another one has for its columns.
-func WithAliases(held, other *data.Schema) (*data.Schema, error) {
+func WithAliases(held, other *schemas.Schema) (*schemas.Schema, error) {
 	both := *held
 	both.Columns = slices.Clone(held.Columns)
 	for i := range both.Columns {
 		c := &both.Columns[i]
-		k := slices.IndexFunc(other.Columns, func(d data.Column) bool { return d.Name == c.Name })
+		k := slices.IndexFunc(other.Columns, func(d schemas.Column) bool { return d.Name == c.Name })
 		if k >= 0 {
 			added := slices.DeleteFunc(slices.Clone(other.Columns[k].Aliases),
 				func(alias string) bool { return slices.Contains(c.Aliases, alias) })
@@ -50,7 +50,7 @@ func WithAliases(held, other *data.Schema) (*data.Schema, error) {
 	return &both, both.Validate()
 }
 
-func widened(c data.Column, draft *data.Column) data.Column {
+func widened(c schemas.Column, draft *schemas.Column) schemas.Column {
 	switch listed := len(c.Categories) > 0; {
 	case listed != (len(draft.Categories) > 0):
 	case listed:
@@ -61,10 +61,10 @@ func widened(c data.Column, draft *data.Column) data.Column {
 				c.Categories = append(c.Categories, word)
 			}
 		}
-		if c.Kind == data.ID {
+		if c.Kind == schemas.ID {
 			c.Max = float64(len(c.Categories))
 		}
-	case c.Kind == data.Numeric || c.Kind == data.ID:
+	case c.Kind == schemas.Numeric || c.Kind == schemas.ID:
 		c.Max = max(c.Max, draft.Max)
 		if !c.LongTail || draft.Min >= 0 {
 			c.Min = min(c.Min, draft.Min)
@@ -76,7 +76,7 @@ func widened(c data.Column, draft *data.Column) data.Column {
 // KeepReading returns a schema with which a table goes on reading what it does: with its aliases,
 // and without an open that it has dropped. So a nightly import under the first draft undoes no
 // later change. The store keeps the table's values and columns.
-func KeepReading(held, schema *data.Schema) *data.Schema {
+func KeepReading(held, schema *schemas.Schema) *schemas.Schema {
 	kept := *schema
 	kept.Columns = slices.Clone(schema.Columns)
 	named := map[string]bool{} // the fields of which the schema says something
@@ -90,7 +90,7 @@ func KeepReading(held, schema *data.Schema) *data.Schema {
 	}
 	for i := range kept.Columns {
 		c := &kept.Columns[i]
-		k := slices.IndexFunc(held.Columns, func(old data.Column) bool { return old.Name == c.Name })
+		k := slices.IndexFunc(held.Columns, func(old schemas.Column) bool { return old.Name == c.Name })
 		if k < 0 {
 			continue
 		}

@@ -12,8 +12,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node"
 )
 
@@ -130,7 +130,7 @@ func (c *Command) CountValues(ctx context.Context, t *cli.Terminal) (map[string]
 // readingAtNode returns the schema and the format options with which the node reads the file.
 func (c *Command) readingAtNode(
 	ctx context.Context, t *cli.Terminal,
-) (schema *data.Schema, src node.Source, err error) {
+) (schema *schemas.Schema, src node.Source, err error) {
 	if src, err = c.source(); err != nil {
 		return nil, src, err
 	}
@@ -148,7 +148,7 @@ func (c *Command) readingAtNode(
 }
 
 func (c *Command) countValues(
-	ctx context.Context, t *cli.Terminal, schema *data.Schema, src node.Source,
+	ctx context.Context, t *cli.Terminal, schema *schemas.Schema, src node.Source,
 ) (counts map[string]int, err error) {
 	file, err := src.CSV.Open(c.File, schema)
 	if err != nil {

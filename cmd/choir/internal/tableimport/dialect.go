@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -28,7 +28,7 @@ func readAs(
 
 // zoneFor returns the schema to set for a table. One with rows keeps its zone, or its lack of one,
 // because shops share one schema file.
-func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) *data.Schema {
+func zoneFor(w io.Writer, all []store.Table, table string, schema *schemas.Schema) *schemas.Schema {
 	for _, t := range all {
 		if zone := schema.Zone(); t.Name == table && RowsIn(t) > 0 && zone != "" && zone != t.Zone {
 			if timezone.IsUTC(zone) { // a draft writes it if it knows no other
@@ -49,7 +49,7 @@ func zoneFor(w io.Writer, all []store.Table, table string, schema *data.Schema) 
 // SetZone gives a table another zone, and returns its new schema.
 func SetZone(
 	ctx context.Context, w io.Writer, h localnode.Data, zone string,
-) (*data.Schema, error) {
+) (*schemas.Schema, error) {
 	old, err := h.DeclaredSchema(ctx) // words that it sets would outlive their rows
 	if err != nil {
 		return nil, err

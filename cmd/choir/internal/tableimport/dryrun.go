@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node"
 )
@@ -22,7 +23,7 @@ type dryData struct {
 type givenSchema struct {
 	to     localnode.Data
 	table  string
-	schema *data.Schema
+	schema *schemas.Schema
 }
 
 func newDryData(h localnode.Data) dryData { return dryData{Data: h, given: &givenSchema{}} }
@@ -32,7 +33,7 @@ func (d dryData) WithTable(name string) localnode.Data {
 	return d
 }
 
-func (d dryData) SetSchema(_ context.Context, schema *data.Schema) error {
+func (d dryData) SetSchema(_ context.Context, schema *schemas.Schema) error {
 	*d.given = givenSchema{d.Data, cmp.Or(d.table, schema.Name), schema}
 	return nil
 }
@@ -40,7 +41,7 @@ func (d dryData) SetSchema(_ context.Context, schema *data.Schema) error {
 func (dryData) SetDialect(context.Context, data.Dialect) error { return nil }
 
 // Schema returns the given schema. It lacks the values that the table has taken from rows.
-func (d dryData) Schema(ctx context.Context) (*data.Schema, error) {
+func (d dryData) Schema(ctx context.Context) (*schemas.Schema, error) {
 	if d.given.schema == nil {
 		return d.Data.Schema(ctx)
 	}

@@ -18,8 +18,8 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -225,7 +225,7 @@ func (c *Command) importToNode(ctx context.Context, t *cli.Terminal) (err error)
 
 // load imports the file into a table.
 func (c *Command) load(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, file io.ReadSeeker,
+	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, file io.ReadSeeker,
 	src node.Source,
 ) (err error) {
 	if c.BadRows != "" {
@@ -296,7 +296,7 @@ func (c *Command) report(
 // listBad reads the file before the import and lists its bad rows. It returns an error if there are
 // too many.
 func (c *Command) listBad(
-	t *cli.Terminal, file io.ReadSeeker, schema *data.Schema, src node.Source,
+	t *cli.Terminal, file io.ReadSeeker, schema *schemas.Schema, src node.Source,
 ) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return cli.Usage("--bad-rows needs a file that it can read twice",
@@ -362,7 +362,7 @@ func importHint(err error) error {
 // choose returns the table of an import, and its schema.
 func (c *Command) choose(
 	ctx context.Context, t *cli.Terminal, h localnode.Data,
-) (localnode.Data, *data.Schema, error) {
+) (localnode.Data, *schemas.Schema, error) {
 	h, schema, err := c.SchemaOf(ctx, t, h, c.Schema, true)
 	if err == nil && schema == nil {
 		err = cli.Usage("the store has no schema yet",

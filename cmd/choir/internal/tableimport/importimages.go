@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/errkind"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -14,7 +15,7 @@ import (
 
 // loadImages is load for a folder, or for a file that may name images by their paths.
 func (c *Command) loadImages(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, src node.Source,
+	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, src node.Source,
 ) error {
 	file, err := src.CSV.Open(c.File, schema)
 	if err != nil {
@@ -38,7 +39,7 @@ func (c *Command) loadImages(
 // not be allowed to read those files.
 type embedding struct {
 	localnode.Data
-	schema *data.Schema
+	schema *schemas.Schema
 }
 
 func (e embedding) Import(

@@ -10,7 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -38,7 +38,7 @@ func TableHint(err error) error {
 // with the name of a growing table takes nothing away from it.
 func (f TableFlag) SchemaOf(
 	ctx context.Context, t *cli.Terminal, h localnode.Data, path string, widen bool,
-) (localnode.Data, *data.Schema, error) {
+) (localnode.Data, *schemas.Schema, error) {
 	h = h.WithTable(f.Table)
 	if path != "" {
 		schema, err := rowsfile.ReadTableSchema(path)
@@ -54,7 +54,7 @@ func (f TableFlag) SchemaOf(
 }
 
 func (f TableFlag) setSchema(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *data.Schema, widen bool,
+	ctx context.Context, t *cli.Terminal, h localnode.Data, schema *schemas.Schema, widen bool,
 ) (localnode.Data, error) {
 	all, err := h.Tables(ctx)
 	if err != nil {
@@ -104,7 +104,7 @@ func (f TableFlag) setSchema(
 const ignoreCure = "to be rid of the column, delete all imports, set the schema, and import again"
 
 // stillRead returns the names that a schema ignores, but that a table with rows would still read.
-func stillRead(held, schema *data.Schema) (names []string) {
+func stillRead(held, schema *schemas.Schema) (names []string) {
 	joined, _ := schema.Join(held)
 	for _, name := range schema.Ignore {
 		if !slices.Contains(joined.Ignore, name) {
@@ -116,8 +116,8 @@ func stillRead(held, schema *data.Schema) (names []string) {
 
 // widened returns the schema that an import sets for an existing table.
 func widened(
-	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *data.Schema, rows bool,
-) (*data.Schema, error) {
+	ctx context.Context, t *cli.Terminal, table localnode.Data, held, schema *schemas.Schema, rows bool,
+) (*schemas.Schema, error) {
 	switch {
 	case held.Name != schema.Name && store.SameColumns(held, schema):
 		fmt.Fprintf(t.Err,

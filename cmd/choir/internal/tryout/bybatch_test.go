@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Features that are made by batch change no figure.
@@ -18,9 +18,9 @@ func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
 		csv = fmt.Appendf(csv, "%d,%v\n", i, i+i%7*20 > 150)
 	}
 	file := filepath.Join(t.TempDir(), "rows.csv")
-	c := Config{Shops: []shopsfile.Shop{{File: file}}, Schema: &data.Schema{Name: "rows",
-		Unit: "row", Label: "y", Columns: []data.Column{{Name: "n", Kind: data.Numeric, Max: 200},
-			{Name: "y", Kind: data.Boolean}}}}
+	c := Config{Shops: []shopsfile.Shop{{File: file}}, Schema: &schemas.Schema{Name: "rows",
+		Unit: "row", Label: "y", Columns: []schemas.Column{{Name: "n", Kind: schemas.Numeric, Max: 200},
+			{Name: "y", Kind: schemas.Boolean}}}}
 	if err := os.WriteFile(file, csv, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
 
@@ -20,7 +20,7 @@ type candidate struct {
 
 // candidates returns the models that suit a data set, the default one first.
 func candidates(d *dataset.Dataset) []candidate {
-	if d.LabelKind() == data.ID {
+	if d.LabelKind() == schemas.ID {
 		return recommenders(d)
 	}
 	all := []candidate{{name: "network", job: job.Defaults()}}
@@ -33,8 +33,8 @@ func candidates(d *dataset.Dataset) []candidate {
 }
 
 // splittable reports whether trees can read a column.
-func splittable(c data.Column) bool {
-	return c.Kind == data.Numeric || c.Kind == data.Category || c.Kind == data.Boolean
+func splittable(c schemas.Column) bool {
+	return c.Kind == schemas.Numeric || c.Kind == schemas.Category || c.Kind == schemas.Boolean
 }
 
 // recommenders returns the kinds of recommenders. They offer items again if customers buy so.

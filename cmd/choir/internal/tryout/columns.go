@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Importance says how much the metric suffers when a column's values are shuffled among the test
@@ -23,15 +23,15 @@ const shuffledRows, allShuffledRows = 5000, 200_000
 // models of images have one input, and so no such list.
 func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 	s := m.data.Schema
-	if s.Image != nil || m.data.LabelKind() == data.ID {
+	if s.Image != nil || m.data.LabelKind() == schemas.ID {
 		return nil
 	}
-	columns := slices.DeleteFunc(slices.Clone(s.Columns), func(c data.Column) bool {
+	columns := slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool {
 		return c.Name == s.Label || !c.Feature()
 	})
 	rng := rand.New(rand.NewPCG(seed, 1))
 	share := float64(min(shuffledRows, allShuffledRows/len(columns))) / float64(len(m.data.TestRows))
-	samples := make([][]data.Row, len(nodes))
+	samples := make([][]schemas.Row, len(nodes))
 	for i, n := range nodes {
 		rows := pick(m.data.TestRows, n.test)
 		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
@@ -55,8 +55,8 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 }
 
 // rotated returns copies of rows, each with the next row's values in [from, to).
-func rotated(rows []data.Row, from, to int) []data.Row {
-	out := make([]data.Row, len(rows))
+func rotated(rows []schemas.Row, from, to int) []schemas.Row {
+	out := make([]schemas.Row, len(rows))
 	for i, row := range rows {
 		out[i] = slices.Clone(row)
 		copy(out[i][from:to], rows[(i+1)%len(rows)][from:to])
@@ -79,11 +79,11 @@ const (
 )
 
 // readsOneText reports whether a text is the only input. A model is then meant to rely on it.
-func readsOneText(s *data.Schema) bool {
-	inputs := slices.DeleteFunc(slices.Clone(s.Columns), func(c data.Column) bool {
+func readsOneText(s *schemas.Schema) bool {
+	inputs := slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool {
 		return c.Name == s.Label || !c.Feature()
 	})
-	return len(inputs) == 1 && inputs[0].Kind == data.Text
+	return len(inputs) == 1 && inputs[0].Kind == schemas.Text
 }
 
 // leak returns nil if the best model's score is believable.
@@ -117,9 +117,9 @@ func (r *Result) leak(nodes []node) *Leak {
 }
 
 // leakCure says what to do about a suspect column. A model is meant to rely on its only text.
-func leakCure(s *data.Schema, column string) string {
+func leakCure(s *schemas.Schema, column string) string {
 	texts := slices.DeleteFunc(slices.Clone(s.Columns),
-		func(c data.Column) bool { return c.Kind != data.Text })
+		func(c schemas.Column) bool { return c.Kind != schemas.Text })
 	if len(texts) == 1 && texts[0].Name == column {
 		return "Check whether its texts repeat, or were written after the label was known."
 	}

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // hashedName is the name of the model that does without the schema's encoders.
@@ -15,8 +15,8 @@ const hashedName = "hashed n-grams"
 
 // encode puts vectors in place of the fleet's texts. It returns the same fleet with hashed n-grams.
 func (c Config) encode(f *fleet) (hashed *fleet, err error) {
-	var rows []data.Row
-	for _, part := range [][]data.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
+	var rows []schemas.Row
+	for _, part := range [][]schemas.Row{f.data.TrainRows, f.data.ValidationRows, f.data.TestRows} {
 		rows = append(rows, part...)
 	}
 	// A column that keeps its texts takes the same rows, so the seed divides them alike.

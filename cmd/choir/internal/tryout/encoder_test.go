@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/encoders"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/task"
 )
 
 func TestALosingEnglishEncoderNamesTheMultilingualOne(t *testing.T) {
-	asked, err := task.Of(&data.Schema{Label: "y",
-		Columns: []data.Column{{Name: "y", Kind: data.Boolean}}})
+	asked, err := task.Of(&schemas.Schema{Label: "y",
+		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,8 +32,8 @@ func TestALosingEnglishEncoderNamesTheMultilingualOne(t *testing.T) {
 }
 
 func TestLeakDoesNotIgnoreTheOnlyText(t *testing.T) {
-	s := &data.Schema{Columns: []data.Column{{Name: "question", Kind: data.Text},
-		{Name: "price", Kind: data.Numeric}}}
+	s := &schemas.Schema{Columns: []schemas.Column{{Name: "question", Kind: schemas.Text},
+		{Name: "price", Kind: schemas.Numeric}}}
 	for column, ignore := range map[string]bool{"question": false, "price": true} {
 		if cure := leakCure(s, column); strings.Contains(cure, "move it to ignore") != ignore {
 			t.Errorf("%s: %s", column, cure)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
@@ -108,8 +109,8 @@ func groupsOf(holdings []holding) (groups []shopsfile.Group) {
 
 // inseparable returns at least two groups of rows that belong on one node: those of an owner, such
 // as a customer, or of a series, or else single rows.
-func inseparable(s *data.Schema, records []*record) [][]*record {
-	owner := columnPlace(s, func(c data.Column) bool { return c.Owner && c.Required })
+func inseparable(s *schemas.Schema, records []*record) [][]*record {
+	owner := columnPlace(s, func(c schemas.Column) bool { return c.Owner && c.Required })
 	groups := groupBy(records, func(r *record) float64 {
 		if owner >= 0 {
 			return r.row[owner]

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Gain says by how much one model is better than another on the same rows, in the metric's unit.
@@ -98,9 +98,9 @@ func (s scorer) influences(sheets []sheet) (each []float64, evidence int) {
 	}
 	mean, slope, evidence := sum/weights, 1.0, counted[false]
 	switch kind := s.data.LabelKind(); {
-	case kind == data.Boolean: // each of the two labels gives the whole AUC
+	case kind == schemas.Boolean: // each of the two labels gives the whole AUC
 		slope, evidence = 2, min(counted[false], counted[true])
-	case kind == data.Numeric && mean > 0: // of the root
+	case kind == schemas.Numeric && mean > 0: // of the root
 		slope = .5 / math.Sqrt(mean)
 	}
 	for _, sh := range sheets {
@@ -113,14 +113,14 @@ func (s scorer) influences(sheets []sheet) (each []float64, evidence int) {
 
 // groupings returns the ways in which the nodes' test rows may depend on each other. Each numbers
 // the rows' groups from 0: single rows, series, owners and periods.
-func groupings(s *data.Schema, nodes []node) [][]int32 {
+func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	var rows []*record
 	for _, n := range nodes {
 		rows = append(rows, n.tested...)
 	}
 	all := [][]int32{numbered(len(rows), func(i int) int { return i }),
 		numbered(len(rows), func(i int) int { return rows[i].series })}
-	if owner := columnPlace(s, func(c data.Column) bool { return c.Owner }); owner >= 0 {
+	if owner := columnPlace(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
 		// NaN equals nothing, so a row without an owner is a group of its own.
 		all = append(all, numbered(len(rows), func(i int) float64 { return rows[i].row[owner] }))
 	}

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -18,7 +18,7 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := f.data.WithInputs(data.InputsStandard)
+	d, err := f.data.WithInputs(schemas.InputsStandard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,9 +30,9 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 }
 
 // sheetsOf measures an answer on each node.
-func sheetsOf(f *fleet, s scorer, answer func(node int, row data.Row) float64) (all []sheet) {
+func sheetsOf(f *fleet, s scorer, answer func(node int, row schemas.Row) float64) (all []sheet) {
 	for i := range f.judged {
-		all = append(all, s.test(&f.judged[i], func(_ int, rows []data.Row, _, out []float32) {
+		all = append(all, s.test(&f.judged[i], func(_ int, rows []schemas.Row, _, out []float32) {
 			for k, row := range rows {
 				out[k] = float32(answer(i, row))
 			}
@@ -51,7 +51,7 @@ func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 	f, s := scored(t, chain(t, ownersSchema, "who,x,y", []int{200, 200}, func(shop, i int) string {
 		return fmt.Sprintf("%d,0.5,%v", 1+i, i%10 == 0 == (shop == 0))
 	}))
-	rates := sheetsOf(f, s, func(node int, _ data.Row) float64 { return float64(4*node - 2) })
+	rates := sheetsOf(f, s, func(node int, _ schemas.Row) float64 { return float64(4*node - 2) })
 	if got := figuresOf(s.task, rates...); got.first() != .5 {
 		t.Errorf("AUC %v", got)
 	}
@@ -74,7 +74,7 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		noisy := func() []sheet {
 			noise := map[float64]float64{}
-			return sheetsOf(f, s, func(_ int, row data.Row) float64 {
+			return sheetsOf(f, s, func(_ int, row schemas.Row) float64 {
 				if noise[row[0]] == 0 {
 					noise[row[0]] = rng.NormFloat64()
 				}
@@ -100,7 +100,7 @@ func TestTheIntervalOfAnRMSE(t *testing.T) {
 	t.Parallel()
 	f, s := scored(t, parcels(t, 300, func(kg float64, _ int) float64 { return kg }))
 	off := func(by func() float64) []sheet {
-		return sheetsOf(f, s, func(_ int, row data.Row) float64 {
+		return sheetsOf(f, s, func(_ int, row schemas.Row) float64 {
 			return float64(s.number(row, row[1]+by())[0])
 		})
 	}

@@ -6,12 +6,13 @@ import (
 	"math"
 
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
 // record is a row with what a try knows about it.
 type record struct {
-	row        data.Row
+	row        schemas.Row
 	shop, line int     // where it stands: the place in Config.Shops, and the line of that file
 	holder     string  // its shop's name, or its value of Config.NodesBy; may be empty
 	time       float64 // NaN if it has none
@@ -20,9 +21,9 @@ type record struct {
 
 // read returns the rows of all shops.
 func (c Config) read() (all []*record, err error) {
-	when := columnPlace(c.Schema, func(c data.Column) bool { return c.Kind == data.Time })
+	when := columnPlace(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	for i, shop := range c.Shops {
-		err := c.readRows(shop, func(line int, row data.Row) error {
+		err := c.readRows(shop, func(line int, row schemas.Row) error {
 			r := &record{row: row, shop: i, line: line, time: math.NaN()}
 			if len(c.Shops) > 1 {
 				r.holder = shop.Name
@@ -54,7 +55,7 @@ func (c Config) read() (all []*record, err error) {
 }
 
 // readRows calls each for the rows of a shop, and reports doubtful ones.
-func (c Config) readRows(shop shopsfile.Shop, each func(line int, row data.Row) error) error {
+func (c Config) readRows(shop shopsfile.Shop, each func(line int, row schemas.Row) error) error {
 	return c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
 		s, err := format.Read(f, shop.File, c.Schema, how, each)
 		if s.NoOutcome > 0 {
@@ -107,7 +108,7 @@ func (c Config) open(shop shopsfile.Shop, read func(io.Reader, data.Format, data
 }
 
 // columnPlace returns where the first column of some sort begins in a row, or -1.
-func columnPlace(s *data.Schema, is func(data.Column) bool) int {
+func columnPlace(s *schemas.Schema, is func(schemas.Column) bool) int {
 	for _, c := range s.Columns {
 		if is(c) {
 			from, _ := s.Place(c.Name)

@@ -1,20 +1,20 @@
 package tryout
 
 import (
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/family"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate/dataset"
 )
 
 // An answerer writes the outputs for a batch of rows with the features x. The batch begins at a
 // place among all rows that are asked.
-type answerer func(at int, rows []data.Row, x, outputs []float32)
+type answerer func(at int, rows []schemas.Row, x, outputs []float32)
 
 // by returns the answers of a model. adjust makes them personal, and may be nil.
-func by(p task.Predictor, adjust func([]data.Row, []float32)) answerer {
-	return func(_ int, rows []data.Row, x, outputs []float32) {
+func by(p task.Predictor, adjust func([]schemas.Row, []float32)) answerer {
+	return func(_ int, rows []schemas.Row, x, outputs []float32) {
 		p.Predict(x, outputs)
 		if adjust != nil {
 			adjust(rows, outputs)
@@ -54,7 +54,7 @@ func (s scorer) validation(n *node, answer answerer) sheet {
 }
 
 // score measures the answers for some rows. For has see task.LeaveOut.
-func (s scorer) score(rows []data.Row, has [][]int32, answer answerer) (sh sheet) {
+func (s scorer) score(rows []schemas.Row, has [][]int32, answer answerer) (sh sheet) {
 	stats, width := s.data.Statistics, s.data.Schema.Features()
 	batch := min(len(rows), family.ChunkRows(max(width, s.outputs)))
 	x, y := make([]float32, batch*width), make([]float32, batch)
@@ -72,7 +72,7 @@ func (s scorer) score(rows []data.Row, has [][]int32, answer answerer) (sh sheet
 		}
 		s.add(&sh, out, y[:n])
 	}
-	if s.data.LabelKind() == data.Boolean {
+	if s.data.LabelKind() == schemas.Boolean {
 		rank(sh.marks)
 	}
 	return sh
@@ -85,7 +85,7 @@ func (p predictFunc) Predict(x, outputs []float32) { p(x, outputs) }
 // add adds a batch to a sheet. The marks of a boolean label get the bins of their scores.
 func (s scorer) add(sh *sheet, outputs, y []float32) {
 	kind := s.data.LabelKind()
-	if kind == data.Boolean {
+	if kind == schemas.Boolean {
 		sh.sums.Add(s.task.Measure(outputs, y))
 		for i, z := range outputs {
 			sh.marks = append(sh.marks, mark{value: float64(model.Bin(float64(z))), yes: y[i] == 1})
@@ -99,7 +99,7 @@ func (s scorer) add(sh *sheet, outputs, y []float32) {
 		if one.Examples > 0 {
 			m.value = float64(task.Values(s.task, &one)[0]) / 1e6
 		}
-		if kind == data.Numeric {
+		if kind == schemas.Numeric {
 			m.value *= m.value
 		}
 		sh.marks = append(sh.marks, m)

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Series says that the rows are series of a number, such as the sales of each item, day by day.
@@ -38,7 +38,7 @@ type keyColumn struct {
 // findSeries numbers the series of records with a numeric label. It returns nil if they are none.
 // It takes the fewest columns within which rows come one at a time and at regular steps.
 func (c Config) findSeries(records []*record) *Series {
-	if c.Schema.LabelColumn().Kind != data.Numeric {
+	if c.Schema.LabelColumn().Kind != schemas.Numeric {
 		return nil
 	}
 	steps := stepsOf(records)
@@ -123,7 +123,7 @@ func (c Config) keyColumns(records []*record) (all []keyColumn) {
 			all = append(all, keyColumn{name, values})
 		}
 	}
-	inSchema := func(kinds ...data.Kind) {
+	inSchema := func(kinds ...schemas.Kind) {
 		for _, column := range c.Schema.Columns {
 			if slices.Contains(kinds, column.Kind) && column.Part == "" &&
 				column.Name != c.Schema.Label && len(all) < mostCandidates {
@@ -134,14 +134,14 @@ func (c Config) keyColumns(records []*record) (all []keyColumn) {
 			}
 		}
 	}
-	inSchema(data.ID, data.Key, data.Category, data.Text)
+	inSchema(schemas.ID, schemas.Key, schemas.Category, schemas.Text)
 	for _, name := range c.Schema.Ignore[:min(len(c.Schema.Ignore), mostCandidates-len(all))] {
 		texts, err := c.readColumn(name, records)
 		if err == nil { // a file need not have an ignored column
 			consider(name, numbered(len(records), func(i int) string { return texts[i] }))
 		}
 	}
-	inSchema(data.Boolean, data.Numeric)
+	inSchema(schemas.Boolean, schemas.Numeric)
 	return all
 }
 
@@ -218,7 +218,7 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 
 // chooseWindow chooses the window on the older rows. It takes the one whose means would have
 // predicted the newest of those best.
-func (s *Series) chooseWindow(schema *data.Schema, older []*record) {
+func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	histories, least := historiesOf(schema, older), math.Inf(1)
 	for _, window := range []int{7, 14, 28, 56} {
 		squares := 0.0
@@ -236,7 +236,7 @@ func (s *Series) chooseWindow(schema *data.Schema, older []*record) {
 }
 
 // historiesOf returns the labels of each series in the order of time, by the series' number.
-func historiesOf(s *data.Schema, records []*record) [][]float64 {
+func historiesOf(s *schemas.Schema, records []*record) [][]float64 {
 	var all [][]float64
 	label := s.LabelPlace()
 	byTime := func(a, b *record) int { return cmp.Compare(a.time, b.time) }

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
 
@@ -30,11 +30,11 @@ type Test struct {
 }
 
 // split divides the rows of each node into the parts of the data set.
-func (f *fleet) split(s *data.Schema, holdings []holding, rng *rand.Rand) {
+func (f *fleet) split(s *schemas.Schema, holdings []holding, rng *rand.Rand) {
 	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
 	f.data = d
 	cuts := f.test.cut(s, holdings)
-	var all []data.Row
+	var all []schemas.Row
 	for i, h := range holdings {
 		n := node{name: h.name}
 		if cuts == nil {
@@ -57,12 +57,12 @@ func (f *fleet) split(s *data.Schema, holdings []holding, rng *rand.Rand) {
 			f.judged = append(f.judged, n)
 		}
 	}
-	owned := data.NewHoldings(s, all)
+	owned := schemas.NewHoldings(s, all)
 	d.ValidationHas, d.TestHas = owned.Before(d.ValidationRows), owned.Before(d.TestRows)
 }
 
 // place appends the records' rows to a part, and returns their places in it.
-func place(part *[]data.Row, records []*record) (places []int) {
+func place(part *[]schemas.Row, records []*record) (places []int) {
 	for _, r := range records {
 		places, *part = append(places, len(*part)), append(*part, r.row)
 	}
@@ -81,11 +81,11 @@ func divide(records []*record, takes func(*record) bool) (kept, taken []*record)
 }
 
 // setAside takes one record in oneIn at random, with the same share of each class.
-func setAside(s *data.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
+func setAside(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
 	order := slices.Clone(records)
 	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	kind, at := s.LabelColumn().Kind, s.LabelPlace()
-	if kind == data.Boolean || kind == data.Category {
+	if kind == schemas.Boolean || kind == schemas.Category {
 		slices.SortStableFunc(order, func(a, b *record) int {
 			return cmp.Compare(a.row[at], b.row[at])
 		})
@@ -100,8 +100,8 @@ func setAside(s *data.Schema, records []*record, rng *rand.Rand) (kept, taken []
 // cut returns for each node the time from which its rows are for testing, or nil if times cannot
 // divide the rows. All nodes have the same, so that no node's model learns from the time that it is
 // tested on. Only if most nodes' rows lie on one side of it, each gets its own.
-func (t *Test) cut(s *data.Schema, holdings []holding) (cuts []float64) {
-	at := slices.IndexFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Time })
+func (t *Test) cut(s *schemas.Schema, holdings []holding) (cuts []float64) {
+	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
 		return nil
 	}
@@ -150,7 +150,7 @@ func timesOf(records []*record) (times []float64) {
 // clock reads times in the zone of a schema.
 type clock struct{ zone *time.Location }
 
-func clockOf(s *data.Schema) clock {
+func clockOf(s *schemas.Schema) clock {
 	zone, err := timezone.Load(cmp.Or(s.Zone(), "UTC"))
 	if err != nil { // a valid schema has a known zone
 		return clock{time.UTC}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // trivial measures the answer that needs no model, on each node. For series it is their recent
@@ -35,7 +35,7 @@ func (f *fleet) older() (all []*record) {
 
 // recentMeans answers the test rows of a node. A series without older rows gets another answer.
 func (s scorer) recentMeans(n *node, histories [][]float64, window int, other answerer) answerer {
-	return func(at int, rows []data.Row, x, outputs []float32) {
+	return func(at int, rows []schemas.Row, x, outputs []float32) {
 		other(at, rows, x, outputs)
 		for i, r := range n.tested[at:][:len(rows)] {
 			if r.series < len(histories) && len(histories[r.series]) > 0 {
@@ -46,10 +46,10 @@ func (s scorer) recentMeans(n *node, histories [][]float64, window int, other an
 }
 
 // number returns the outputs that stand for a value of a numeric label. like is any row.
-func (s scorer) number(like data.Row, value float64) []float32 {
+func (s scorer) number(like schemas.Row, value float64) []float32 {
 	row, y := slices.Clone(like), make([]float32, 1)
 	row[s.data.Schema.LabelPlace()] = value
-	s.data.Statistics.RowLabels([]data.Row{row}, y)
+	s.data.Statistics.RowLabels([]schemas.Row{row}, y)
 	return slices.Repeat(y, s.outputs)
 }
 
@@ -62,9 +62,9 @@ func (s scorer) constant(records []*record) answerer {
 	}
 	one := make([]float32, s.outputs)
 	switch s.data.LabelKind() {
-	case data.Numeric:
+	case schemas.Numeric:
 		one = s.number(records[0].row, sum/n)
-	case data.Boolean:
+	case schemas.Boolean:
 		one[0] = float32(math.Log((sum + .5) / (n - sum + .5)))
 	default:
 		counts := make([]float64, s.outputs)
@@ -76,7 +76,7 @@ func (s scorer) constant(records []*record) answerer {
 			one[i] = float32(math.Log((count + .5 - .25*float64(i)/float64(s.outputs)) / n))
 		}
 	}
-	return func(_ int, _ []data.Row, _, outputs []float32) {
+	return func(_ int, _ []schemas.Row, _, outputs []float32) {
 		for ; len(outputs) > 0; outputs = outputs[len(one):] {
 			copy(outputs, one)
 		}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -23,11 +24,11 @@ import (
 type Config struct {
 	// Several shops are a node each. The rows of a single one are dealt to nodes.
 	Shops   []shopsfile.Shop
-	Schema  *data.Schema
+	Schema  *schemas.Schema
 	NodesBy string // column that says which node holds a row of a single shop; may be empty
 	Seed    uint64
-	Encode  func([]data.Row) error // puts vectors in place of texts; needed if Schema has encoders
-	Skipped func(data.Skipped)     // called if rows were left out or are doubtful; may be nil
+	Encode  func([]schemas.Row) error // puts vectors in place of texts; needed if Schema has encoders
+	Skipped func(data.Skipped)        // called if rows were left out or are doubtful; may be nil
 	// called when a training or a round of the federation ends, never concurrently; may be nil
 	Progress func(model string, done, runs, round int)
 }

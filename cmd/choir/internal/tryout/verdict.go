@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Outcome is the verdict for scripts.
@@ -51,8 +51,8 @@ func (r *Result) judge(f *fleet) {
 // namesNodes reports whether models read a column that has another single value on each node.
 func namesNodes(f *fleet) bool {
 	s := f.data.Schema
-	return slices.ContainsFunc(s.Columns, func(c data.Column) bool {
-		if !c.Feature() || c.Name == s.Label || c.Kind == data.Text || c.Kind == data.Sequence {
+	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
+		if !c.Feature() || c.Name == s.Label || c.Kind == schemas.Text || c.Kind == schemas.Sequence {
 			return false
 		}
 		at, _ := s.Place(c.Name)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -30,13 +31,13 @@ const Never = math.MinInt64
 type Times []placed
 
 // TimesOf returns nothing for a schema without a time column.
-func TimesOf(s *data.Schema) Times {
-	return place(s, func(c *data.Column) bool { return c.Kind == data.Time })
+func TimesOf(s *schemas.Schema) Times {
+	return place(s, func(c *schemas.Column) bool { return c.Kind == schemas.Time })
 }
 
 // Of returns the time of a row that arrived at some time. ok is false if the row has no time, or an
 // implausible one.
-func (t Times) Of(row data.Row, arrived int64) (at int64, ok bool) {
+func (t Times) Of(row schemas.Row, arrived int64) (at int64, ok bool) {
 	if len(t) == 0 {
 		return 0, false
 	}
@@ -56,7 +57,7 @@ const (
 
 // timing returns a row's time, and worsens the timing that its source claims by what the value
 // shows. The digits of a date, such as 202003041630, name no zone.
-func (t Times) timing(row data.Row, arrived int64, claimed Timing) (int64, Timing) {
+func (t Times) timing(row schemas.Row, arrived int64, claimed Timing) (int64, Timing) {
 	at, ok := t.Of(row, arrived)
 	if !ok {
 		return at, Undated
@@ -70,7 +71,7 @@ func (t Times) timing(row data.Row, arrived int64, claimed Timing) (int64, Timin
 
 // Born returns the time from which a row's age counts: its own if that is plausible, else its
 // arrival. If the clock was not set at the arrival, the row counts as having arrived at since.
-func (t Times) Born(row data.Row, arrived, since int64) int64 {
+func (t Times) Born(row schemas.Row, arrived, since int64) int64 {
 	if arrived < earliest {
 		arrived = since
 	}
@@ -82,7 +83,7 @@ func (t Times) Born(row data.Row, arrived, since int64) int64 {
 
 // Latest returns the last of an erased row's arrival and time. Its tombstone must reach that far,
 // although the clock or the file's zone may have been wrong.
-func (t Times) Latest(row data.Row, arrived, now int64) int64 {
+func (t Times) Latest(row schemas.Row, arrived, now int64) int64 {
 	if at, ok := t.Of(row, max(arrived, now)+year); ok {
 		return max(at, arrived)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/model/data"
 )
@@ -19,19 +20,19 @@ type Describer struct {
 	Hashed  []string // columns that hold only hashes
 
 	all []placed
-	ids []*data.Column // by column: whose ids a gathered sequence holds; otherwise nil
+	ids []*schemas.Column // by column: whose ids a gathered sequence holds; otherwise nil
 }
 
 // NewDescriber returns the describer of a schema's rows.
-func NewDescriber(s *data.Schema) *Describer {
-	d := &Describer{all: place(s, func(*data.Column) bool { return true })}
+func NewDescriber(s *schemas.Schema) *Describer {
+	d := &Describer{all: place(s, func(*schemas.Column) bool { return true })}
 	for _, c := range d.all {
-		var of *data.Column
+		var of *schemas.Column
 		if i := slices.IndexFunc(d.all, func(o placed) bool { return o.Name == c.Of }); i >= 0 {
 			of = d.all[i].Column
 		}
 		d.Columns, d.ids = append(d.Columns, c.Name), append(d.ids, of)
-		if c.Hashed || c.Kind == data.Text && !c.KeepsText() || c.Kind == data.Key ||
+		if c.Hashed || c.Kind == schemas.Text && !c.KeepsText() || c.Kind == schemas.Key ||
 			of != nil && of.Hashed {
 			d.Hashed = append(d.Hashed, c.Name)
 		}
@@ -41,7 +42,7 @@ func NewDescriber(s *data.Schema) *Describer {
 
 // Values returns a row's values by column: a json.Number, string or bool, a list of these, or nil
 // for a missing one.
-func (d *Describer) Values(row data.Row) map[string]any {
+func (d *Describer) Values(row schemas.Row) map[string]any {
 	values := make(map[string]any, len(d.all))
 	for i, c := range d.all {
 		switch x := row[c.from]; {
@@ -49,7 +50,7 @@ func (d *Describer) Values(row data.Row) map[string]any {
 			values[c.Name] = textvalue.TextOf(row[c.from:c.to])
 		case c.KeepsText() && textvalue.FormOf(row[c.from:c.to]) != textvalue.Hashes:
 			values[c.Name] = nil
-		case c.Kind == data.Text || c.Kind == data.Sequence:
+		case c.Kind == schemas.Text || c.Kind == schemas.Sequence:
 			list := []any{}
 			for _, id := range row[c.from:c.to] {
 				if id != 0 {
@@ -57,10 +58,10 @@ func (d *Describer) Values(row data.Row) map[string]any {
 				}
 			}
 			values[c.Name] = list
-		case c.Kind == data.Image:
+		case c.Kind == schemas.Image:
 			values[c.Name] = "data:image/png;base64," +
 				imagefile.PackedText(row[c.from:c.to], imagefile.SizeOf(c.Shape))
-		case c.Kind == data.Key && !math.IsNaN(x):
+		case c.Kind == schemas.Key && !math.IsNaN(x):
 			values[c.Name] = fmt.Sprintf("%013x%013x", uint64(x), uint64(row[c.from+1]))
 		default:
 			values[c.Name] = readable(c.Column, x)
@@ -70,18 +71,18 @@ func (d *Describer) Values(row data.Row) map[string]any {
 }
 
 // readable returns one value of a column. c is nil for a plain number.
-func readable(c *data.Column, x float64) any {
+func readable(c *schemas.Column, x float64) any {
 	switch {
 	case math.IsNaN(x):
 		return nil
 	case c == nil:
-	case c.Kind == data.Boolean:
+	case c.Kind == schemas.Boolean:
 		return x == 1
-	case c.Kind == data.Category:
+	case c.Kind == schemas.Category:
 		return c.Categories[int(x)]
 	case x <= float64(len(c.Categories)) && x >= 1:
 		return c.Categories[int(x)-1]
-	case c.Kind == data.Time && data.TimeOf(x).Year() >= 1980: // smaller numbers are counters
+	case c.Kind == schemas.Time && data.TimeOf(x).Year() >= 1980: // smaller numbers are counters
 		return data.TimeOf(x).Format(time.RFC3339)
 	}
 	return json.Number(strconv.FormatFloat(x, 'f', -1, 64))

@@ -8,16 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
 var today = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC).Unix()
 
 // schemaWith returns a schema whose rows are owner, time and label.
-func schemaWith(owner data.Column) *data.Schema {
-	owner.Name, owner.Kind, owner.Owner = "who", data.ID, true
-	s := &data.Schema{Name: "t", Unit: "row", Label: "y",
-		Columns: []data.Column{owner, {Name: "at", Kind: data.Time}, {Name: "y", Kind: data.Boolean}}}
+func schemaWith(owner schemas.Column) *schemas.Schema {
+	owner.Name, owner.Kind, owner.Owner = "who", schemas.ID, true
+	s := &schemas.Schema{Name: "t", Unit: "row", Label: "y",
+		Columns: []schemas.Column{owner, {Name: "at", Kind: schemas.Time}, {Name: "y", Kind: schemas.Boolean}}}
 	s.Complete()
 	return s
 }
@@ -32,7 +33,7 @@ func named(t *testing.T, id string) Person {
 }
 
 func TestImplausibleTimesCountFromArrival(t *testing.T) {
-	times, arrived := TimesOf(schemaWith(data.Column{Hashed: true})), today-5*day
+	times, arrived := TimesOf(schemaWith(schemas.Column{Hashed: true})), today-5*day
 	for _, c := range []struct {
 		at   float64
 		want int64
@@ -44,12 +45,12 @@ func TestImplausibleTimesCountFromArrival(t *testing.T) {
 		{0, arrived}, {17, arrived}, {46082, arrived}, {-5e9, arrived}, {900_000_000, arrived},
 		{float64(arrived + 2*day), arrived}, {1e300, arrived}, {math.NaN(), arrived},
 	} {
-		if got := times.Born(data.Row{1, c.at, 0}, arrived, today); got != c.want {
+		if got := times.Born(schemas.Row{1, c.at, 0}, arrived, today); got != c.want {
 			t.Errorf("time %v: born at %d, want %d", c.at, got, c.want)
 		}
 	}
 	for at, want := range map[float64]int64{0: today, float64(today - day): today - day} {
-		if got := times.Born(data.Row{1, at, 0}, 60, today); got != want {
+		if got := times.Born(schemas.Row{1, at, 0}, 60, today); got != want {
 			t.Errorf("time %v, arrived before the clock was set: born at %d, want %d", at, got, want)
 		}
 	}
@@ -112,18 +113,18 @@ func TestHoldConfirmsOnlyWhatItHeld(t *testing.T) {
 
 func TestOneIDFindsAllKindsOfOwnerColumns(t *testing.T) {
 	for _, c := range []struct {
-		column     data.Column
+		column     schemas.Column
 		his, other []float64
 	}{
-		{data.Column{Hashed: true}, []float64{data.HashOwner("77"), data.HashOwner("77.0")},
+		{schemas.Column{Hashed: true}, []float64{data.HashOwner("77"), data.HashOwner("77.0")},
 			[]float64{data.HashOwner("770"), data.HashOwner("077"), data.HashOwner("77.5"), 77}},
-		{data.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
-		{data.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},
+		{schemas.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
+		{schemas.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},
 	} {
 		owners := OwnersOf(schemaWith(c.column))
 		for _, id := range []string{"77", " 77.0", "77.00"} {
 			for i, x := range append(append(c.his, c.other...), math.NaN()) {
-				if got := owners.Has(data.Row{x, 0, 0}, named(t, id)); got != (i < len(c.his)) {
+				if got := owners.Has(schemas.Row{x, 0, 0}, named(t, id)); got != (i < len(c.his)) {
 					t.Errorf("%+v: value %v is of %q: %v", c.column, x, id, got)
 				}
 			}

@@ -3,7 +3,7 @@ package forget
 import (
 	"iter"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Matcher finds the tombstones of a schema's rows. It is not safe for concurrent use.
@@ -19,7 +19,7 @@ type markedSet struct {
 }
 
 // NewMatcher returns the matcher of some tombstones.
-func NewMatcher(s *data.Schema, ts Tombstones) *Matcher {
+func NewMatcher(s *schemas.Schema, ts Tombstones) *Matcher {
 	m := &Matcher{owners: OwnersOf(s), times: TimesOf(s)}
 	if len(m.owners) == 0 {
 		return m
@@ -39,7 +39,7 @@ func NewMatcher(s *data.Schema, ts Tombstones) *Matcher {
 func (m *Matcher) Idle() bool { return len(m.sets) == 0 }
 
 // of yields the tombstones of a row's owners, except lifted ones.
-func (m *Matcher) of(row data.Row) iter.Seq[Tombstone] {
+func (m *Matcher) of(row schemas.Row) iter.Seq[Tombstone] {
 	return func(yield func(Tombstone) bool) {
 		for _, set := range m.sets {
 			for hash := range m.owners.of(row) {
@@ -53,7 +53,7 @@ func (m *Matcher) of(row data.Row) iter.Seq[Tombstone] {
 
 // Erased reports whether a stored row must go: it had arrived before an erasure, or would be
 // blocked if it arrived now. A stored row does not say whether its time named a zone.
-func (m *Matcher) Erased(row data.Row, arrived int64) bool {
+func (m *Matcher) Erased(row schemas.Row, arrived int64) bool {
 	for t := range m.of(row) {
 		if arrived <= t.Erased || t.blocks(m.times.timing(row, arrived, Zoneless)) {
 			return true
@@ -73,13 +73,13 @@ type Gate struct {
 }
 
 // NewGate returns a gate that refuses rows before cutoff, and those that tombstones block.
-func NewGate(s *data.Schema, ts Tombstones, now, cutoff int64) *Gate {
+func NewGate(s *schemas.Schema, ts Tombstones, now, cutoff int64) *Gate {
 	return &Gate{matcher: NewMatcher(s, ts), histories: HistoriesOf(s), now: now, cutoff: cutoff}
 }
 
 // Admit reports whether a row may be stored. It blanks histories that may hold refused or erased
 // rows.
-func (g *Gate) Admit(row data.Row, timing Timing) bool {
+func (g *Gate) Admit(row schemas.Row, timing Timing) bool {
 	if g.matcher.Idle() && g.cutoff == Never {
 		return true
 	}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Histories finds the copies of forgotten rows in other rows. A stored row has the history that its
@@ -20,10 +20,10 @@ type history struct {
 }
 
 // HistoriesOf returns the gathered columns of a schema, with nothing noted.
-func HistoriesOf(s *data.Schema) *Histories {
+func HistoriesOf(s *schemas.Schema) *Histories {
 	h := &Histories{}
-	for _, c := range place(s, func(c *data.Column) bool { return c.Kind == data.Sequence }) {
-		for _, by := range place(s, func(by *data.Column) bool { return by.Name == c.By }) {
+	for _, c := range place(s, func(c *schemas.Column) bool { return c.Kind == schemas.Sequence }) {
+		for _, by := range place(s, func(by *schemas.Column) bool { return by.Name == c.By }) {
 			h.columns = append(h.columns, history{c, by.from, map[float64]bool{}})
 		}
 	}
@@ -31,14 +31,14 @@ func HistoriesOf(s *data.Schema) *Histories {
 }
 
 // SharesHistories reports whether a row's history may hold rows of another owner.
-func SharesHistories(s *data.Schema) bool {
+func SharesHistories(s *schemas.Schema) bool {
 	owners := OwnersOf(s)
 	return slices.ContainsFunc(s.Columns,
-		func(c data.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
+		func(c schemas.Column) bool { return c.By != "" && (len(owners) != 1 || c.By != owners[0].Name) })
 }
 
 // Note remembers that a row is forgotten.
-func (h *Histories) Note(row data.Row) {
+func (h *Histories) Note(row schemas.Row) {
 	for _, c := range h.columns {
 		if !math.IsNaN(row[c.by]) {
 			c.noted[row[c.by]] = true
@@ -47,7 +47,7 @@ func (h *Histories) Note(row data.Row) {
 }
 
 // Empty empties all histories of a row.
-func (h *Histories) Empty(row data.Row) {
+func (h *Histories) Empty(row schemas.Row) {
 	for _, c := range h.columns {
 		clear(row[c.from:c.to])
 	}
@@ -55,7 +55,7 @@ func (h *Histories) Empty(row data.Row) {
 
 // Blank empties the histories of a row that may hold a noted row, and reports whether it changed
 // the row.
-func (h *Histories) Blank(row data.Row) (changed bool) {
+func (h *Histories) Blank(row schemas.Row) (changed bool) {
 	for _, c := range h.columns {
 		if row[c.to-1] != 0 && c.noted[row[c.by]] {
 			clear(row[c.from:c.to])

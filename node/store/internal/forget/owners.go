@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -49,12 +50,12 @@ func numbered(id float64) float64 { return data.OwnerHashes + 1 + id }
 
 // placed is a column with the place of its values in a row.
 type placed struct {
-	*data.Column
+	*schemas.Column
 	from, to int
 }
 
 // place returns the columns of a schema for which want is true.
-func place(s *data.Schema, want func(*data.Column) bool) (found []placed) {
+func place(s *schemas.Schema, want func(*schemas.Column) bool) (found []placed) {
 	for i := range s.Columns {
 		if c := &s.Columns[i]; want(c) {
 			from, to := s.Place(c.Name)
@@ -68,8 +69,8 @@ func place(s *data.Schema, want func(*data.Column) bool) (found []placed) {
 type Owners []placed
 
 // OwnersOf returns the owner columns that tell owners apart. There may be none.
-func OwnersOf(s *data.Schema) Owners {
-	return place(s, func(c *data.Column) bool { return c.Owner && !Collides(c) })
+func OwnersOf(s *schemas.Schema) Owners {
+	return place(s, func(c *schemas.Column) bool { return c.Owner && !Collides(c) })
 }
 
 // Names returns the names of the columns.
@@ -81,12 +82,12 @@ func (o Owners) Names() (names []string) {
 }
 
 // Collides reports whether a column hashes owners to so few values that some would share one.
-func Collides(c *data.Column) bool {
+func Collides(c *schemas.Column) bool {
 	return c.Owner && c.Hashed && (c.Min != 1 || c.Max != data.OwnerHashes)
 }
 
 // of yields the hash of each owner of a row.
-func (o Owners) of(row data.Row) iter.Seq[float64] {
+func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 	return func(yield func(float64) bool) {
 		for _, c := range o {
 			x := row[c.from]
@@ -106,7 +107,7 @@ func (o Owners) of(row data.Row) iter.Seq[float64] {
 }
 
 // Has reports whether a row is a person's.
-func (o Owners) Has(row data.Row, who Person) bool {
+func (o Owners) Has(row schemas.Row, who Person) bool {
 	for hash := range o.of(row) {
 		if slices.Contains(who, hash) {
 			return true
@@ -117,7 +118,7 @@ func (o Owners) Has(row data.Row, who Person) bool {
 
 // Lacks reports whether a row may have an owner whom it does not name: one of the columns is empty,
 // or there is none.
-func (o Owners) Lacks(row data.Row) bool {
+func (o Owners) Lacks(row schemas.Row) bool {
 	return len(o) == 0 ||
 		slices.ContainsFunc(o, func(c placed) bool { return math.IsNaN(row[c.from]) })
 }

@@ -4,12 +4,12 @@ import (
 	"slices"
 
 	"choir.example/internal/data/placeholder"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // Words finds the categories and listed ids of a schema that no row has.
 type Words struct {
-	schema *data.Schema
+	schema *schemas.Schema
 	lists  []*list
 	unused int
 }
@@ -24,7 +24,7 @@ type list struct {
 
 // WordsBeyond starts a search for the words of a schema that another one with the same columns
 // lacks. The other words always stay.
-func WordsBeyond(s, kept *data.Schema) *Words {
+func WordsBeyond(s, kept *schemas.Schema) *Words {
 	w := &Words{schema: s}
 	for k, c := range s.Columns {
 		stay := slices.Sorted(slices.Values(kept.Columns[k].Categories))
@@ -32,7 +32,7 @@ func WordsBeyond(s, kept *data.Schema) *Words {
 			continue
 		}
 		l := &list{column: k}
-		if c.Kind == data.ID {
+		if c.Kind == schemas.ID {
 			l.first = 1
 		}
 		for _, word := range c.Categories {
@@ -44,7 +44,7 @@ func WordsBeyond(s, kept *data.Schema) *Words {
 			}
 		}
 		for _, p := range place(s,
-			func(o *data.Column) bool { return o.Name == c.Name || isHistory(o, c.Name) }) {
+			func(o *schemas.Column) bool { return o.Name == c.Name || isHistory(o, c.Name) }) {
 			for at := p.from; at < p.to; at++ {
 				l.places = append(l.places, at)
 			}
@@ -54,10 +54,10 @@ func WordsBeyond(s, kept *data.Schema) *Words {
 	return w
 }
 
-func isHistory(c *data.Column, of string) bool { return c.Kind == data.Sequence && c.Of == of }
+func isHistory(c *schemas.Column, of string) bool { return c.Kind == schemas.Sequence && c.Of == of }
 
 // Note keeps the words of a row.
-func (w *Words) Note(row data.Row) {
+func (w *Words) Note(row schemas.Row) {
 	for _, l := range w.lists {
 		for _, at := range l.places {
 			if i := row[at] - l.first; i >= 0 && int(i) < len(l.used) && !l.used[int(i)] {
@@ -73,7 +73,7 @@ func (w *Words) AllUsed() bool { return w.unused == 0 }
 
 // Blanked returns the schema with a placeholder for each word that no noted row has. All other
 // words keep their numbers.
-func (w *Words) Blanked() *data.Schema {
+func (w *Words) Blanked() *schemas.Schema {
 	out := *w.schema
 	out.Columns = slices.Clone(out.Columns)
 	for _, l := range w.lists {

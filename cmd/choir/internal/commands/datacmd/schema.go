@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
@@ -95,7 +96,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return cli.WithHint(errors.New("the store has no schema yet"),
 			"choir data schema FILE sets one; so does choir data import --schema FILE")
 	}
-	noRows := func(func(data.Row)) error { return nil }
+	noRows := func(func(schemas.Row)) error { return nil }
 	if schema, err = data.ToShare(schema, schema, noRows); err != nil { // all but blanked places
 		return err
 	}
@@ -114,7 +115,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	tab := cli.NewTable("COLUMN", "KIND", "VALUES", "REQUIRED")
 	pixels := schema.Image != nil &&
-		!slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Kind == data.Image })
+		!slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Image })
 	if pixels {
 		tab.Add("", "image", fmt.Sprint(schema.Image), "yes")
 	}
@@ -130,8 +131,8 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 
 // toShare returns a table's schema as it may go into a job, and says what that leaves out.
 func toShare(
-	ctx context.Context, t *cli.Terminal, h localnode.Data, whole *data.Schema,
-) (*data.Schema, error) {
+	ctx context.Context, t *cli.Terminal, h localnode.Data, whole *schemas.Schema,
+) (*schemas.Schema, error) {
 	shared, err := h.SchemaToShare(ctx)
 	if err != nil {
 		return nil, err
@@ -148,7 +149,7 @@ func toShare(
 }
 
 // listed counts the categories and listed ids of a schema.
-func listed(s *data.Schema) (n int) {
+func listed(s *schemas.Schema) (n int) {
 	for i := range s.Columns {
 		n += len(s.Columns[i].Categories)
 	}

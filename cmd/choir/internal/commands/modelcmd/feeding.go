@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // feedingAdvice says which columns of a model's ONNX graph cannot simply take their raw values.
@@ -20,11 +20,11 @@ func feedingAdvice(m *model.Model, missingBooleans bool) (lines []string) {
 	for _, c := range s.Columns {
 		switch {
 		case c.Name == s.Label || !c.Feature():
-		case c.Kind == data.Boolean && !c.Required && !missingBooleans && tellsMissing(m, c.Name):
+		case c.Kind == schemas.Boolean && !c.Required && !missingBooleans && tellsMissing(m, c.Name):
 			booleans = append(booleans, c.Name)
-		case c.Kind == data.Text || c.Kind == data.ID && (c.Hashed || len(c.Categories) > 0):
+		case c.Kind == schemas.Text || c.Kind == schemas.ID && (c.Hashed || len(c.Categories) > 0):
 			texts = append(texts, c.Name)
-		case c.Kind == data.Numeric && tooFine(c):
+		case c.Kind == schemas.Numeric && tooFine(c):
 			fine = append(fine, c.Name)
 		}
 	}
@@ -45,7 +45,7 @@ func feedingAdvice(m *model.Model, missingBooleans bool) (lines []string) {
 }
 
 // tooFine reports whether float32 has fewer than about 10,000 values in a column's range.
-func tooFine(c data.Column) bool {
+func tooFine(c schemas.Column) bool {
 	return (c.Max-c.Min)/max(math.Abs(c.Min), math.Abs(c.Max)) < 1e4*0x1p-23
 }
 
@@ -53,10 +53,10 @@ func tooFine(c data.Column) bool {
 // false. With raw inputs, only an imported imputer makes it so.
 func tellsMissing(m *model.Model, column string) bool {
 	s := m.Schema
-	if s.Inputs() != data.InputsRaw {
-		return s.Inputs() != data.InputsStandard
+	if s.Inputs() != schemas.InputsRaw {
+		return s.Inputs() != schemas.InputsStandard
 	}
-	row := make(data.Row, s.Values())
+	row := make(schemas.Row, s.Values())
 	at, _ := s.Place(column)
 	no, gap := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Inputs())
 	m.Statistics.Features(row, no)

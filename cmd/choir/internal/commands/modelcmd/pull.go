@@ -11,8 +11,8 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -81,9 +81,9 @@ func withEncoders(
 
 // fetchEncoders adds the encoders of a release's schema to files. They come from the coordinators.
 func fetchEncoders(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, s *data.Schema, files *encoders.Files,
+	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema, files *encoders.Files,
 ) error {
-	return files.Complete(s, func(c *data.Column) ([]byte, error) {
+	return files.Complete(s, func(c *schemas.Column) ([]byte, error) {
 		id, err := hex.DecodeString(c.Digest)
 		if err != nil {
 			return nil, err

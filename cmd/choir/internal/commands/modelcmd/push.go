@@ -17,10 +17,10 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -146,7 +146,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 // sendEncoders uploads the model's encoders, unless the coordinators have them. One that the file
 // does not carry is looked up by its name, and must have the model's digest.
 func (c *pushCommand) sendEncoders(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, spec *choirv1.JobSpec, s *data.Schema,
+	ctx context.Context, t *cli.Terminal, f *client.Federation, spec *choirv1.JobSpec, s *schemas.Schema,
 ) error {
 	return f.SendEncoders(ctx, spec, func(e jobspec.Encoder) (_ []byte, err error) {
 		digest := hex.EncodeToString(e.Blob[:])

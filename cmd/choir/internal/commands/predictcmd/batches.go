@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/written"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
@@ -24,9 +25,9 @@ import (
 type batch struct {
 	layout written.Layout
 	rows   []predictionfile.Row
-	values []data.Row // of the rows without an error
-	cells  []string   // of all rows
-	bytes  int        // in those
+	values []schemas.Row // of the rows without an error
+	cells  []string      // of all rows
+	bytes  int           // in those
 }
 
 const (
@@ -40,7 +41,7 @@ type batcher struct {
 	t       *cli.Terminal
 	path    string
 	name    string
-	schema  *data.Schema
+	schema  *schemas.Schema
 	most    int // rows of a batch
 	batches chan batch
 	done    <-chan struct{} // closed when nobody takes batches any more
@@ -107,7 +108,7 @@ func (b *batcher) read(
 	return skipped, err
 }
 
-func (b *batcher) takeGood(line int, row data.Row) error {
+func (b *batcher) takeGood(line int, row schemas.Row) error {
 	for _, u := range b.pending {
 		at := slices.IndexFunc(b.unknown, func(old unknown) bool { return old.column == u.column })
 		if at < 0 {
@@ -156,7 +157,7 @@ func (b *batcher) send() error {
 	full := b.next
 	full.layout = b.file.Layout
 	b.next = batch{rows: make([]predictionfile.Row, 0, len(full.rows)),
-		values: make([]data.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
+		values: make([]schemas.Row, 0, len(full.rows)), cells: make([]string, 0, len(full.cells))}
 	if b.counts {
 		b.shown.Count(int64(b.rows), 0, "rows")
 	}

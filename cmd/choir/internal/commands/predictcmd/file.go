@@ -8,16 +8,16 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/model/task"
 )
 
 // fromFile predicts with the model in a file, as a node would, without a node.
 func (c *Command) fromFile(t *cli.Terminal) error {
-	var schema *data.Schema
+	var schema *schemas.Schema
 	release, err := loadRelease(c, func(file []byte) (*predict.Release, error) {
 		head, _, _ := safetensors.Detach(file) // an error recurs in Load
 		if m, err := model.Decode(head); err == nil {

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/pause"
 	"choir.example/model/data"
 )
@@ -154,7 +155,7 @@ func parseInput(datatype, value string) (any, error) {
 	}
 	switch datatype {
 	case "BOOL":
-		row, flag := make(data.Row, 1), &data.Schema{Columns: []data.Column{{Kind: data.Boolean}}}
+		row, flag := make(schemas.Row, 1), &schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
 		if data.NewGrowth(flag).Set(row, "", value) != nil { // it knows the words of files
 			return nil, errors.New("true or false")
 		}

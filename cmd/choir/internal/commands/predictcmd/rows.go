@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/written"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
@@ -155,7 +156,7 @@ func spelling(remembered *data.Dialect) *data.Dialect {
 
 // openRows opens a file, a folder or standard input. The size is 0 for a pipe and for a folder.
 func openRows(
-	ctx context.Context, path string, how *data.CSV, s *data.Schema,
+	ctx context.Context, path string, how *data.CSV, s *schemas.Schema,
 ) (io.ReadSeekCloser, int64, error) {
 	if path == "-" && cli.IsTerminal(os.Stdin) {
 		return nil, 0, cli.Usage("standard input is a terminal, not rows",
@@ -197,11 +198,11 @@ func (c *Command) conclude(t *cli.Terminal, in *batcher, s *scorer) error {
 func rowCount(n int) string { return format.Plural(fmt.Sprint(n), "row", "rows") }
 
 // rowsHint returns the cure for an error about a file; empty if none is known.
-func rowsHint(err error, s *data.Schema) string {
+func rowsHint(err error, s *schemas.Schema) string {
 	const renamed = "if a column has another name, give it aliases in the table's schema, " +
 		"which a model file takes from --schema"
 	onlyText := len(s.Columns) == 2 &&
-		slices.ContainsFunc(s.Columns, func(c data.Column) bool { return c.Kind == data.Text })
+		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	switch {
 	case errors.Is(err, written.ErrOtherRows) && onlyText:
 		return "a file with a text in each line, and no header, needs --format text"
@@ -212,7 +213,7 @@ func rowsHint(err error, s *data.Schema) string {
 		return renamed
 	}
 	cure := rowsfile.Hint(err)
-	if errors.Is(err, data.ErrNewID) || strings.Contains(cure, "--skip-bad") { // cures for imports
+	if errors.Is(err, schemas.ErrNewID) || strings.Contains(cure, "--skip-bad") { // cures for imports
 		return ""
 	}
 	return cure

@@ -12,11 +12,11 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // scorer answers the batches of a file, all with the same model.
@@ -24,7 +24,7 @@ type scorer struct {
 	scoring.Model
 	source  string // says which model that is
 	strange string // says why an owner has no history
-	score   func(ctx context.Context, rows []data.Row) (scoring.Answers, error)
+	score   func(ctx context.Context, rows []schemas.Row) (scoring.Answers, error)
 }
 
 func (c *Command) question() scoring.Question {
@@ -59,9 +59,9 @@ func (c *Command) fileScorer() (*scorer, error) {
 	s := &scorer{Model: scoring.Describe(m),
 		source:  fmt.Sprintf("model %s, %s, from %s", m.Name, m.Variant, c.Name),
 		strange: "a model file has no histories; give them in a column, or ask a node"}
-	nobody, q := data.NewHoldings(m.Schema, nil), c.question()
+	nobody, q := schemas.NewHoldings(m.Schema, nil), c.question()
 	quiet := &cli.Terminal{Err: io.Discard} // the reader of the file shows the progress
-	s.score = func(ctx context.Context, rows []data.Row) (scoring.Answers, error) {
+	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Answers, error) {
 		cut, err := files.Put(ctx, quiet, m.Schema, rows)
 		if err != nil {
 			return scoring.Answers{}, err
@@ -100,7 +100,7 @@ func (c *Command) nodeScorer(ctx context.Context, t *cli.Terminal) (*scorer, err
 		q.Model, kind = s.Personal, "personal"
 	}
 	s.source = fmt.Sprintf("model %s, release %d, %s, %s", s.Name, s.Version, s.Variant, kind)
-	s.score = func(ctx context.Context, rows []data.Row) (scoring.Answers, error) {
+	s.score = func(ctx context.Context, rows []schemas.Row) (scoring.Answers, error) {
 		var reply []byte
 		request := scoring.EncodeRequest(q, rows)
 		err := c.patiently(ctx, t, func(node *server) (err error) {

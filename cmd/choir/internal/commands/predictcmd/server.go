@@ -21,7 +21,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 	"choir.example/node"
 )
 
@@ -166,7 +166,7 @@ func serverError(code int, body []byte) error {
 		said.Error = http.StatusText(code)
 	}
 	err := fmt.Errorf("the node answered: %w", said.Err())
-	if errors.Is(err, data.ErrNewID) {
+	if errors.Is(err, schemas.ErrNewID) {
 		return cli.WithHint(err, rowsfile.Growth)
 	}
 	switch code {

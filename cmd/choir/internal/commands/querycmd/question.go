@@ -10,8 +10,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/query"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -54,7 +54,7 @@ func (c *Command) describes() bool {
 	return !c.Count && len(slices.Concat(c.By, c.Sum, c.Mean, c.Median, c.Quantiles)) == 0
 }
 
-func (c *Command) question(schema *data.Schema, now time.Time) (_ *query.Question, err error) {
+func (c *Command) question(schema *schemas.Schema, now time.Time) (_ *query.Question, err error) {
 	q := &query.Question{}
 	if q.Within, err = c.days(); err != nil {
 		return nil, err
@@ -89,8 +89,8 @@ func (c *Command) question(schema *data.Schema, now time.Time) (_ *query.Questio
 }
 
 // columnOf returns the column that a word stands for.
-func columnOf(schema *data.Schema, word string) string {
-	named := slices.ContainsFunc(schema.Columns, func(c data.Column) bool { return c.Name == word })
+func columnOf(schema *schemas.Schema, word string) string {
+	named := slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == word })
 	if word == byDay && !named {
 		return cmp.Or(query.TimeColumn(schema), word)
 	}
@@ -128,17 +128,17 @@ func parseDay(flag, text string) (int, error) {
 	return query.DayOf(t), nil
 }
 
-func addFilter(q *query.Question, schema *data.Schema, text string) error {
+func addFilter(q *query.Question, schema *schemas.Schema, text string) error {
 	name, value, found := strings.Cut(text, "=")
 	name, value = strings.TrimSpace(name), strings.TrimSpace(value)
-	i := slices.IndexFunc(schema.Columns, func(c data.Column) bool { return c.Name == name })
+	i := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name })
 	switch {
 	case !found || i < 0 && strings.ContainsAny(name, "<>!"):
 		return cli.Usage(fmt.Sprintf("--where is %.60q, want COLUMN=VALUE", text),
 			"filters take listed categories and booleans; a range of numbers could single out a customer")
 	case name != "" && columnOf(schema, name) == query.TimeColumn(schema):
 		return cli.Usage("--where takes no times", "choose days with --from and --to")
-	case i >= 0 && schema.Columns[i].Kind == data.Boolean:
+	case i >= 0 && schema.Columns[i].Kind == schemas.Boolean:
 		switch strings.ToLower(value) {
 		case "true", "yes", "1":
 			value = "true"
@@ -178,7 +178,7 @@ func (c *Command) measures() (all []query.Measure) {
 }
 
 // cure says what to do about a question that cannot be asked.
-func cure(err error, schema *data.Schema) string {
+func cure(err error, schema *schemas.Schema) string {
 	if unknown, ok := errors.AsType[*query.UnknownError](err); ok {
 		if unknown.Word == byDay && query.TimeColumn(schema) == "" {
 			return "days need a column of kind time"

@@ -16,8 +16,8 @@ import (
 	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 const maxEpochs = 1_000_000
@@ -118,7 +118,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		Seed: c.Seed, Inputs: c.Inputs}
 	learn := c.descend
 	if c.Model == model.TreesName {
-		source.Inputs, learn = data.InputsBins, c.boost
+		source.Inputs, learn = schemas.InputsBins, c.boost
 	}
 	set, err := source.Load(ctx, t)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tryout"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
 )
@@ -198,7 +199,7 @@ func (c *Command) compare(
 		return nil, err
 	}
 	cfg := tryout.Config{Shops: chain.Shops, Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
-	cfg.Encode = func(rows []data.Row) error {
+	cfg.Encode = func(rows []schemas.Row) error {
 		cut, err := files.Put(ctx, t, schema, rows)
 		encoders.WarnOfCut(t, cut)
 		return err

@@ -15,10 +15,10 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
 
@@ -35,7 +35,7 @@ type chain struct {
 	invalid error
 	written applied // the job as its files have it now
 	model   string  // the job's
-	schema  *data.Schema
+	schema  *schemas.Schema
 	done    progress
 	parts   parts
 	started func() // lets the commands go on that wait for the start

@@ -17,8 +17,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node"
 )
 
@@ -46,7 +46,7 @@ const exampleOwner = "example"
 // predictExample asks a node's prediction server. schema is the job's, and table the node's. It
 // returns nil if no values can be made up.
 func predictExample(
-	ctx context.Context, file localnode.File, model string, schema, table *data.Schema,
+	ctx context.Context, file localnode.File, model string, schema, table *schemas.Schema,
 ) (*example, error) {
 	if file.Certificate != "" { // the owner has set up a server for others
 		return nil, nil
@@ -78,7 +78,7 @@ func predictExample(
 
 // madeUpOwners returns an input for each owner column. A node takes these also if the release does
 // not know them.
-func madeUpOwners(schema *data.Schema) (inputs []tensor) {
+func madeUpOwners(schema *schemas.Schema) (inputs []tensor) {
 	for _, c := range schema.Columns {
 		switch {
 		case !c.Owner:
@@ -94,23 +94,23 @@ func madeUpOwners(schema *data.Schema) (inputs []tensor) {
 }
 
 // madeUp returns a value that a column takes, or nil if the example does better without.
-func madeUp(c data.Column, datatype string) any {
+func madeUp(c schemas.Column, datatype string) any {
 	switch {
 	case datatype == "BOOL":
 		return true
 	case datatype == "BYTES" && len(c.Categories) > 0:
 		return c.Categories[0]
-	case datatype == "BYTES" && c.Kind == data.Text:
+	case datatype == "BYTES" && c.Kind == schemas.Text:
 		return "hello"
-	case datatype == "BYTES" && c.Kind == data.Time && c.Required:
+	case datatype == "BYTES" && c.Kind == schemas.Time && c.Required:
 		return clock.Now().UTC().Format(time.RFC3339)
-	case datatype == "BYTES" && c.Kind == data.ID:
+	case datatype == "BYTES" && c.Kind == schemas.ID:
 		return "1"
-	case datatype == "BYTES" || c.Kind != data.Numeric && c.Kind != data.ID:
+	case datatype == "BYTES" || c.Kind != schemas.Numeric && c.Kind != schemas.ID:
 		return nil
 	}
 	low := c.Min + (c.Max-c.Min)/4 // drafted ranges leave room above
-	if c.Max-c.Min >= 4 || c.Kind == data.ID {
+	if c.Max-c.Min >= 4 || c.Kind == schemas.ID {
 		return math.Round(low)
 	}
 	return low

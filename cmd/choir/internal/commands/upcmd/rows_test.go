@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
 
@@ -53,7 +54,7 @@ func TestACheckedFileIsNotReadAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		var said strings.Builder
-		ch := &chain{t: &cli.Terminal{Out: &said, Err: &said}, folder: ".", schema: &data.Schema{},
+		ch := &chain{t: &cli.Terminal{Out: &said, Err: &said}, folder: ".", schema: &schemas.Schema{},
 			listed: shopsfile.File{Shops: []shopsfile.Shop{north}, Ignore: c.ignore},
 			shops:  []*shop{{Shop: north, ready: true}}, done: progress{Checked: []string{checked}}}
 		if err := ch.warnOfUnlistedValues(t.Context(), nil); err != nil || (said.Len() > 0) != c.read {

@@ -10,7 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/console"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
-	"choir.example/model/data"
+	"choir.example/internal/data/schemas"
 )
 
 // summary is what choir up prints when the start is done.
@@ -73,7 +73,7 @@ func (ch *chain) summarise(ctx context.Context, standing string) summary {
 }
 
 // schemaAt returns the schema of a shop's table, which may have an owner that the job's lacks.
-func (ch *chain) schemaAt(s *shop) *data.Schema {
+func (ch *chain) schemaAt(s *shop) *schemas.Schema {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.node == nil { // it has just left or failed
