@@ -30,7 +30,7 @@ var base = []string{
 	"internal/data/validate",
 	"internal/data/written",
 	"internal/encoding",
-	"internal/errkind",
+	"internal/usererr",
 	"internal/job/capability",
 	"internal/job/family",
 	"internal/job/mechanism",
@@ -50,7 +50,8 @@ func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 
 // layers says what a package may reach, directly or through others, besides base and its own
 // layer. A name stands for the packages below it, too, and a package belongs to the longest name
-// that fits. docs/internals/packages.md describes the layers; change both together.
+// that fits. Whatever may reach model may also reach internal/data. docs/internals/packages.md
+// describes the layers; change both together.
 var layers = map[string][]string{
 	"proto":          {},
 	"privacy":        {},
@@ -66,6 +67,7 @@ var layers = map[string][]string{
 	"model/predict":  {"model", "internal/predict/predictor", "internal/textencoder"},
 	"fedavg":         {"model"},
 
+	"internal/data":           {"model/kernel", "model/codec"},
 	"internal/data/importlog": {"model"},
 	"internal/eval": {"model", "fedavg", "internal/job", "internal/predict/personal", "privacy",
 		"proto"},
@@ -188,6 +190,9 @@ func TestArrows(t *testing.T) {
 			continue
 		}
 		allowed := slices.Concat(base, layers[layer], []string{layer})
+		if slices.Contains(allowed, "model") || under(layer, "model") && layer != "model/kernel" {
+			allowed = append(allowed, "internal/data")
+		}
 		if layer == "proto" {
 			allowed = []string{layer}
 		}

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 
 	"choir.example/coordinator/internal/cluster"
-	"choir.example/internal/errkind"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -35,7 +35,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		return nil // Open checks it
 	}
 	if token.Role != seal.RoleCoordinator {
-		return errkind.Of(fmt.Errorf("join: the token is for a %s; an operator makes one for a "+
+		return usererr.WithKind(fmt.Errorf("join: the token is for a %s; an operator makes one for a "+
 			"coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
 	}
 	box, unlock, err := openFresh(cfg, deps)
@@ -60,7 +60,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		id.Voters = append(id.Voters, cluster.Voter{Name: v.Name, Address: v.Address, Chain: v.Chain})
 	}
 	if cfg.Cluster != "" && cfg.Cluster != id.Cluster {
-		return errkind.Of(fmt.Errorf("join: the token leads to federation %s, the configuration says %s",
+		return usererr.WithKind(fmt.Errorf("join: the token leads to federation %s, the configuration says %s",
 			id.Cluster, cfg.Cluster), seal.ErrUnfitToken)
 	}
 	if _, err := id.check(deps.Now()); err != nil {

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -117,7 +117,7 @@ func (c *Controller) ImportIDX(
 	if len(b) == 0 {
 		_ = c.NoteRefusal(ctx, importlog.Unreadable) // the next error says more
 		return store.Imported{},
-			errkind.Of(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
+			usererr.WithKind(fmt.Errorf("import %s: the label file %s is empty", src.Name, src.Labels),
 				store.ErrNotImported)
 	}
 	o := orderOf(src)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/jobfile"
@@ -18,6 +17,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
@@ -48,7 +48,7 @@ func TestEveryKeyIsChecked(t *testing.T) {
 			key := f.Key
 			into := reflect.New(typ).Interface()
 			err := yamlfile.Decode("f.yaml", []byte("# a comment\n"+key+"x: 1\n"), into)
-			hint, _ := err.(*cli.Hinted)
+			hint, _ := err.(*usererr.Hinted)
 			if hint == nil ||
 				!strings.HasPrefix(err.Error(), fmt.Sprintf("f.yaml:2: unknown key %q", key+"x")) ||
 				!strings.Contains(hint.Hint, `"`+key+`"`) {

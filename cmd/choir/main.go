@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/kernel"
 	"choir.example/privacy/seal"
 	"github.com/alecthomas/kong"
@@ -59,7 +60,7 @@ func process(t *cli.Terminal) int {
 // run parses the arguments, runs the command and returns the exit code.
 func run(ctx context.Context, args []string, t *cli.Terminal) int {
 	if err := kernel.Check(); err != nil {
-		return printError(t.Err, cli.Usage(err.Error(), "unset CHOIR_KERNEL to use the fastest"))
+		return printError(t.Err, usererr.Usage(err.Error(), "unset CHOIR_KERNEL to use the fastest"))
 	}
 	args = withAliases(args)
 	exited := -1
@@ -112,8 +113,8 @@ func printError(errs io.Writer, err error) int {
 	}
 	code := exitFail
 	hint := ""
-	var wrong *cli.UsageError
-	var cure *cli.Hinted
+	var wrong *usererr.UsageError
+	var cure *usererr.Hinted
 	var exposed *seal.ExposedError
 	switch {
 	case errors.Is(err, cli.ErrSilent):

@@ -12,7 +12,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/written"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // asking is the state of a file whose rows are questions to a model; see written.Asker.
@@ -158,10 +158,10 @@ func (f *reading) judgeInputs(has []bool, unknown, header []string) (lacks []int
 	case len(absent) == all || most && !f.fields.how.AsIs:
 		err = fmt.Errorf("the file lacks %d of the model's %d inputs: %.200s", len(absent), all,
 			strings.Join(names, ", "))
-		return nil, errkind.Of(err, written.ErrOtherRows)
+		return nil, usererr.WithKind(err, written.ErrOtherRows)
 	case required >= 0:
 		err = fmt.Errorf("the file lacks the column %q, which the model requires", names[required])
-		return nil, errkind.Of(err, ErrMissingColumn)
+		return nil, usererr.WithKind(err, ErrMissingColumn)
 	case len(absent) > 0 && len(unknown) > 0:
 		f.skipped.Warnings = append(f.skipped.Warnings, aliasCure(s, absent, unknown, header))
 	}

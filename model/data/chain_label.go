@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // label returns the column to predict, and gives each file its word for true.
@@ -130,10 +130,10 @@ func (c *chain) compareLabels(label *shared) (warnings []string, err error) {
 			switch here, there := c.shops[i].name, c.shops[j].name; {
 			case a.saysYesOrNo() && !b.saysYesOrNo() && unknown &&
 				(!a.fits(Numeric) || !b.fits(Numeric) || len(a.words) == 2 && len(b.words) == 2):
-				return nil, errkind.Of(fmt.Errorf("%s: column %s has other values than yes and no, unlike "+
+				return nil, usererr.WithKind(fmt.Errorf("%s: column %s has other values than yes and no, unlike "+
 					"in %s", there, b.name, here), ErrLabelWords)
 			case a.fits(Numeric) && !b.fits(Numeric) && !b.saysYesOrNo() && (!a.few() || b.digits == 0):
-				return nil, errkind.Of(fmt.Errorf("%s: column %s holds words, but numbers in %s",
+				return nil, usererr.WithKind(fmt.Errorf("%s: column %s holds words, but numbers in %s",
 					there, b.name, here), ErrMissingWord)
 			case i < j && !a.fits(Numeric) && len(a.words) > 1 && len(b.words) > 1 && warnings == nil &&
 				!slices.ContainsFunc(a.answered(), known):

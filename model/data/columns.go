@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // The columns of a file are matched with those of a schema by their names and aliases.
@@ -155,7 +155,7 @@ func (f *reading) further(name string) {
 }
 
 func missingColumn(s *Schema, k int) error {
-	return errkind.Of(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name, s.Name),
+	return usererr.WithKind(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name, s.Name),
 		ErrMissingColumn)
 }
 
@@ -166,7 +166,7 @@ func unknownColumns(s *Schema, names []string) error {
 	if len(names) > 1 {
 		text = "columns [" + quotedList(names) + "] are"
 	}
-	return errkind.Of(fmt.Errorf("%s not in schema %s, nor in its ignore", text, s.Name),
+	return usererr.WithKind(fmt.Errorf("%s not in schema %s, nor in its ignore", text, s.Name),
 		ErrUnknownColumn)
 }
 

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/internal/grid"
 )
 
@@ -157,7 +157,7 @@ func (c CSV) readTable(
 	defer f.table.close()
 	if c.Filter != nil {
 		if f.filtered, err = f.fieldOf(c.Filter.Column); err != nil {
-			return Skipped{}, errkind.Of(err, ErrMissingColumn)
+			return Skipped{}, usererr.WithKind(err, ErrMissingColumn)
 		}
 	}
 	return f.rows(f.next, each)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // usualWords reads a boolean label by the two words of earlier files, until the file shows that it
@@ -69,7 +69,7 @@ func (w *usualWords) read(text string) (string, error) {
 	case isBoolean(text) && w.mean(true, false):
 		return text, nil
 	}
-	err := errkind.Of(fmt.Errorf("%s is neither %s, which counts as true, nor %s", schemas.Quoted(text),
+	err := usererr.WithKind(fmt.Errorf("%s is neither %s, which counts as true, nor %s", schemas.Quoted(text),
 		schemas.Quoted(w.yes), schemas.Quoted(w.no)), ErrLabelWords)
 	if isBoolean(text) && (isBoolean(w.yes) || isBoolean(w.no)) { // such as 0 after 1 and 2
 		w.conflict = err

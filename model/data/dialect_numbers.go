@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // firstValues counts what the first numbers of a file show.
@@ -154,7 +154,7 @@ func (f *fields) confirmNumbers(text string) {
 		return
 	case comma == hasDecimalComma(s.form):
 	case s.guessed && s.form != NumbersPoint:
-		s.conflict = errkind.Of(fmt.Errorf("%s is not written as %s", schemas.Quoted(text), s.form),
+		s.conflict = usererr.WithKind(fmt.Errorf("%s is not written as %s", schemas.Quoted(text), s.form),
 			ErrThousands)
 	case !comma:
 		s.form = NumbersPoint

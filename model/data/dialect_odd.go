@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // A file that contradicts a table's memory is either a stray one or the first of a changed export,
@@ -138,7 +138,7 @@ func (w *usualWords) inDoubt(odd OddForms) bool {
 func (f *fields) undecided() error {
 	d, s := f.how.earlier(), f.signs
 	either := func(kind error, what, flag, usual, odd string) error {
-		return errkind.Of(fmt.Errorf("its %s can be read in two ways, and the table's files disagree: "+
+		return usererr.WithKind(fmt.Errorf("its %s can be read in two ways, and the table's files disagree: "+
 			"earlier ones had %s, and then one had %s; say with --%s how this one is written",
 			what, usual, odd, flag), kind)
 	}

@@ -16,7 +16,7 @@ import (
 	"choir.example/internal/data/placeholder"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // Growth is a copy of a schema that takes new categories, ids and ranges from the values that are
@@ -472,7 +472,7 @@ func (g *Growth) strict(err error) error {
 	if g == nil || g.schema.Grow {
 		return err
 	}
-	return errkind.Of(err, ErrStrict)
+	return usererr.WithKind(err, ErrStrict)
 }
 
 // refusal is strict for the error about a value of column k, if growth would take the value.

@@ -14,7 +14,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // ReadJSONL calls each for every line of a file with one JSON object in each line, with the line's
@@ -110,7 +110,7 @@ func (c CSV) openLines(r io.Reader, name string, s *Schema) (*lineFile, error) {
 	return f, nil
 }
 
-var errNotUTF8 = errkind.Of(errors.New("the line is not UTF-8"), ErrEncoding)
+var errNotUTF8 = usererr.WithKind(errors.New("the line is not UTF-8"), ErrEncoding)
 
 // next parses the next line. After a BadRow the file can be read further; any other error is final.
 func (f *lineFile) next(parse func(line []byte, row Row) error) (int, Row, error) {
@@ -199,7 +199,7 @@ func (f *lineFile) renamed(err error, k int) error {
 		return err
 	}
 	cure := aliasCure(f.schema, []int{k}, f.skipped.Further, nil)
-	return errkind.Of(fmt.Errorf("%w; %s", err, cure), ErrUnknownColumn)
+	return usererr.WithKind(fmt.Errorf("%w; %s", err, cure), ErrUnknownColumn)
 }
 
 // checkKeys judges the keys of all objects together, as if they were a header. An export may leave
@@ -313,7 +313,7 @@ func (f *lineFile) column(key string) int {
 
 // unknownKey returns the error about a key in a schema without Grow.
 func (f *lineFile) unknownKey(name string) error {
-	err := errkind.Of(fmt.Errorf("key %s is not in schema %s, nor in its ignore", schemas.Quoted(name),
+	err := usererr.WithKind(fmt.Errorf("key %s is not in schema %s, nor in its ignore", schemas.Quoted(name),
 		f.schema.Name), ErrUnknownColumn)
 	if len(f.flat) == 0 {
 		return err

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // Column is ColumnOf with the zero CSV.
@@ -44,7 +44,7 @@ func (f Format) ColumnOf(
 func noColumns(column, name string, f Format) error {
 	err := fmt.Errorf("read column %q of %s: a file of format %q has none, want csv or jsonl",
 		column, name, f)
-	return errkind.Of(err, rowfilter.ErrNoColumn)
+	return usererr.WithKind(err, rowfilter.ErrNoColumn)
 }
 
 // namesOf returns the names that a column may have in a file. It need not be the schema's.
@@ -95,7 +95,7 @@ func (f *csvFile) fieldOf(column string) (int, error) {
 		at = slices.IndexFunc(header, func(h string) bool { return strings.EqualFold(h, column) })
 	}
 	if at < 0 {
-		return 0, errkind.Of(fmt.Errorf("%s:%d: there is no column %s among %s", f.name, f.table.last,
+		return 0, usererr.WithKind(fmt.Errorf("%s:%d: there is no column %s among %s", f.name, f.table.last,
 			schemas.Quoted(column), strings.Join(header, ", ")), rowfilter.ErrNoColumn)
 	}
 	return at, nil

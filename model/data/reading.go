@@ -10,8 +10,8 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/written"
-	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // Format is the format of a file of rows. For images and labels, which are two files, see ReadIDX.
@@ -297,7 +297,7 @@ func (f *reading) answer(value float64, err error) error {
 	if err == nil {
 		f.answers[int(value)]++
 	} else if errors.Is(err, schemas.ErrNotBoolean) {
-		err = errkind.Of(err, ErrLabelWords)
+		err = usererr.WithKind(err, ErrLabelWords)
 		f.word = cmp.Or(f.word, err)
 	}
 	return err
@@ -365,7 +365,7 @@ func (f *reading) doubt() error {
 		return nil
 	}
 	if len(doubts) > 0 {
-		return errkind.Of(fmt.Errorf("%s: %s", f.name, doubts[0]), ErrThousands)
+		return usererr.WithKind(fmt.Errorf("%s: %s", f.name, doubts[0]), ErrThousands)
 	}
 	return nil
 }

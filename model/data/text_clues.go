@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // clues collects the first lines of a file that are not ASCII, which show its encoding. It stops
@@ -46,7 +46,7 @@ func (c *clues) Read(b []byte) (int, error) {
 		c.part = nil
 	}
 	if len(c.lines) > before && contradicts(c.lines, c.given) {
-		c.err = c.advise(errkind.Of(fmt.Errorf("the text is not %s", c.given), ErrEncoding))
+		c.err = c.advise(usererr.WithKind(fmt.Errorf("the text is not %s", c.given), ErrEncoding))
 		return 0, c.err
 	}
 	return n, err

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/internal/grid"
 
 	"golang.org/x/text/encoding"
@@ -96,7 +96,7 @@ func (c CSV) text(in io.Reader, head []byte, name string) (*bufio.Reader, error)
 	switch from := c.encodingOf(head); from {
 	case EncodingUTF16:
 		if !hasMark16(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
-			return nil, errkind.Of(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
+			return nil, usererr.WithKind(fmt.Errorf("%s: the text is not utf-16", name), ErrEncoding)
 		}
 		if c.asking != nil {
 			c.asking.Encoding = from
@@ -184,7 +184,7 @@ func otherFile(head []byte) error {
 		"\xfd7zXZ":         "compressed with xz; decompress it first, or compress it with gzip",
 	} {
 		if bytes.HasPrefix(head, []byte(start)) {
-			return errkind.Of(fmt.Errorf("the file is %s", is), ErrOtherFile)
+			return usererr.WithKind(fmt.Errorf("the file is %s", is), ErrOtherFile)
 		}
 	}
 	return nil

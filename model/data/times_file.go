@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // fileTimes applies a file's time zone, and notes what is suspicious about its times.
@@ -41,7 +41,7 @@ func (f *fileTimes) learn(text string) {
 	if order, certain := schemas.DateOrder(text); certain {
 		f.order = order
 		if f.guessed && order != f.usual {
-			f.conflict = errkind.Of(fmt.Errorf("%s is not %s", schemas.Quoted(text), f.usual), ErrDates)
+			f.conflict = usererr.WithKind(fmt.Errorf("%s is not %s", schemas.Quoted(text), f.usual), ErrDates)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/internal/grid"
 	"choir.example/model/internal/parquet"
 	"choir.example/model/internal/xlsx"
@@ -257,7 +257,7 @@ func (r *typedRows) read(row *typedRow) error {
 }
 
 func (r *typedRows) wrong(err error) error {
-	return errkind.Of(fmt.Errorf("%s: %w", r.name, err), ErrOtherFile)
+	return usererr.WithKind(fmt.Errorf("%s: %w", r.name, err), ErrOtherFile)
 }
 
 // zoneOf returns the time zone that the file notes for a field; empty for none, and for UTC.

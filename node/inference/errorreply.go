@@ -5,7 +5,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -74,11 +74,11 @@ func (e ErrorReply) Err() error {
 	err := errors.New(e.Error)
 	for _, r := range reasons {
 		if r.name == e.Reason {
-			err = errkind.Of(err, r.err)
+			err = usererr.WithKind(err, r.err)
 		}
 	}
 	if e.Strict {
-		err = errkind.Of(err, data.ErrStrict)
+		err = usererr.WithKind(err, data.ErrStrict)
 	}
 	if e.BadRow {
 		err = &data.BadRow{Err: err}

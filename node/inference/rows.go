@@ -14,7 +14,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -68,13 +68,13 @@ func (s *Server) takeRows(w http.ResponseWriter, r *http.Request) {
 func (d *Deps) named(name string) (*store.Store, error) {
 	if d.Tables == nil {
 		if d.Store == nil || d.Store.Schema() == nil || d.Store.Schema().Name != name {
-			return nil, errkind.Of(fmt.Errorf("there is no table %.40q", name), store.ErrNoTable)
+			return nil, usererr.WithKind(fmt.Errorf("there is no table %.40q", name), store.ErrNoTable)
 		}
 		return d.Store, nil
 	}
 	table, err := d.Tables.For(&schemas.Schema{Name: name})
 	if err != nil && !errors.Is(err, store.ErrNoTable) {
-		err = errkind.Of(err, store.ErrNotStored)
+		err = usererr.WithKind(err, store.ErrNotStored)
 	}
 	return table, err
 }

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )
@@ -156,5 +156,5 @@ func (f *importWriter) readOtherwise(old *record, how string) error {
 	}
 	err := fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+
 		"import it again%s", f.src.Name, old.File, why, how, old.ID, again)
-	return errkind.Of(err, importlog.ImportedBefore)
+	return usererr.WithKind(err, importlog.ImportedBefore)
 }

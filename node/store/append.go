@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
@@ -68,11 +68,11 @@ func (s *Store) Append(
 	if err == nil {
 		if err = b.store(ctx, s); err != nil && !errors.Is(err, ErrRepeatedKey) &&
 			!errors.Is(err, ErrTokenReused) {
-			err = errkind.Of(err, ErrNotStored) // the rows are not to blame
+			err = usererr.WithKind(err, ErrNotStored) // the rows are not to blame
 		}
 	}
 	if err != nil {
-		return Appended{}, errkind.Of(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
+		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
 	}
 	return b.Appended, nil
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/forget"
 
 	"go.etcd.io/bbolt"
@@ -303,7 +303,7 @@ func (c *change) flush(then func(tx *bbolt.Tx) error) error {
 		return then(tx)
 	})
 	if err != nil {
-		return errkind.Of(err, ErrNotStored)
+		return usererr.WithKind(err, ErrNotStored)
 	}
 	clear(c.pending)
 	c.bytes, c.garbage = 0, nil

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 
 	"go.etcd.io/bbolt"
 )
@@ -98,7 +98,7 @@ func (s *Store) loadSchema(tx *bbolt.Tx, st *state) error {
 	}
 	b, err := s.box.Open(metaPlace(metaSchema), sealed)
 	if err != nil {
-		return errkind.Of(fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than "+
+		return usererr.WithKind(fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than "+
 			"those beside the store", err), errDamaged)
 	}
 	if st.schema, err = schemas.ParseSchema(b); err != nil {

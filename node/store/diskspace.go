@@ -4,8 +4,8 @@ import (
 	"errors"
 	"path/filepath"
 
-	"choir.example/internal/errkind"
 	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/usererr"
 )
 
 // Ready returns an error if the store is broken or the disk is full.
@@ -21,7 +21,7 @@ func (s *Store) Ready() error {
 func (s *Store) checkSpace(bytes int) error {
 	// bbolt writes new pages beside the old ones
 	if err := diskspace.Check(filepath.Dir(s.path), 2*uint64(bytes)); err != nil {
-		return errkind.Of(err, ErrDiskFull)
+		return usererr.WithKind(err, ErrDiskFull)
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/forget"
 )
@@ -214,7 +214,7 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*
 func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, error) {
 	if err != nil {
 		return Imported{},
-			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
+			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
 	return Imported{Import: *old, Already: true}, nil
 }
@@ -230,7 +230,7 @@ func (s *Store) load(
 	f, err := s.beginImport(src)
 	if err != nil {
 		return Imported{},
-			errkind.Of(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
+			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
 	}
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
@@ -251,7 +251,7 @@ func (s *Store) load(
 		err = s.saveImportLog(ctx, func(c *change) { c.noteIdleFile(digest(), hasRows) })
 	}
 	if err != nil {
-		return Imported{}, errkind.Of(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
+		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
 	}
 	if !done.Already {
 		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked
@@ -266,10 +266,10 @@ func noRows(schema *schemas.Schema, name string, skipped data.Skipped) error {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
 		return nil
 	case skipped.Rows == 0:
-		err := errkind.Of(fmt.Errorf("%s has no rows", name), data.ErrStrict)
-		return errkind.Of(err, importlog.NoRows)
+		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), data.ErrStrict)
+		return usererr.WithKind(err, importlog.NoRows)
 	}
-	return errkind.Of(fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s",
+	return usererr.WithKind(fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s",
 		name, skipped.Rows, skipped.First[0]), importlog.BadRows)
 }
 

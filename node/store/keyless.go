@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
 )
@@ -68,7 +68,7 @@ func (c *change) checkOverlap(
 	const cure = "; give the column that identifies a row key: true in the schema, " +
 		"or export only new rows"
 	if src.Overlap == OverlapRefuse {
-		return "", errkind.Of(errors.New(text+", and each copy of a row would cost privacy again"+cure),
+		return "", usererr.WithKind(errors.New(text+", and each copy of a row would cost privacy again"+cure),
 			ErrOverlap)
 	}
 	return text + ", and count twice now" + cure, nil

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/errkind"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -69,7 +69,7 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	}
 	plain, err := k.box.Open([]byte("keys"), sealed)
 	if err != nil {
-		return k, errkind.Of(fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than "+
+		return k, usererr.WithKind(fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than "+
 			"those beside it", path, err), errDamaged)
 	}
 	return k, k.decode(plain)
@@ -201,7 +201,7 @@ func (k *keyFile) write(keys map[string][]byte) error {
 		defer before.Release()
 	}
 	if err := k.replace(k.box.Seal([]byte("keys"), w.Buf)); err != nil {
-		return errors.Join(errkind.Of(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
+		return errors.Join(usererr.WithKind(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
 	}
 	if err := osfile.SyncDir(filepath.Dir(k.path)); err != nil {
 		return diskError(err)

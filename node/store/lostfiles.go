@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/internal/errkind"
 	"choir.example/internal/sealedfile"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -17,7 +17,7 @@ import (
 func (t *Tables) LostTombstones() error { return t.forgetting.lostStones }
 
 func tombstonesLost(err error, file sealedfile.Mirrored) error {
-	return errkind.Of(fmt.Errorf("%w, so the node does not know who was erased: it takes no rows and "+
+	return usererr.WithKind(fmt.Errorf("%w, so the node does not know who was erased: it takes no rows and "+
 		"does not train; stop the node, remove %s, run choir data erase for each customer who was "+
 		"erased here, and start it", err, file.Paths()), ErrNotStored)
 }

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/errkind"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/privacy/seal"
 
@@ -75,7 +75,7 @@ func (s *Store) start() error {
 func openError(path string, err error) error {
 	switch {
 	case errors.Is(err, berrors.ErrTimeout):
-		return errkind.Of(fmt.Errorf("open store %s: another process uses this directory; "+
+		return usererr.WithKind(fmt.Errorf("open store %s: another process uses this directory; "+
 			"stop that process, or use another directory", path), berrors.ErrTimeout)
 	case isTooLarge(err):
 		return fmt.Errorf("open store %s: %w; %s", path, diskError(err), tooLargeCure)
@@ -283,7 +283,7 @@ func (s *Store) loadState(tx *bbolt.Tx, missing error) (err error) {
 			return errors.New("rows were deleted, but this file still has them: it is an older copy; " +
 				olderCopyCure)
 		case st.sum != 0 || tx.Bucket(oldImports) != nil:
-			return errkind.Of(cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the file that "+
+			return usererr.WithKind(cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the file that "+
 				"belongs to it", KeysFileName)), errDamaged)
 		}
 		if err := s.keys.add(st.key); err != nil {

@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/overlap"
 )
@@ -258,7 +258,7 @@ func (f *importWriter) keysHaveForms() bool {
 func (f *importWriter) checkApart(apart []*record, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
-			return errkind.Of(fmt.Errorf("%s was imported before as %s, from a sheet that is not known; "+
+			return usererr.WithKind(fmt.Errorf("%s was imported before as %s, from a sheet that is not known; "+
 				"sheet %.40q has other rows, or reads those in another way, and then they would count "+
 				"twice; to be sure, %s", f.src.Name, r.File, f.src.CSV.Review.Sheet, deleteFirst(r)),
 				ErrOverlap)

@@ -13,7 +13,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -179,7 +179,7 @@ func (t *Tables) restore(b *tableBackup, only string) error {
 	if only != "" {
 		b.wanted = []string{only}
 		if !slices.Contains(b.names, only) {
-			return errkind.Of(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
+			return usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
 				strings.Join(b.names, ", ")), ErrNoTable)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
@@ -137,7 +137,7 @@ func (t *Tables) find(name string) (*slot, error) {
 	all := t.tables()
 	switch latest := t.named(*t.latest.Load()); {
 	case name != "":
-		return nil, errkind.Of(fmt.Errorf("there is no table %q; the node has: %s", short(name),
+		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s", short(name),
 			namesOf(all)), ErrNoTable)
 	case len(all) == 0:
 		return nil, ErrNoSchema
@@ -147,7 +147,7 @@ func (t *Tables) find(name string) (*slot, error) {
 		!slices.ContainsFunc(all, func(s *slot) bool { return s != latest && s.hasRows() }):
 		return latest, nil
 	}
-	return nil, errkind.Of(fmt.Errorf("the node has several tables: %s", namesOf(all)), ErrWhichTable)
+	return nil, usererr.WithKind(fmt.Errorf("the node has several tables: %s", namesOf(all)), ErrWhichTable)
 }
 
 // Main returns what Find does for an empty name, or else the store that Open would open. It is nil
@@ -292,7 +292,7 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 	}
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
-		return nil, nil, errkind.Of(fmt.Errorf(
+		return nil, nil, usererr.WithKind(fmt.Errorf(
 			"schema %s would start a new table with the columns of table %s", short(schema.Name),
 			namesOf(twins)), ErrWhichTable)
 	}
@@ -407,7 +407,7 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	}
 	defer c.abort()
 	if len(c.allImports()) > 0 {
-		return Table{}, errkind.Of(fmt.Errorf("table %s holds rows", short(c.schema.Name)), ErrHoldsRows)
+		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", short(c.schema.Name)), ErrHoldsRows)
 	}
 	return t.drop(t.named(c.schema.Name))
 }

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/errkind"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
@@ -155,7 +155,7 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	if err != nil || repeats == 0 {
 		return err
 	}
-	return errkind.Of(fmt.Errorf("%s: %s have the same key (%s), and %s a key; %s", u.name,
+	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s), and %s a key; %s", u.name,
 		twoLines(u.place, lines), strings.Join(u.index.Columns, ", "),
 		format.Plural(fmt.Sprint(repeats), "of its rows repeats", "of its rows repeat"),
 		u.repeatCure()), ErrRepeatedKey)

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 
 	"filippo.io/age"
 )
@@ -43,7 +43,7 @@ const streamWork = 18
 func SealStream(w io.Writer, lock Lock) (io.WriteCloser, error) {
 	to, err := lock.recipients()
 	if err != nil {
-		return nil, errkind.Of(fmt.Errorf("seal: %w", err), ErrBadRecipient)
+		return nil, usererr.WithKind(fmt.Errorf("seal: %w", err), ErrBadRecipient)
 	}
 	out, err := age.Encrypt(w, to...)
 	if err != nil {
@@ -77,7 +77,7 @@ func (l Lock) recipients() ([]age.Recipient, error) {
 func OpenStream(r io.Reader, unlock Unlock) (io.Reader, error) {
 	by, err := unlock.identities()
 	if err != nil {
-		return nil, errkind.Of(fmt.Errorf("open: %w", err), ErrBadIdentity)
+		return nil, usererr.WithKind(fmt.Errorf("open: %w", err), ErrBadIdentity)
 	}
 	plain, err := age.Decrypt(r, by...)
 	if _, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {

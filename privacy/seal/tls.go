@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // ServerTLS returns the TLS configuration of a coordinator's port. A client certificate is
@@ -114,7 +114,7 @@ func PinnedTLS(
 			i := slices.IndexFunc(cs.PeerCertificates,
 				func(c *x509.Certificate) bool { return Fingerprint(c.Raw) == fingerprint })
 			if i < 1 || !isRoot(cs.PeerCertificates[i]) {
-				return errkind.Of(fmt.Errorf("the server's root is not the one in the token: %w",
+				return usererr.WithKind(fmt.Errorf("the server's root is not the one in the token: %w",
 					ErrForeign), ErrUnfitToken)
 			}
 			root := cs.PeerCertificates[i]

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"choir.example/internal/encoding/canon"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 var (
@@ -88,7 +88,7 @@ func (t *Token) validate() error {
 // Check returns an error that wraps ErrExpired and ErrUnfitToken if the token has expired.
 func (t *Token) Check(now time.Time) error {
 	if !now.Before(t.Expires) {
-		return errkind.Of(fmt.Errorf("token %s expired at %s; ask the operator for a new one: %w",
+		return usererr.WithKind(fmt.Errorf("token %s expired at %s; ask the operator for a new one: %w",
 			t.ID, t.Expires.UTC().Format(time.DateTime), ErrExpired), ErrUnfitToken)
 	}
 	return nil

@@ -13,11 +13,11 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/internal/errkind"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"golang.org/x/sync/errgroup"
@@ -27,7 +27,7 @@ import (
 var ErrEncoder = errors.New("bad encoder")
 
 func badEncoder(format string, args ...any) error {
-	return errkind.Of(fmt.Errorf(format, args...), ErrEncoder)
+	return usererr.WithKind(fmt.Errorf(format, args...), ErrEncoder)
 }
 
 // CheckEncoders refuses a new job unless a majority has each of its encoders, as its schema
@@ -84,7 +84,7 @@ func (rs *Rounds) withEncoder(
 	size = len(file)
 	e, err := textencoder.Open(file)
 	if err != nil {
-		return errkind.Of(err, ErrEncoder)
+		return usererr.WithKind(err, ErrEncoder)
 	}
 	return use(e)
 }

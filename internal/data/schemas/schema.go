@@ -23,7 +23,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/textvalue"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // MaxFeatures is the largest length of a feature vector that is no image. It keeps a schema from an
@@ -628,7 +628,7 @@ func parseBoolean(text string) (float64, error) {
 		"non", "não", "nao", "нет", "否", "假", "无", "いいえ", "아니오":
 		return 0, nil
 	}
-	return 0, errkind.Of(fmt.Errorf("%s is not true or false", Quoted(text)), ErrNotBoolean)
+	return 0, usererr.WithKind(fmt.Errorf("%s is not true or false", Quoted(text)), ErrNotBoolean)
 }
 
 func (c *Column) missing() (float64, error) {

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // Doubt is one thing that looks wrong.
@@ -133,7 +133,7 @@ func (r *Review) Decide(file string, all []Doubt, asIs bool) (warnings []string,
 		}
 	}
 	if len(stops) > 0 {
-		return nil, errkind.Of(errors.New(strings.Join(firstOf(stops, file), "\n")), ErrDoubt)
+		return nil, usererr.WithKind(errors.New(strings.Join(firstOf(stops, file), "\n")), ErrDoubt)
 	}
 	return firstOf(warnings, file), nil
 }

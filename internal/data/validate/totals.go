@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // Totals finds rows of totals among the rows of a table, as texts. A total is known by its sums, in
@@ -301,7 +301,7 @@ func (t *Totals) zeros() bool {
 }
 
 func total(column, what string) error {
-	return errkind.Of(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
+	return usererr.WithKind(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
 }
 
 // totalWords only add to the evidence of sums, where a file has few rows.

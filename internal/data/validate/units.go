@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 )
 
 // CutUnit divides an amount into its number and its unit, which is empty if it has none.
@@ -58,7 +58,7 @@ func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUn
 	}
 	d := otherUnit(u.names[n], others, known[0])
 	u.names, u.lines, u.marked = u.names[:n], u.lines[:n], false
-	return errkind.Of(fmt.Errorf("%s; %s", d.What, d.Cure), ErrDoubt)
+	return usererr.WithKind(fmt.Errorf("%s; %s", d.What, d.Cure), ErrDoubt)
 }
 
 // text takes an amount that does not both begin and end with a digit.

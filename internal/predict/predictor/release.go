@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -99,7 +99,7 @@ func (r *Release) Answer(q Question, w *Warnings, logits *[]float32) ([]task.Ten
 	}
 	filter, unreadable := r.filter(q, w)
 	if err = cmp.Or(err, unreadable); err != nil {
-		return nil, errkind.Of(err, ErrQuestion)
+		return nil, usererr.WithKind(err, ErrQuestion)
 	}
 	*logits = slices.Grow((*logits)[:0], rows*width)[:rows*width]
 	p, failure := r.runner.begin(r)

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
 	"choir.example/internal/eval/baseline"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/footprint"
@@ -21,6 +20,7 @@ import (
 	"choir.example/internal/platform/lowpriority"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/personal"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/node/inference"
 	"choir.example/node/internal/examples"
@@ -149,7 +149,7 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	}
 	lowpriority.Run(func() { why, measured = e.whyWorse(m, b, margin) })
 	if why == "" && again && !measured && !e.ServeWorse {
-		return errkind.Of(errors.New(was.Reason), ErrWorse)
+		return usererr.WithKind(errors.New(was.Reason), ErrWorse)
 	}
 	if why == "" {
 		return nil
@@ -164,7 +164,7 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	if was == nil || *was != refused {
 		e.change(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
 	}
-	return errkind.Of(errors.New(why), ErrWorse)
+	return usererr.WithKind(errors.New(why), ErrWorse)
 }
 
 // whyWorse says how much worse a model does than the one in use. It is empty unless that is so many

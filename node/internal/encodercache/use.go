@@ -10,15 +10,15 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/internal/errkind"
 	"choir.example/internal/platform/mapfile"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/node/internal/refusal"
 )
 
 // ErrMissing says that an encoder's file is not here. If it is wanted, it is on its way.
-var ErrMissing = errkind.Of(errors.New("the node does not have the encoder yet"), fs.ErrNotExist)
+var ErrMissing = usererr.WithKind(errors.New("the node does not have the encoder yet"), fs.ErrNotExist)
 
 // mapping is an open encoder. Keeper.mu guards users.
 type mapping struct {

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/internal/errkind"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/seal"
@@ -40,7 +40,7 @@ func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error
 		return (&enrolment{id, token, deps}).takeToken(ctx, name)
 	}
 	if token.Role != seal.RoleNode {
-		return errkind.Of(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", name,
+		return usererr.WithKind(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", name,
 			token.Role, seal.ErrRole), seal.ErrUnfitToken)
 	}
 	if id == nil {
@@ -206,7 +206,7 @@ func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.En
 	}
 	root := present.Load()
 	if !bytes.Equal(reply.Root, root.Raw) {
-		return errkind.Of(errors.New("the reply's root is neither the token's nor a successor"),
+		return usererr.WithKind(errors.New("the reply's root is neither the token's nor a successor"),
 			seal.ErrUnfitToken)
 	}
 	e.id.Root, e.id.Roots = root, nil
@@ -241,7 +241,7 @@ func (e *enrolment) pinned(present *atomic.Pointer[x509.Certificate]) *tls.Confi
 }
 
 func foreignToken(id *identity.Identity, token *seal.Token) error {
-	return errkind.Of(fmt.Errorf("this directory belongs to a node of federation %s (root "+
+	return usererr.WithKind(fmt.Errorf("this directory belongs to a node of federation %s (root "+
 		"%.16s), and the token is of another (root %.16s); use another directory; if only the "+
 		"federation's root has changed, start the node without the token to learn the new "+
 		"one: %w",

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -73,7 +74,7 @@ func Verify(name string, b []byte, root string) (*Log, error) {
 	if !r.OK {
 		err := fmt.Errorf("%s does not verify: %s", name, FailedChecks(r))
 		if r.Newer {
-			err = cli.WithHint(err, NewerHint)
+			err = usererr.WithHint(err, NewerHint)
 		}
 		return nil, err
 	}

@@ -5,7 +5,7 @@ package backupfile
 import (
 	"errors"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -31,7 +31,7 @@ func Hint(err error) error {
 			"an identity file has a line that starts with AGE-SECRET-KEY-1; age-keygen makes one"},
 	} {
 		if errors.Is(err, known.err) {
-			return cli.WithHint(err, known.hint)
+			return usererr.WithHint(err, known.hint)
 		}
 	}
 	return err

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 )
@@ -72,7 +72,7 @@ func TestBackupHints(t *testing.T) {
 		"something wrong": {errors.New("restore recipient-identity/store.db: input/output error"), ""},
 	} {
 		hint := ""
-		if cure := (*cli.Hinted)(nil); errors.As(Hint(c.err), &cure) {
+		if cure := (*usererr.Hinted)(nil); errors.As(Hint(c.err), &cure) {
 			hint = cure.Hint
 		}
 		if c.err == nil || !strings.HasPrefix(hint, c.hint) || (hint == "") != (c.hint == "") {

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -46,7 +47,7 @@ func checkBackup(path string, file *os.File, hint string) error {
 	if n, err := file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read backup: %w", err)
 	} else if string(b[:n]) != begin {
-		return cli.WithHint(fmt.Errorf("%s is not a backup: it is not encrypted with age", path), hint)
+		return usererr.WithHint(fmt.Errorf("%s is not a backup: it is not encrypted with age", path), hint)
 	}
 	return nil
 }

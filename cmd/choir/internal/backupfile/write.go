@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -44,7 +45,7 @@ func (c *WriteFlags) Lock(t *cli.Terminal) (lock seal.Lock, err error) {
 func (c *WriteFlags) Write(t *cli.Terminal, o cli.OutputFlag, backup func(io.Writer) error) error {
 	f, err := osfile.CreateTemp(filepath.Dir(c.File), ".backup-")
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("write backup: %w", err),
+		return usererr.WithHint(fmt.Errorf("write backup: %w", err),
 			"choose a file in a directory that you may write to")
 	}
 	defer os.Remove(f.Name()) // nothing to remove once it is renamed
@@ -77,7 +78,7 @@ func readBack(f io.ReaderAt, want []byte) error {
 		return fmt.Errorf("read the backup back: %w", err)
 	}
 	if !bytes.Equal(sum.Sum(nil), want) {
-		return cli.WithHint(errors.New("the file differs from the backup that was written to it"),
+		return usererr.WithHint(errors.New("the file differs from the backup that was written to it"),
 			"write it to another disk")
 	}
 	return nil

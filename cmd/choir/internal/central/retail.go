@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
@@ -21,7 +21,7 @@ func (l *loader) retail() (*Set, error) {
 		return nil, err
 	}
 	if l.Length > 0 && (form == "pairs" || form == "ranked" || l.Length != values) {
-		return nil, cli.Usage(fmt.Sprintf("--length cannot be used with %s, which sets the length of an example", l.Model), "")
+		return nil, usererr.Usage(fmt.Sprintf("--length cannot be used with %s, which sets the length of an example", l.Model), "")
 	}
 	var e *recommend.Examples
 	switch form {

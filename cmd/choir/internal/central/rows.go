@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
@@ -36,7 +36,7 @@ func (l *loader) rows() (*Set, error) {
 		err = l.bad.Close(err)
 	}
 	if cure := rowsfile.Hint(err); cure != "" {
-		return nil, cli.WithHint(err, cure)
+		return nil, usererr.WithHint(err, cure)
 	}
 	if err != nil {
 		return nil, err

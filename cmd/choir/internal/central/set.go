@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
@@ -46,12 +46,12 @@ func (s Source) Network(set *Set, talk io.Writer) (*model.Network, error) {
 	}
 	train := &set.Train
 	if !slices.Equal(spec.Input, train.Input) {
-		return nil, cli.WithHint(fmt.Errorf("%s reads %v, and an example of %s is %v", s.Model,
+		return nil, usererr.WithHint(fmt.Errorf("%s reads %v, and an example of %s is %v", s.Model,
 			spec.Input, s.Data, train.Input), "correct input in the architecture's file")
 	}
 	if want := max(train.Targets, 1) * train.Classes; network.Outputs() != want ||
 		network.Targets() != train.Targets {
-		return nil, cli.WithHint(fmt.Errorf("%s has %d outputs for %d targets an example; %s has %d targets, each of %d classes",
+		return nil, usererr.WithHint(fmt.Errorf("%s has %d outputs for %d targets an example; %s has %d targets, each of %d classes",
 			s.Model, network.Outputs(), network.Targets(), s.Data, train.Targets, train.Classes),
 			fmt.Sprintf("the last layer needs %d outputs", want))
 	}
@@ -61,7 +61,7 @@ func (s Source) Network(set *Set, talk io.Writer) (*model.Network, error) {
 	}
 	err = set.scorer.Compile(spec, network)
 	if errors.Is(err, recommend.ErrNotAll) {
-		err = cli.WithHint(err, "use an embedding of columns 1, 2, … and a factorisation")
+		err = usererr.WithHint(err, "use an embedding of columns 1, 2, … and a factorisation")
 	}
 	return network, err
 }
@@ -79,15 +79,15 @@ func (s Source) spec(set *Set, talk io.Writer) (model.Spec, error) {
 		return linear.For(set.Schema).Spec(set.Train.Input, set.Train.Classes)
 	case set.ids && !readsIDs(s.Model):
 		return model.Spec{},
-			cli.Usage(fmt.Sprintf("--model %s cannot learn from ids, and %s has only ids", s.Model,
+			usererr.Usage(fmt.Sprintf("--model %s cannot learn from ids, and %s has only ids", s.Model,
 				s.Data), set.architectureHint())
 	case !set.ids && readsIDs(s.Model):
 		return model.Spec{},
-			cli.Usage(fmt.Sprintf("--model %s needs ids, and %s has none", s.Model, s.Data),
+			usererr.Usage(fmt.Sprintf("--model %s needs ids, and %s has none", s.Model, s.Data),
 				"give a name such as mlp, or a .yaml file")
 	case set.ids && !slices.Contains(set.names, s.Model):
 		return model.Spec{},
-			cli.Usage(fmt.Sprintf("--model %s does not fit the ids of %s", s.Model, s.Data),
+			usererr.Usage(fmt.Sprintf("--model %s does not fit the ids of %s", s.Model, s.Data),
 				set.architectureHint())
 	}
 	spec, err := model.Named(s.Model, set.Train.Input, set.Train.Classes, set.tables...)

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/model/recommend"
 	"choir.example/simulate/dataset"
@@ -88,31 +89,31 @@ func (l *loader) load() (*Set, error) {
 	read, public := publicSets[l.Data]
 	switch {
 	case !public && l.Schema == "":
-		return nil, cli.Usage(fmt.Sprintf("--data %s needs --schema FILE", l.Data),
+		return nil, usererr.Usage(fmt.Sprintf("--data %s needs --schema FILE", l.Data),
 			"it is not a public data set, so it must be a file of rows")
 	case !public && l.From != "" || public && l.Data == "shoppers" && l.From != "":
-		return nil, cli.Usage("--from is for mnist, fashion-mnist, banking77, tinyshakespeare and online-retail", "")
+		return nil, usererr.Usage("--from is for mnist, fashion-mnist, banking77, tinyshakespeare and online-retail", "")
 	case l.Length > 0 &&
 		!slices.Contains([]string{"banking77", "tinyshakespeare", "online-retail"}, l.Data):
-		return nil, cli.Usage(fmt.Sprintf("--length cannot be used with %s, whose examples have a fixed length", l.Data), "")
+		return nil, usererr.Usage(fmt.Sprintf("--length cannot be used with %s, whose examples have a fixed length", l.Data), "")
 	case public && l.Data != "shoppers" && l.Inputs != "":
-		return nil, cli.Usage("--inputs is for shoppers or a file of rows, and so is --model trees", "")
+		return nil, usererr.Usage("--inputs is for shoppers or a file of rows, and so is --model trees", "")
 	case public && l.Schema != "":
-		return nil, cli.Usage("--schema is for a file of rows", "")
+		return nil, usererr.Usage("--schema is for a file of rows", "")
 	case public && l.Test != "":
-		return nil, cli.Usage(fmt.Sprintf("--test is for a file of rows; %s has examples to test with",
+		return nil, usererr.Usage(fmt.Sprintf("--test is for a file of rows; %s has examples to test with",
 			l.Data), "")
 	case public && (l.Format != "" || l.BadRows != "" || l.Rows != rowsfile.Flags{}):
-		return nil, cli.Usage("--format and the flags about rows are for a file of rows", "")
+		return nil, usererr.Usage("--format and the flags about rows are for a file of rows", "")
 	case public && l.Data != "shoppers" && l.From == "":
-		return nil, cli.Usage(fmt.Sprintf("--data %s needs --from DIR", l.Data),
+		return nil, usererr.Usage(fmt.Sprintf("--data %s needs --from DIR", l.Data),
 			"DIR holds the published files; choir does not download them")
 	case !public:
 		read = (*loader).rows
 	}
 	set, err := read(l)
 	if err != nil {
-		return nil, cli.FileError("data", err)
+		return nil, usererr.FileError("data", err)
 	}
 	if set.Train.Len() == 0 || set.Validation.Len() == 0 {
 		return nil, fmt.Errorf("%s: there are too few examples: %d to learn from, %d to validate with",

@@ -7,9 +7,9 @@ import (
 	"io"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/baseline"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -67,7 +67,7 @@ func explained(err error) error {
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted; nothing was written")
 	case errors.Is(err, model.ErrDiverged):
-		return cli.WithHint(err, "nothing was written; try a lower --rate")
+		return usererr.WithHint(err, "nothing was written; try a lower --rate")
 	}
 	return err
 }

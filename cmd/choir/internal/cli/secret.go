@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"golang.org/x/term"
 )
@@ -27,7 +28,7 @@ func ReadSecret(what, path string) ([]byte, error) {
 	}
 	f, err := seal.OpenPrivate(path)
 	if err != nil {
-		return nil, WithHint(fmt.Errorf("read %s: %w", what, err), SecretHint(err, path))
+		return nil, usererr.WithHint(fmt.Errorf("read %s: %w", what, err), SecretHint(err, path))
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, MaxSecret))
@@ -66,7 +67,7 @@ func ReadSecretLine(what, path string) (string, error) {
 func AskPassphrase(t *Terminal, prompt string, fresh bool) (string, error) {
 	fd := int(os.Stdin.Fd())
 	if !term.IsTerminal(fd) {
-		return "", Usage("there is no terminal to ask for the passphrase",
+		return "", usererr.Usage("there is no terminal to ask for the passphrase",
 			"give it in a file of mode 0600: --passphrase-file FILE")
 	}
 	ask := func(text string) (string, error) {
@@ -104,7 +105,7 @@ func Confirm(t *Terminal, yes bool, question string) error {
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return Usage("there is no terminal to ask: "+question, "add --yes if you are sure")
+		return usererr.Usage("there is no terminal to ask: "+question, "add --yes if you are sure")
 	}
 	fmt.Fprintf(t.Err, "%s [y/N] ", question)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -65,7 +66,7 @@ func (f *Federation) Backup(ctx context.Context, unconfirmed bool) (*BackupStrea
 	s, err := f.openBackup(ctx, false)
 	if status.Code(err) == codes.Unavailable && answered(err) {
 		if !unconfirmed {
-			return nil, cli.WithHint(rpc.Said(err), "choir cluster status shows the coordinators' state; "+
+			return nil, usererr.WithHint(rpc.Said(err), "choir cluster status shows the coordinators' state; "+
 				"if their majority is lost, add --unconfirmed to save what one of them knows")
 		}
 		s, err = f.openBackup(ctx, true)

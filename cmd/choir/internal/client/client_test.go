@@ -14,10 +14,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/testutil/freeport"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -83,7 +83,7 @@ func TestUnavailableReasons(t *testing.T) {
 				_, streamed = stream.Recv()
 			}
 			for _, err := range []error{Explain(unary), Explain(streamed)} {
-				if hint := (*cli.Hinted)(nil); !errors.As(err, &hint) ||
+				if hint := (*usererr.Hinted)(nil); !errors.As(err, &hint) ||
 					!strings.HasPrefix(err.Error(), c.want) ||
 					!strings.Contains(hint.Hint, c.hint) {
 					t.Errorf("%v, want %q and hint %q", err, c.want, c.hint)

@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -39,7 +40,7 @@ func (c ContextFlag) Dir() (string, error) {
 	}
 	base, err := os.UserConfigDir()
 	if err != nil {
-		return "", cli.Usage(fmt.Sprintf("cannot find the context: %v", err),
+		return "", usererr.Usage(fmt.Sprintf("cannot find the context: %v", err),
 			"give its directory with --context DIR or CHOIR_CONTEXT")
 	}
 	return filepath.Join(base, "choir"), nil
@@ -98,12 +99,12 @@ func Open(dir string) (*Federation, error) {
 			hint = "this machine has only a node, which choir node status shows. Run the command on " +
 				"an operator's machine, or give a copy of its context with --context DIR"
 		}
-		return nil, cli.WithHint(fmt.Errorf("no context in %s", dir), hint)
+		return nil, usererr.WithHint(fmt.Errorf("no context in %s", dir), hint)
 	case err != nil:
 		return nil, fmt.Errorf("read context: %w", err)
 	}
 	if len(f.Addresses) == 0 {
-		return nil, cli.WithHint(fmt.Errorf("%s: addresses is empty", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s: addresses is empty", path),
 			"list the coordinators' addresses, such as [10.0.0.1:7100]")
 	}
 	der, err := ReadPEM(filepath.Join(dir, "root.crt"), "CERTIFICATE")
@@ -112,7 +113,7 @@ func Open(dir string) (*Federation, error) {
 	}
 	slices.Reverse(der)
 	if f.Roots, err = seal.Recall(der...); err != nil {
-		return nil, cli.WithHint(fmt.Errorf("read context: %s: %w", filepath.Join(dir, "root.crt"), err),
+		return nil, usererr.WithHint(fmt.Errorf("read context: %s: %w", filepath.Join(dir, "root.crt"), err),
 			"copy it again from another context of this federation")
 	}
 	f.RootCertificate = f.Roots.Present()
@@ -121,7 +122,7 @@ func Open(dir string) (*Federation, error) {
 		f.Root = got // an interrupted Save has written root.crt, but not context.yaml
 	}
 	if !strings.EqualFold(got, f.Root) {
-		return nil, cli.WithHint(fmt.Errorf("%s holds the root %s, but context.yaml names %s",
+		return nil, usererr.WithHint(fmt.Errorf("%s holds the root %s, but context.yaml names %s",
 			filepath.Join(dir, "root.crt"), got, f.Root),
 			"one of them belongs to another federation; copy both again")
 	}
@@ -149,17 +150,17 @@ func (f *Federation) LoadCredential() error {
 		}
 		id, err := f.Roots.VerifyChain(chain, clock.Now())
 		if err != nil {
-			return cli.WithHint(fmt.Errorf("credential %s: %w", crt, err), CredentialHint(err, role))
+			return usererr.WithHint(fmt.Errorf("credential %s: %w", crt, err), CredentialHint(err, role))
 		}
 		if !id.Key.Equal(key.Public()) || id.Role != role {
-			return cli.WithHint(fmt.Errorf("credential %s: the key beside it does not match, or the "+
+			return usererr.WithHint(fmt.Errorf("credential %s: the key beside it does not match, or the "+
 				"certificate is for role %s", crt, id.Role),
 				"restore the certificate and the key that were made together")
 		}
 		f.Role, f.Name, f.Credential = role, id.Name, &seal.Credential{Chain: chain, Key: key}
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("no credential in %s: want operator.crt and operator.key, or "+
+	return usererr.WithHint(fmt.Errorf("no credential in %s: want operator.crt and operator.key, or "+
 		"an officer's or auditor's", f.Dir),
 		"ask the person who has the root key for one: choir credential create operator --name NAME")
 }

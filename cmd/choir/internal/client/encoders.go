@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -52,7 +53,7 @@ func (f *Federation) putEncoder(
 		return err
 	})
 	if status.Code(err) == codes.Unimplemented {
-		return false, cli.WithHint(errors.New("the coordinators are too old for encoders"),
+		return false, usererr.WithHint(errors.New("the coordinators are too old for encoders"),
 			"upgrade all of them")
 	}
 	return stored, Explain(err)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -24,13 +24,13 @@ func Explain(err error) error {
 	case codes.Unavailable:
 		return unavailableHint(err, text)
 	case codes.Unauthenticated:
-		return cli.WithHint(text,
+		return usererr.WithHint(text,
 			"the coordinators do not accept this credential; ask the person who has the root key for a "+
 				"new one: choir credential create")
 	case codes.PermissionDenied:
-		return cli.WithHint(text, "this command needs another role; choir credential list shows yours")
+		return usererr.WithHint(text, "this command needs another role; choir credential list shows yours")
 	case codes.Unimplemented:
-		return cli.WithHint(text,
+		return usererr.WithHint(text,
 			"the coordinator runs another version of choir; choir version shows yours")
 	case codes.Canceled:
 		return errors.New("interrupted")
@@ -42,22 +42,22 @@ func Explain(err error) error {
 func unavailableHint(err, text error) error {
 	switch {
 	case errors.Is(err, seal.ErrIntercepted):
-		return cli.WithHint(text, passThrough)
+		return usererr.WithHint(text, passThrough)
 	case errors.Is(err, seal.ErrForeign):
-		return cli.WithHint(text,
+		return usererr.WithHint(text,
 			"the addresses in context.yaml belong to another federation; use the context of that federation")
 	case errors.Is(err, rpc.ErrClosed):
-		return cli.WithHint(fmt.Errorf("a coordinator closed the connection: %w", text),
+		return usererr.WithHint(fmt.Errorf("a coordinator closed the connection: %w", text),
 			"the credential may be revoked or expired; choir credential list shows its state; "+
 				"after a rotation of the root, get a new one: choir credential create")
 	case answered(err):
-		return cli.WithHint(fmt.Errorf("the coordinators cannot do that now: %w", text),
+		return usererr.WithHint(fmt.Errorf("the coordinators cannot do that now: %w", text),
 			"a majority of them must run and reach each other; choir cluster status shows their state")
 	case cutInHandshake(text):
-		return cli.WithHint(fmt.Errorf("the connection ended during the TLS handshake: %w", text),
+		return usererr.WithHint(fmt.Errorf("the connection ended during the TLS handshake: %w", text),
 			"check that the coordinators run; "+passThrough)
 	}
-	return cli.WithHint(fmt.Errorf("no coordinator answers: %w", text),
+	return usererr.WithHint(fmt.Errorf("no coordinator answers: %w", text),
 		"check that a majority of them runs, and the addresses in context.yaml; in the folder of "+
 			"choir up, start that")
 }
@@ -101,13 +101,13 @@ func (u unavailable) Unwrap() []error { return u }
 func JobError(name string, err error) error {
 	switch status.Code(err) {
 	case codes.NotFound:
-		return cli.WithHint(Explain(err), "choir job list shows the jobs")
+		return usererr.WithHint(Explain(err), "choir job list shows the jobs")
 	case codes.AlreadyExists:
 		if rpc.Reason(err) == rpc.NameDeleted {
-			return cli.WithHint(Explain(err),
+			return usererr.WithHint(Explain(err),
 				"choose another name; the key model keeps the name of its releases")
 		}
-		return cli.WithHint(Explain(err),
+		return usererr.WithHint(Explain(err),
 			"choose another name, or train more rounds of the job that has ended: "+
 				"choir job continue "+name+" --rounds N")
 	}

@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -116,10 +116,10 @@ func (f *Federation) JoinRequest(ctx context.Context, name string) (*choirv1.Joi
 		names = append(names, j.Name)
 	}
 	if len(names) > 0 {
-		return nil, cli.WithHint(fmt.Errorf("no coordinator %s asks to join", name),
-			cli.Suggest(name, names))
+		return nil, usererr.WithHint(fmt.Errorf("no coordinator %s asks to join", name),
+			usererr.Suggest(name, names))
 	}
-	return nil, cli.WithHint(fmt.Errorf("no coordinator %s asks to join", name),
+	return nil, usererr.WithHint(fmt.Errorf("no coordinator %s asks to join", name),
 		"start it with choir coordinator --join TOKEN-FILE --config FILE")
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -26,7 +27,7 @@ func OpenPolicy(
 		return o, err
 	}
 	if decides && o.Role != seal.RoleOfficer {
-		return o, cli.WithHint(fmt.Errorf("only an officer decides this, and you are %s %s",
+		return o, usererr.WithHint(fmt.Errorf("only an officer decides this, and you are %s %s",
 			o.Role, o.Name), "give an officer's context with --context DIR")
 	}
 	o.Policy, err = o.Officers().GetPolicy(ctx, &choirv1.PolicyRequest{})

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // KeyFingerprint is the fingerprint of a public key, as choir coordinator --join prints it.
@@ -27,7 +27,7 @@ func CertificatePath(request string) string {
 func ReadRequest(path string) (name string, key ed25519.PublicKey, err error) {
 	der, err := ReadPEM(path, "CERTIFICATE REQUEST")
 	if err != nil {
-		return "", nil, cli.FileError("request", err)
+		return "", nil, usererr.FileError("request", err)
 	}
 	req, err := x509.ParseCertificateRequest(der[0])
 	if err == nil {

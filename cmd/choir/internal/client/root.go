@@ -12,6 +12,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -49,11 +50,11 @@ func (r *RootFlags) OpenRoot(t *cli.Terminal, f *Federation) (*seal.Root, error)
 		return nil, err
 	}
 	if f.IsEarlierRoot(root.Certificate()) {
-		return nil, cli.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", r.RootKey,
+		return nil, usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", r.RootKey,
 			root.Fingerprint(), f.Root), "use --root-key with the key that choir cluster rotate-root made")
 	}
 	if got := root.Fingerprint(); !strings.EqualFold(got, f.Root) {
-		return nil, cli.WithHint(fmt.Errorf("%s is the root key %s, but this federation has %s",
+		return nil, usererr.WithHint(fmt.Errorf("%s is the root key %s, but this federation has %s",
 			r.RootKey, got, f.Root), "use --root-key with the key of this federation")
 	}
 	return root, nil

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -83,9 +84,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *Command) check() error {
 	switch {
 	case c.Prune > 99:
-		return cli.Usage("--prune is 100%, want 0% to 99%", "")
+		return usererr.Usage("--prune is 100%, want 0% to 99%", "")
 	case c.File != "" && c.Validation == "" && c.TeacherOutputs == "":
-		return cli.Usage("--validation is missing", "name a file of labelled rows to measure on")
+		return usererr.Usage("--validation is missing", "name a file of labelled rows to measure on")
 	}
 	return c.StudentFlags.Check(c.File)
 }

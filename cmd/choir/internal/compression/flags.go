@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/compress"
 )
@@ -36,16 +37,16 @@ const mostEpochs = 1000
 func (f *StudentFlags) Check(file string) error {
 	switch {
 	case file == "" && f.TeacherOutputs == "":
-		return cli.Usage("the model file is missing",
+		return usererr.Usage("the model file is missing",
 			"name an .onnx or .safetensors file, or give a model's answers with --teacher-outputs")
 	case file != "" && f.TeacherOutputs != "":
-		return cli.Usage("both a model file and --teacher-outputs, want one teacher", "")
+		return usererr.Usage("both a model file and --teacher-outputs, want one teacher", "")
 	case f.Student == none && f.Public+f.TeacherOutputs != "":
-		return cli.Usage("--student is none, and --public and --teacher-outputs are for a student", "")
+		return usererr.Usage("--student is none, and --public and --teacher-outputs are for a student", "")
 	case f.TeacherGives != "" && f.TeacherOutputs == "":
-		return cli.Usage("--teacher-gives is for --teacher-outputs", "")
+		return usererr.Usage("--teacher-gives is for --teacher-outputs", "")
 	case f.StudentEpochs > mostEpochs:
-		return cli.Usage(fmt.Sprintf("--student-epochs is %d, want at most %d", f.StudentEpochs,
+		return usererr.Usage(fmt.Sprintf("--student-epochs is %d, want at most %d", f.StudentEpochs,
 			mostEpochs), "")
 	}
 	return nil
@@ -84,12 +85,12 @@ func (f *StudentFlags) architecture() (a model.Architecture, err error) {
 	case modelfile.IsArchitecture(f.Student):
 		return model.Architecture{Name: f.Student}, nil
 	case strings.ContainsAny(f.Student, "./"):
-		return a, cli.FileError("student", yamlfile.Read(f.Student, &a))
+		return a, usererr.FileError("student", yamlfile.Read(f.Student, &a))
 	}
 	for word := range strings.SplitSeq(f.Student, ",") {
 		width, err := strconv.Atoi(strings.TrimSpace(word))
 		if err != nil || width < 1 {
-			return a, cli.Usage(fmt.Sprintf("--student is %.40q, want widths such as 64,32, "+
+			return a, usererr.Usage(fmt.Sprintf("--student is %.40q, want widths such as 64,32, "+
 				"a YAML file, or one of %s", f.Student, strings.Join(model.Architectures(), ", ")), "")
 		}
 		a.Name, a.Hidden = "mlp", append(a.Hidden, width)

@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -73,7 +74,7 @@ func (f *StudentFlags) publicTexts(
 	names := strings.Join(texts, ", ")
 	rows, err := source.Rows(t, f.Public, only, true)
 	if errors.Is(err, data.ErrMissingColumn) || errors.Is(err, data.ErrUnknownColumn) {
-		return nil, cli.WithHint(refusal, "--public takes rows like those of --validation, or a CSV "+
+		return nil, usererr.WithHint(refusal, "--public takes rows like those of --validation, or a CSV "+
 			"file of only texts, whose first line is: "+strings.Join(texts, ","))
 	} else if err != nil {
 		return nil, err

@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 // readOutputs returns a teacher's outputs for each row: logits as choir's models have them, or a
@@ -22,7 +22,7 @@ func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][
 		m.TakeHeader(s.LabelColumn().Categories)
 	}
 	if len(m.Rows) != len(rows) {
-		return nil, cli.WithHint(
+		return nil, usererr.WithHint(
 			fmt.Errorf("%s has outputs for %d rows, want %d", path, len(m.Rows), len(rows)),
 			"write one line for each public row, in the same order, and skip none")
 	}
@@ -30,8 +30,8 @@ func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][
 	if err == nil {
 		err = checkAligned(s, rows, outputs)
 	}
-	if hinted := (*cli.Hinted)(nil); errors.As(err, &hinted) {
-		return nil, cli.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
+	if hinted := (*usererr.Hinted)(nil); errors.As(err, &hinted) {
+		return nil, usererr.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
 	}
 	return outputs, err
 }
@@ -48,7 +48,7 @@ func (m matrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
 		classes = []string{"false", "true"}
 	}
 	if width := len(m.Rows[0]); width != len(classes) && (width != 1 || len(classes) != 2) {
-		return nil, cli.WithHint(fmt.Errorf("%d outputs in a row, but label %s has %d classes", width,
+		return nil, usererr.WithHint(fmt.Errorf("%d outputs in a row, but label %s has %d classes", width,
 			s.Label, len(classes)), "write a column for each class, in the schema's order, and no "+
 			"other; if the teacher only names a class, write 1 for it and 0 for the others")
 	}
@@ -75,12 +75,12 @@ func (m matrix) checkNumbers(gives string, label *schemas.Column) error {
 	}
 	switch {
 	case gives != "":
-		return cli.Usage("--teacher-gives is for classes, and label "+label.Name+" is a number", "")
+		return usererr.Usage("--teacher-gives is for classes, and label "+label.Name+" is a number", "")
 	case len(m.Rows[0]) != 1:
-		return cli.WithHint(fmt.Errorf("%d outputs in a row, but label %s is one number",
+		return usererr.WithHint(fmt.Errorf("%d outputs in a row, but label %s is one number",
 			len(m.Rows[0]), label.Name), "write only the predicted number, without an index")
 	case outside > len(m.Rows)/4:
-		return cli.WithHint(fmt.Errorf("%d of %d outputs are outside the range of label %s, %v to %v",
+		return usererr.WithHint(fmt.Errorf("%d of %d outputs are outside the range of label %s, %v to %v",
 			outside, len(m.Rows), label.Name, label.Min, label.Max),
 			"write them in the label's own unit, not scaled")
 	}
@@ -102,10 +102,10 @@ func (m matrix) areProbabilities(gives string) (bool, error) {
 	case gives == "logits":
 		return false, nil
 	case gives != "" && outside >= 0:
-		return false, cli.WithHint(fmt.Errorf("row %d has a value outside 0 to 1", outside+1),
+		return false, usererr.WithHint(fmt.Errorf("row %d has a value outside 0 to 1", outside+1),
 			"write probabilities, or use --teacher-gives logits")
 	case gives == "" && outside < 0 && uneven >= 0:
-		return false, cli.WithHint(
+		return false, usererr.WithHint(
 			fmt.Errorf("all values are from 0 to 1, but those of row %d do not add up to 1", uneven+1),
 			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
 	}
@@ -162,7 +162,7 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 	if n < fewest || !(aa > 0) || ab*math.Sqrt(n) > 3*math.Sqrt(aa*bb) {
 		return nil
 	}
-	return cli.WithHint(errors.New("the outputs fit the rows' labels no better than chance"),
+	return usererr.WithHint(errors.New("the outputs fit the rows' labels no better than chance"),
 		"write them in the order of the rows, and the classes in the schema's order; "+
 			"to teach them anyway, leave the labels out")
 }

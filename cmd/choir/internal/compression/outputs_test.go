@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 func npy(header string, values any) string {
@@ -75,7 +75,7 @@ func TestReadOutputs(t *testing.T) {
 		rows := []schemas.Row{{math.NaN()}, {math.NaN()}}
 		got, err := readOutputs(write(t, "t", c.file), c.gives, s, rows)
 		if err == nil && fmt.Sprintf("%.1f", got) != c.want ||
-			err != nil && !(strings.Contains(err.Error(), c.want) && errors.As(err, new(*cli.Hinted))) {
+			err != nil && !(strings.Contains(err.Error(), c.want) && errors.As(err, new(*usererr.Hinted))) {
 			t.Errorf("%q: %.1f, %v; want %s, and a hint with an error", c.file, got, err, c.want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -63,12 +64,12 @@ func (f *StudentFlags) fromOutputs(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source,
 ) (*work, error) {
 	if source.Given() {
-		return nil, cli.Usage("--teacher-outputs replaces the model file",
+		return nil, usererr.Usage("--teacher-outputs replaces the model file",
 			"leave --answers and --codes out")
 	}
 	path := cmp.Or(f.Public, source.Validation)
 	if source.Schema == "" || path == "" {
-		return nil, cli.Usage("--teacher-outputs needs --schema and --public",
+		return nil, usererr.Usage("--teacher-outputs needs --schema and --public",
 			"name the rows that the teacher answered, and their schema")
 	}
 	schema, files, err := modelfile.ResolveSchema(ctx, t, source.Schema)

@@ -6,10 +6,10 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/variants"
+	"choir.example/internal/usererr"
 )
 
 // A recommender's student sees about so many examples, in at least fewestItemEpochs.
@@ -62,10 +62,10 @@ func readBest(path, gives string, label *schemas.Column, rows int) ([]variants.B
 	above := slices.IndexFunc(all, func(r matrixfile.Ranking) bool { return sum(r.Scores) > 1.02 })
 	switch {
 	case gives == "probabilities" && outside >= 0:
-		return nil, cli.WithHint(fmt.Errorf("%s: row %d has a score outside 0 to 1", path, outside+1),
+		return nil, usererr.WithHint(fmt.Errorf("%s: row %d has a score outside 0 to 1", path, outside+1),
 			"write probabilities, or use --teacher-gives logits")
 	case gives == "" && outside < 0 && above >= 0:
-		return nil, cli.WithHint(fmt.Errorf("%s: all scores are from 0 to 1, but those of row %d add "+
+		return nil, usererr.WithHint(fmt.Errorf("%s: all scores are from 0 to 1, but those of row %d add "+
 			"up to more than 1", path, above+1),
 			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
 	}
@@ -143,11 +143,11 @@ type events struct {
 func (e events) check(path string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
-		return cli.WithHint(fmt.Errorf("no row that %s answers has a history", path),
+		return usererr.WithHint(fmt.Errorf("no row that %s answers has a history", path),
 			"give several rows of each customer with their items, or write the histories into the "+
 				"column of a sequence that has no of and by")
 	case !e.aligned(s.Classes()):
-		return cli.WithHint(fmt.Errorf("%s: the items fit the labels no better than chance", path),
+		return usererr.WithHint(fmt.Errorf("%s: the items fit the labels no better than chance", path),
 			"write them in the order of the rows, and numbered as the label is; a row's answer is for "+
 				"the history before its own item")
 	}

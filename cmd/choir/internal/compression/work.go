@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/variants"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -98,7 +99,7 @@ func (f *StudentFlags) fromModel(
 // compressible returns a model in choir's own layers as the float32 variant.
 func compressible(m *model.Model, path string) (*model.Model, error) {
 	if m.Quantised != nil {
-		return nil, cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s has int8 weights, want float32", path),
 			"compress the file that they were made from; for a release, get it with "+
 				"choir model pull NAME --variant float32")
 	}

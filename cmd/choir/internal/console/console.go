@@ -18,9 +18,9 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/usererr"
 )
 
 const (
@@ -77,7 +77,7 @@ func (p *Proxy) Check(ctx context.Context) error {
 	f := p.federation
 	reply, err := p.ask(ctx, "/style.css")
 	if err != nil {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"check that a coordinator runs, and the addresses in "+f.Dir+"/context.yaml")
 	}
 	if reply.code != http.StatusOK {

@@ -16,6 +16,7 @@ import (
 	"choir.example/coordinator"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/telemetry/scrape"
+	"choir.example/internal/usererr"
 )
 
 // File is a coordinator's configuration.
@@ -65,14 +66,14 @@ func Read(path string) (File, error) {
 		Uploads: d.Uploads, MaxUpdate: d.MaxUpdate, EpochLife: d.EpochLife,
 	}
 	if err := yamlfile.Read(path, &f); err != nil {
-		return f, cli.FileError("configuration", err)
+		return f, usererr.FileError("configuration", err)
 	}
 	f.Name, f.Address = daemon.FromEnvironment("name", f.Name),
 		daemon.FromEnvironment("address", f.Address)
 	for _, k := range []struct{ key, value string }{{"name", f.Name}, {"dir", f.Dir},
 		{"address", f.Address}} {
 		if k.value == "" {
-			return f, cli.WithHint(fmt.Errorf("%s: %s is missing", path, k.key),
+			return f, usererr.WithHint(fmt.Errorf("%s: %s is missing", path, k.key),
 				"deploy/local/c1.yaml is a commented example")
 		}
 	}

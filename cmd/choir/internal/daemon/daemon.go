@@ -15,11 +15,11 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/platform/sockets"
 	"choir.example/internal/rpc/tunnel"
+	"choir.example/internal/usererr"
 )
 
 // LogKeys are the configuration keys for the log, which goes to standard error.
@@ -116,7 +116,7 @@ func InFile(path string, file any, err error) error {
 // StartError adds a hint to the error of a port that is in use.
 func StartError(err error) error {
 	if sockets.IsInUse(err) {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"another process uses the port, perhaps a second copy of this one; stop it, or change the "+
 				"address in the configuration")
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -39,7 +40,7 @@ just started the daemon can add --wait.`
 // Ask returns an error if the daemon is not ready, or not alive.
 func (a AliveFlag) Ask(ctx context.Context, t *cli.Terminal, who, address string) error {
 	if address == "" {
-		return cli.WithHint(fmt.Errorf("%s has no health address", who),
+		return usererr.WithHint(fmt.Errorf("%s has no health address", who),
 			"set health in its configuration, such as 127.0.0.1:9101, and restart it")
 	}
 	path, good := a.page()

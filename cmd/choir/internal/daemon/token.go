@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
 )
@@ -23,7 +24,7 @@ func ReadToken(source string) (*seal.Token, error) {
 	}
 	token, err := seal.ParseToken(text)
 	if err != nil {
-		return nil, cli.WithHint(err,
+		return nil, usererr.WithHint(err,
 			"copy the whole line, or ask an operator for a new token: choir token create")
 	}
 	return token, nil
@@ -32,7 +33,7 @@ func ReadToken(source string) (*seal.Token, error) {
 // EnrolError adds a hint to the error of a node that cannot enrol.
 func EnrolError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"another node has had this name, and names are not reused; choose another name in the "+
 				"configuration and use the same token")
 	}
@@ -42,7 +43,7 @@ func EnrolError(err error) error {
 // JoinError adds a hint to the error of a coordinator that cannot join.
 func JoinError(err error) error {
 	if rpc.HasCode(err, codes.AlreadyExists) {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"if the other coordinator is lost, free its name and address with choir cluster remove "+
 				"NAME; otherwise choose others here")
 	}
@@ -54,16 +55,16 @@ func tokenError(err error) error {
 	refused := errors.Is(err, seal.ErrUnfitToken) || rpc.HasCode(err, codes.PermissionDenied)
 	switch {
 	case refused && errors.Is(err, seal.ErrExpired):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"check this machine's clock: it shows "+clock.Text()+". If it is right, ask an operator for "+
 				"a new token: choir token create")
 	case errors.Is(err, seal.ErrForeign) && !rpc.HasCode(err, codes.Unavailable):
 		// the directory is foreign, not the server
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"the directory belongs to another federation; choose another dir in the configuration, or "+
 				"use a token of that federation")
 	case refused:
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"ask an operator for a new token: choir token create; choir token list shows what happened "+
 				"to this one")
 	}

@@ -6,8 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,26 +16,26 @@ import (
 func TestEnrolHints(t *testing.T) {
 	at := func(address string, err error) error { return fmt.Errorf("%s: %w", address, err) }
 	away := at("c1:7100", status.Error(codes.Unavailable, "away"))
-	foreign := errkind.Of(seal.ErrForeign, seal.ErrUnfitToken)
+	foreign := usererr.WithKind(seal.ErrForeign, seal.ErrUnfitToken)
 	for name, c := range map[string]struct {
 		err  error
 		hint string
 	}{
 		"a directory's name": {errors.New("identity in /srv/token-box is malformed"), ""},
 		"nobody there":       {at("token.example:7100", away), ""},
-		"unfit": {errkind.Of(errors.New("for another role"), seal.ErrUnfitToken),
+		"unfit": {usererr.WithKind(errors.New("for another role"), seal.ErrUnfitToken),
 			"ask an operator for a new token"},
 		"refused by one": {errors.Join(away,
 			at("c2:7100", status.Error(codes.PermissionDenied, "no"))), "ask an operator for a new token"},
 		"taken at one": {errors.Join(away, at("c2:7100", status.Error(codes.AlreadyExists, "no"))),
 			"another node has had this name"},
-		"expired": {at("enrol n1", errkind.Of(seal.ErrExpired, seal.ErrUnfitToken)),
+		"expired": {at("enrol n1", usererr.WithKind(seal.ErrExpired, seal.ErrUnfitToken)),
 			"check this machine's clock"},
 		"another directory": {foreign, "the directory belongs to another federation"},
 		"another server":    {errors.Join(away, foreign), "ask an operator for a new token"},
 	} {
 		hint := ""
-		if cure := (*cli.Hinted)(nil); errors.As(EnrolError(c.err), &cure) {
+		if cure := (*usererr.Hinted)(nil); errors.As(EnrolError(c.err), &cure) {
 			hint = cure.Hint
 		}
 		if !strings.HasPrefix(hint, c.hint) || (hint == "") != (c.hint == "") {

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -71,15 +72,15 @@ func readCredential(name string) (string, error) {
 		"has the line); outside a unit, set CREDENTIALS_DIRECTORY to the directory that contains it"
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
 	if dir == "" {
-		return "", cli.WithHint(fmt.Errorf("credential %s is missing: CREDENTIALS_DIRECTORY is not set",
+		return "", usererr.WithHint(fmt.Errorf("credential %s is missing: CREDENTIALS_DIRECTORY is not set",
 			name), cure)
 	}
 	f, err := os.Open(filepath.Join(dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", cli.WithHint(fmt.Errorf("credential %s is missing: %w", name, err), cure)
+		return "", usererr.WithHint(fmt.Errorf("credential %s is missing: %w", name, err), cure)
 	}
 	if err != nil {
-		return "", cli.WithHint(fmt.Errorf("read credential %s: %w", name, err),
+		return "", usererr.WithHint(fmt.Errorf("read credential %s: %w", name, err),
 			cli.SecretHint(err, filepath.Join(dir, name)))
 	}
 	defer f.Close()
@@ -97,8 +98,8 @@ func unsealPassphrase(t *cli.Terminal, dir, file string, fresh bool) (pass strin
 	} else {
 		pass, err = cli.AskPassphrase(t, "passphrase of "+dir, fresh)
 	}
-	if wrong := (*cli.UsageError)(nil); errors.As(err, &wrong) {
-		return "", cli.Usage(wrong.Text,
+	if wrong := (*usererr.UsageError)(nil); errors.As(err, &wrong) {
+		return "", usererr.Usage(wrong.Text,
 			"name a file of mode 0600 in the configuration, such as passphrase_file: /run/choir/passphrase")
 	}
 	return pass, err
@@ -154,11 +155,11 @@ func (k *keyring) Open(dir string) (*seal.Box, error) {
 func resealHint(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrUnseal):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"restore unseal in the configuration, or change how the keys are sealed: choir node reseal, "+
 				"choir coordinator reseal")
 	case errors.Is(err, seal.ErrPassphrase):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"use the passphrase that the keys were sealed with; without it you can only restore a "+
 				"node's data from a backup")
 	}
@@ -186,7 +187,7 @@ func (r *ResealFlags) Reseal(t *cli.Terminal, dir string, keys UnsealKeys) error
 	dir = filepath.Join(dir, "keys")
 	by, err := seal.UnsealedBy(dir)
 	if err != nil {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"check the configuration; the daemon makes the directory at its first start")
 	}
 	from, err := r.oldUnseal(t, dir, by, keys)
@@ -221,7 +222,7 @@ func (r *ResealFlags) oldUnseal(
 		u.Secret = string(b)
 	case by == seal.UnsealCredential:
 		if u.Secret, err = readCredential(cmp.Or(keys.UnsealCredential, defaultCredential)); err != nil {
-			err = cli.WithHint(err, "give the old identity with --old-identity FILE")
+			err = usererr.WithHint(err, "give the old identity with --old-identity FILE")
 		}
 	}
 	return u, err

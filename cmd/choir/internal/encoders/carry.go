@@ -3,10 +3,10 @@ package encoders
 import (
 	"fmt"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -42,7 +42,7 @@ func (f *Files) Detach(file []byte) (head []byte, _ error) {
 func (f Files) Cover(s *schemas.Schema) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] == nil {
-			return cli.WithHint(fmt.Errorf("column %s needs the encoder %s, which the file does not carry",
+			return usererr.WithHint(fmt.Errorf("column %s needs the encoder %s, which the file does not carry",
 				c.Name, c.Encoder), "take the file of choir model pull, or add the encoder with "+
 				"choir model export FILE --to NEW.safetensors")
 		}

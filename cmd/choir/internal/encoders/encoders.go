@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 )
 
 // Files has encoders by their digests. The zero value has none.
@@ -72,7 +73,7 @@ func (f *Files) resolve(ctx context.Context, t *cli.Terminal, c *schemas.Column,
 		return fmt.Errorf("column %s: encoder %s: %w", c.Name, c.Encoder, err)
 	}
 	if c.Digest != "" && c.Digest != digest {
-		return cli.WithHint(fmt.Errorf("column %s: encoder %s has the digest %.12s, want %.12s",
+		return usererr.WithHint(fmt.Errorf("column %s: encoder %s has the digest %.12s, want %.12s",
 			c.Name, c.Encoder, digest, c.Digest),
 			"to train with this encoder, take digest and dim out of the schema")
 	}

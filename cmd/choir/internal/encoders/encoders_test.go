@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 )
 
 var quiet = &cli.Terminal{Out: io.Discard, Err: io.Discard}
@@ -116,7 +117,7 @@ func TestTheHintRepairsADamagedCache(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, err := Resolve(t.Context(), quiet, given, "")
-	hinted, is := err.(*cli.Hinted)
+	hinted, is := err.(*usererr.Hinted)
 	if !is {
 		t.Fatalf("got %v, want a hint", err)
 	}
@@ -138,7 +139,7 @@ func TestARevisionKeepsItsLanguage(t *testing.T) {
 func TestRefusalListsTheSupportedModels(t *testing.T) {
 	ownCaches(t)
 	_, _, err := Resolve(t.Context(), quiet, schemaWith(t.TempDir()), "")
-	if hinted, is := err.(*cli.Hinted); !is || !strings.Contains(hinted.Hint, "e5-small-v2") {
+	if hinted, is := err.(*usererr.Hinted); !is || !strings.Contains(hinted.Hint, "e5-small-v2") {
 		t.Errorf("got %#v", err)
 	}
 }
@@ -148,8 +149,8 @@ func TestANameWithoutItsOwnerGetsTheFullName(t *testing.T) {
 	for _, full := range Supported {
 		short, out := filepath.Base(full), t.TempDir()
 		_, _, err := Resolve(t.Context(), quiet, schemaWith(SeenFrom(out, short, ".")), out)
-		hinted, is := err.(*cli.Hinted)
-		if !is || hinted.Hint != cli.DidYouMean(full) || strings.Contains(err.Error(), "/") {
+		hinted, is := err.(*usererr.Hinted)
+		if !is || hinted.Hint != usererr.DidYouMean(full) || strings.Contains(err.Error(), "/") {
 			t.Errorf("%s: got %v", short, err)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/hub"
+	"choir.example/internal/usererr"
 )
 
 // Supported lists the models that are checked against sentence-transformers.
@@ -76,10 +77,10 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 	}
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
 		if full := fullName(s.name); full != "" {
-			return nil, cli.WithHint(errors.New("there is no such folder, and a model's name begins "+
-				"with its owner"), cli.DidYouMean(full))
+			return nil, usererr.WithHint(errors.New("there is no such folder, and a model's name begins "+
+				"with its owner"), usererr.DidYouMean(full))
 		}
-		return nil, cli.WithHint(errors.New("there is no folder "+folder),
+		return nil, usererr.WithHint(errors.New("there is no folder "+folder),
 			"name a folder of sentence-transformers, or a model such as "+Supported[0])
 	}
 	for _, warning := range textencoder.Untested(os.DirFS(folder)) {
@@ -118,22 +119,22 @@ func fetch(ctx context.Context, t *cli.Terminal, name string) (string, error) {
 
 // hinted adds a hint to an error of read.
 func hinted(err error) error {
-	var has *cli.Hinted
+	var has *usererr.Hinted
 	var damaged *hub.DamagedError
 	switch {
 	case errors.As(err, &has):
-		return cli.WithHint(err, has.Hint)
+		return usererr.WithHint(err, has.Hint)
 	case errors.As(err, &damaged):
-		return cli.WithHint(err, "other programs share this cache, so choir deletes nothing in it; "+
+		return usererr.WithHint(err, "other programs share this cache, so choir deletes nothing in it; "+
 			"to download the file again, delete "+strings.Join(damaged.Paths, " and ")+
 			", and repeat the command")
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, hub.ErrUnreachable):
-		return cli.WithHint(err, "run the command again to resume; without a way to the hub, set "+
+		return usererr.WithHint(err, "run the command again to resume; without a way to the hub, set "+
 			"HF_ENDPOINT to a mirror, or copy the model's folder here and name it as the encoder")
 	}
-	return cli.WithHint(err, "choir supports "+strings.Join(Supported, ", ")+
+	return usererr.WithHint(err, "choir supports "+strings.Join(Supported, ", ")+
 		", and folders of sentence-transformers that are built like them")
 }
 

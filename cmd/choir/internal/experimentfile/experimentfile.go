@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 )
 
@@ -129,7 +129,7 @@ func ReadFile(path string) (x simulate.Experiment, err error) {
 		if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(path, "./") {
 			return x, UnknownName(path)
 		}
-		return x, cli.FileError("experiment", err)
+		return x, usererr.FileError("experiment", err)
 	}
 	if x.Name == "" {
 		x.Name = strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
@@ -178,13 +178,13 @@ func BuiltinNames() (names []string) {
 
 // UnknownName is the error for a name that no built-in experiment has.
 func UnknownName(name string) error {
-	return cli.WithHint(fmt.Errorf("no experiment is called %.60q", name), suggest(name))
+	return usererr.WithHint(fmt.Errorf("no experiment is called %.60q", name), suggest(name))
 }
 
-// suggest is cli.Suggest for built-in experiments, which are too many to list.
+// suggest is usererr.Suggest for built-in experiments, which are too many to list.
 func suggest(name string) string {
 	if best := nearest.Word(name, BuiltinNames()); best != "" {
-		return cli.DidYouMean(best)
+		return usererr.DidYouMean(best)
 	}
 	return "choir simulate list shows their names"
 }
@@ -193,27 +193,27 @@ func suggest(name string) string {
 // for a misspelt name.
 func (e *Source) Explain(err error) error {
 	var unknown *nearest.Unknown
-	if errors.As(err, &unknown) && !errors.As(err, new(*cli.Hinted)) {
+	if errors.As(err, &unknown) && !errors.As(err, new(*usererr.Hinted)) {
 		if best := nearest.Word(unknown.Word, unknown.Known); best != "" { // the error lists all names
-			err = cli.WithHint(err, cli.DidYouMean(best))
+			err = usererr.WithHint(err, usererr.DidYouMean(best))
 		}
 	}
 	var about *setting.Error
 	if !errors.As(err, &about) {
 		return err
 	}
-	if cure := rowsfile.Hint(err); cure != "" && !errors.As(err, new(*cli.Hinted)) {
-		err = cli.WithHint(err, inExperimentKeys(cure))
+	if cure := rowsfile.Hint(err); cure != "" && !errors.As(err, new(*usererr.Hinted)) {
+		err = usererr.WithHint(err, inExperimentKeys(cure))
 	}
 	_, builtin := simulate.BuiltinNamed(e.name)
 	switch c := e.cause(about.Path); {
 	case c != nil && c.keeps(about.Path):
-		return cli.WithHint(fmt.Errorf("%s: %w", c, err),
+		return usererr.WithHint(fmt.Errorf("%s: %w", c, err),
 			fmt.Sprintf("the experiment sets this value; --set %s=null removes it", about.Path))
 	case c != nil:
 		return fmt.Errorf("%s: %w", c, err)
 	case builtin && about.Path == "data.path":
-		return cli.WithHint(err, "--set data.path=DIR")
+		return usererr.WithHint(err, "--set data.path=DIR")
 	case builtin:
 		return err
 	}

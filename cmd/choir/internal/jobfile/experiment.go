@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/job"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 )
 
@@ -39,7 +39,7 @@ func readExperimentJob(
 	x, err := experimentfile.ReadFile(path)
 	other := unknownTopKey(err)
 	if slices.Contains(yamlfile.Keys(reflect.TypeFor[job.Description]()), other) {
-		return j, cli.WithHint(refused,
+		return j, usererr.WithHint(refused,
 			fmt.Sprintf("%s is a key of experiments, and %s is a key of jobs", key, other))
 	}
 	if err == nil {
@@ -106,7 +106,7 @@ func withExperimentKeys(err error) error {
 		!slices.Contains([]string{"goal", "minimum_cohort", "over_selection_percent"}, about.Path) {
 		return err
 	}
-	return cli.WithHint(err,
+	return usererr.WithHint(err,
 		"in an experiment goal is called cohort.nodes, minimum_cohort fleet.least (default 2), "+
 			"and over_selection_percent fleet.over_selection")
 }

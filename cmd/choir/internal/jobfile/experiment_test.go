@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 const toySchema = "name: toy\nunit: row\nlabel: y\ncolumns:\n  - {name: x, kind: numeric, min: 0, max: 1}\n  - {name: y, kind: boolean}\n"
@@ -99,7 +99,7 @@ func TestErrorsUseExperimentKeys(t *testing.T) {
 		path := written(t, "x.yaml", text)
 		_, err := Read(path, Overrides{Schema: filepath.Join(filepath.Dir(path), "toy.yaml")},
 			io.Discard)
-		var told *cli.Hinted
+		var told *usererr.Hinted
 		if !errors.As(err, &told) || !strings.Contains(err.Error(), want) ||
 			!strings.Contains(told.Hint, "goal is called cohort.nodes, minimum_cohort fleet.least") {
 			t.Errorf("%q: %v", text, err)

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/usererr"
 )
 
 const metricAlone = "choir: the gates judge the label's metric alone, because the coordinators " +
@@ -34,7 +34,7 @@ func (p *Pushed) FitGates(ctx context.Context, to Federation) error {
 		return err
 	}
 	if p.Student.Name == jobspec.NoStudent {
-		return cli.WithHint(fmt.Errorf("--student is none, and coordinators of protocol %d always make "+
+		return usererr.WithHint(fmt.Errorf("--student is none, and coordinators of protocol %d always make "+
 			"the student of a table", protocol.Of(fleet.Protocol)), "upgrade all of them, or leave it out")
 	}
 	p.earlier = true

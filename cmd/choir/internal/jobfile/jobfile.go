@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -52,7 +53,7 @@ func unknownTopKey(err error) string {
 // withSectionHint adds a hint to the error of a key from an earlier version.
 func withSectionHint(err error) error {
 	if now := movedKeys[unknownTopKey(err)]; now != "" {
-		return cli.WithHint(err, fmt.Sprintf("it is now in a section, as in %s", now))
+		return usererr.WithHint(err, fmt.Sprintf("it is now in a section, as in %s", now))
 	}
 	return err
 }
@@ -103,19 +104,19 @@ func ReadContext(
 		j, err = readExperimentJob(path, key, err, talk)
 	}
 	if err != nil {
-		return nil, cli.FileError("job file", withSectionHint(err))
+		return nil, usererr.FileError("job file", withSectionHint(err))
 	}
 	j.Schema, j.Public = cmp.Or(given.Schema, j.Schema), cmp.Or(given.Public, j.Public)
 	if given.Adapt != nil {
 		given.Adapt(&j)
 	}
 	if j.Name == "" {
-		return nil, cli.WithHint(fmt.Errorf("%s: name is missing", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s: name is missing", path),
 			"give the job a name: letters, digits, ., _ and -")
 	}
 	needsSchema := capability.Check(j.FamilyPart(), jobspec.WithoutSchema) != nil
 	if j.Schema == "" && (needsSchema || j.Validation+j.Public != "") {
-		return nil, cli.WithHint(fmt.Errorf("%s: schema is missing", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s: schema is missing", path),
 			"name the file that describes the columns, such as schema: shop.yaml, or --schema shop.yaml")
 	}
 	if j.Model == "" {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/usererr"
 )
 
 // Errors in a job's file name the file, the line, the key and the valid range in the file's units.
@@ -123,7 +123,7 @@ func TestPublicSetInDoubt(t *testing.T) {
 		}
 	}
 	_, err := Read(filepath.Join(dir, "job.yaml"), Overrides{}, io.Discard)
-	var told *cli.Hinted
+	var told *usererr.Hinted
 	if !errors.As(err, &told) || told.Hint != "use read.numbers: 1249,5" ||
 		!strings.Contains(err.Error(), `job.yaml:3: validation: `) {
 		t.Errorf("%v", err)

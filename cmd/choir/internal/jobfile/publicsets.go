@@ -8,15 +8,14 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -24,7 +23,7 @@ import (
 var errTooLarge = errors.New("the file is too large")
 
 func tooLarge(path string, limit int64) error {
-	return errkind.Of(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
+	return usererr.WithKind(fmt.Errorf("%s has more than %d bytes", path, limit), errTooLarge)
 }
 
 // readSmall reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
@@ -66,7 +65,7 @@ func readSets(
 		if *s.set, err = readSet(yamlfile.Beside(path, s.name), schema, format, how, room); err != nil {
 			err = fmt.Errorf("%s: %s: %w", yamlfile.Position(path, s.key), s.key, err)
 			if cure := rowsfile.Hint(err); cure != "" {
-				err = cli.WithHint(err, experimentfile.InJobKeys(cure))
+				err = usererr.WithHint(err, experimentfile.InJobKeys(cure))
 			}
 			return err
 		}

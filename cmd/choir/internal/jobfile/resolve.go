@@ -8,13 +8,13 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -108,7 +108,7 @@ func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, erro
 	rel, err := from.Settings(ctx, ref)
 	if err == nil && rel != nil && len(rel.Algorithm) == 0 && !rel.Deleted &&
 		len(s.file.Architecture.Frozen) > 0 {
-		return 0, cli.WithHint(errors.New("architecture.frozen: the coordinators cannot freeze layers"),
+		return 0, usererr.WithHint(errors.New("architecture.frozen: the coordinators cannot freeze layers"),
 			"upgrade all of them")
 	}
 	if err != nil || len(rel.GetAlgorithm()) == 0 {
@@ -116,7 +116,7 @@ func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, erro
 	}
 	s.start, err = jobspec.Settings(&choirv1.JobSpec{Name: rel.Job, Algorithm: rel.Algorithm})
 	if err != nil {
-		return 0, cli.WithHint(fmt.Errorf("start: %w", err), "upgrade this program")
+		return 0, usererr.WithHint(fmt.Errorf("start: %w", err), "upgrade this program")
 	}
 	s.Spec, err = s.resolve()
 	return rel.Version, err

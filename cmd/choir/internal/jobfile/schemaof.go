@@ -1,9 +1,9 @@
 package jobfile
 
 import (
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/job"
+	"choir.example/internal/usererr"
 )
 
 // SchemaOf returns the path of the schema that a job's file names; empty if it names none, or is an
@@ -22,5 +22,5 @@ func fileError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return cli.FileError("job file", withSectionHint(err))
+	return usererr.FileError("job file", withSectionHint(err))
 }

@@ -12,10 +12,10 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	modelcompress "choir.example/model/compress"
 	"choir.example/model/data"
@@ -101,7 +101,7 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	how.Unlabelled, room = true, room-len(req.Validation)
 	req.Public, err = readSet(p.Public, s, p.Format, how, room)
 	if errors.Is(err, errTooLarge) {
-		return cli.WithHint(err, "for more rows make the student here, with choir model compress "+
+		return usererr.WithHint(err, "for more rows make the student here, with choir model compress "+
 			"--public FILE --out DIR, and push DIR/student.safetensors")
 	} else if err != nil {
 		return err

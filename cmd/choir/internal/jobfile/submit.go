@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -69,7 +69,7 @@ func (s *Submission) Replace(
 	talk io.Writer,
 ) (*choirv1.SubmitJobReply, error) {
 	if present.Spec == nil {
-		return nil, cli.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator "+
+		return nil, usererr.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator "+
 			"is older", protocol.V4), "upgrade all coordinators")
 	}
 	if err := s.FitUpdate(ctx, f, present.Spec, talk); err != nil {

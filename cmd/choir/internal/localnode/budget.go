@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -56,7 +57,7 @@ func (c ClaimFlags) Given() bool { return c != ClaimFlags{} }
 // Claim checks the flags, and reads the final ledger if they name one.
 func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 	if c.From != "" && !c.TrustLog {
-		return claim, cli.Usage("--from needs --trust-log", "a final ledger names its node itself")
+		return claim, usererr.Usage("--from needs --trust-log", "a final ledger names its node itself")
 	}
 	claim = node.Claim{TrustLog: c.TrustLog, From: c.From}
 	if c.FinalLedger != "" {
@@ -65,7 +66,7 @@ func (c ClaimFlags) Claim() (claim node.Claim, err error) {
 		}
 	}
 	if err != nil {
-		return claim, cli.WithHint(fmt.Errorf("read the final ledger: %w", err),
+		return claim, usererr.WithHint(fmt.Errorf("read the final ledger: %w", err),
 			"choir node retire on the old machine writes one")
 	}
 	return claim, nil

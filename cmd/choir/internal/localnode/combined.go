@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/usererr"
 )
 
 // Combined returns shops.yaml if its shops share a combined file. It returns nil if --node, or
@@ -50,7 +51,7 @@ func (n *Flag) RequireNodeBy(t *cli.Terminal, inputs []string) error {
 	if shops == nil || listed == nil {
 		return n.ChooseNode(t)
 	}
-	return cli.Usage(fmt.Sprintf("no input gives a %s that %s lists, so the node is unknown",
+	return usererr.Usage(fmt.Sprintf("no input gives a %s that %s lists, so the node is unknown",
 		listed.Column(), shopsfile.Name), "add --node NAME; the shops are "+namesOf(shops))
 }
 

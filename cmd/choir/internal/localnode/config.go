@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/telemetry/scrape"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -98,7 +99,7 @@ func ReadConfig(path string) (File, error) {
 		LogKeys: daemon.DefaultLog, UnsealKeys: daemon.DefaultUnseal}
 	if path != "" {
 		if err := yamlfile.Read(path, &f); err != nil {
-			return f, cli.FileError("configuration", err)
+			return f, usererr.FileError("configuration", err)
 		}
 		if f.Trainer.IsSet() { // systemd names the directory that its trainers can reach
 			f.Trainer.Dir = cmp.Or(f.Trainer.Dir, ".")
@@ -125,7 +126,7 @@ func ReadConfig(path string) (File, error) {
 	if f.Dir == "" {
 		base, err := os.UserHomeDir()
 		if err != nil {
-			return f, cli.WithHint(fmt.Errorf("cannot find the node's directory: %w", err),
+			return f, usererr.WithHint(fmt.Errorf("cannot find the node's directory: %w", err),
 				"set dir in the configuration")
 		}
 		f.Dir = filepath.Join(cmp.Or(os.Getenv("XDG_DATA_HOME"), filepath.Join(base, ".local", "share")),
@@ -196,5 +197,5 @@ func (f File) Deps(t *cli.Terminal, log *slog.Logger, version cli.Version) (node
 		return deps, nil
 	}
 	err := yamlfile.Read(f.Replies, &deps.Replies)
-	return deps, cli.FileError("replies", err)
+	return deps, usererr.FileError("replies", err)
 }

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -71,7 +72,7 @@ func (n Flag) OpenData(
 func openStore(t *cli.Terminal, file File) (h Data, done func() error, err error) {
 	box, err := node.DataKey(file.Dir, func(keys string) (*seal.Box, error) {
 		if _, err := os.Stat(keys); err != nil {
-			return nil, cli.WithHint(fmt.Errorf("no node's directory: %w", err),
+			return nil, usererr.WithHint(fmt.Errorf("no node's directory: %w", err),
 				"enrol the node first, or give its configuration with --config")
 		}
 		return daemon.NewKeyring(t, file.UnsealKeys).Open(keys)

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -57,7 +57,7 @@ func (n Flag) ReadConfig() (File, error) {
 	case shop != "":
 		f, err := ReadConfig(shop)
 		if errors.Is(err, os.ErrNotExist) {
-			return f, cli.WithHint(err, "choir up makes a node for each shop of shops.yaml")
+			return f, usererr.WithHint(err, "choir up makes a node for each shop of shops.yaml")
 		}
 		return f, err
 	case n.Config != "":
@@ -74,7 +74,7 @@ func (n Flag) ReadConfig() (File, error) {
 	}
 	f, err := ReadConfig(known.Config)
 	if err != nil && known.Config != "" {
-		return f, cli.WithHint(err, path+" names this file; use --config for another one")
+		return f, usererr.WithHint(err, path+" names this file; use --config for another one")
 	}
 	return f, err
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -79,7 +80,7 @@ func (n *Flag) ChooseNodeFor(t *cli.Terminal, file string) error {
 	}
 	shop := shopOf(file, shops)
 	if shop == "" {
-		return cli.Usage(fmt.Sprintf("the name %q does not say whose rows these are",
+		return usererr.Usage(fmt.Sprintf("the name %q does not say whose rows these are",
 			filepath.Base(file)), "add --node NAME; the shops are "+namesOf(shops))
 	}
 	n.take(t, shop)
@@ -151,7 +152,7 @@ func (n Flag) shopConfig() (string, error) {
 			return folder.NodeConfig(s.Name), nil
 		}
 	}
-	return "", cli.Usage(fmt.Sprintf("no node of %s is called %q", folder, n.Node),
+	return "", usererr.Usage(fmt.Sprintf("no node of %s is called %q", folder, n.Node),
 		"it has "+namesOf(shops)+"; for a node on another machine, run the command there")
 }
 
@@ -161,7 +162,7 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 	case n.Node == "" && n.Config != "":
 		return "", nil, nil
 	case n.Config != "" && n.Config != os.Getenv("CHOIR_NODE"): // a flag beats the environment
-		return "", nil, cli.Usage("--node and --config cannot be used together", "give one of them")
+		return "", nil, usererr.Usage("--node and --config cannot be used together", "give one of them")
 	}
 	context, err := n.Dir()
 	if err == nil {
@@ -176,7 +177,7 @@ func (n Flag) shops() (upfolder.Folder, []shopsfile.Shop, error) {
 		shops, err := shopsfile.Read(string(folder))
 		return folder, shops, err
 	case n.Node != "":
-		return "", nil, cli.Usage("--node picks a shop in the folder of choir up, and the context "+
+		return "", nil, usererr.Usage("--node picks a shop in the folder of choir up, and the context "+
 			context+" is in none", "change to that folder, or give the node's --config FILE")
 	}
 	return "", nil, nil

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -44,14 +45,14 @@ func openStopped(ctx context.Context, t *cli.Terminal, file File) (*node.Node, e
 	n, err := node.New(cfg, node.Deps{Log: log, Dial: dial, Now: clock.Now,
 		Rand: rand.Reader, Keys: daemon.NewKeyring(t, file.UnsealKeys).Open, Trainer: file.Trainer,
 		KeepTables: file.KeepTables})
-	if cure := (*cli.Hinted)(nil); errors.As(err, &cure) {
+	if cure := (*usererr.Hinted)(nil); errors.As(err, &cure) {
 		return nil, err
 	}
 	if errors.Is(err, node.ErrNotEnrolled) {
 		return nil, notEnrolled(ctx, file, err)
 	}
 	if err != nil {
-		return nil, cli.WithHint(err, whichNode)
+		return nil, usererr.WithHint(err, whichNode)
 	}
 	return n, nil
 }
@@ -65,9 +66,9 @@ func notEnrolled(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	said := daemon.AliveFlag{}.Ask(ctx, silent, "node "+file.Name, file.Health)
 	if said != nil && strings.Contains(said.Error(), "waits for a coordinator to enrol it") {
-		return cli.WithHint(said, "start the coordinators, or check the addresses and the proxy; the "+
+		return usererr.WithHint(said, "start the coordinators, or check the addresses and the proxy; the "+
 			"node waits until its token expires")
 	}
-	return cli.WithHint(err, "if it was started with a token, it still waits for a coordinator, and "+
+	return usererr.WithHint(err, "if it was started with a token, it still waits for a coordinator, and "+
 		"its log says why. Otherwise, "+whichNode)
 }

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // Ranking is what a recommender answered to one row: one or more different ids with their finite
@@ -39,17 +39,17 @@ func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) 
 		return nil, err
 	}
 	all, err := parseItems(file, label, rows)
-	if hinted := (*cli.Hinted)(nil); errors.As(err, &hinted) {
-		return nil, cli.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
+	if hinted := (*usererr.Hinted)(nil); errors.As(err, &hinted) {
+		return nil, usererr.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
 	} else if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), itemsCure)
+		return nil, usererr.WithHint(fmt.Errorf("%s: %w", path, err), itemsCure)
 	}
 	return all, nil
 }
 
 func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error) {
 	if label.Hashed {
-		return nil, cli.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be told apart",
+		return nil, usererr.WithHint(fmt.Errorf("label %s is hashed, so its items cannot be told apart",
 			label.Name), "list the items in its categories, or number them from 1")
 	}
 	lines, err := linesOf(file)
@@ -61,7 +61,7 @@ func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error)
 		first = 1
 	}
 	if lines.n-first != rows {
-		return nil, cli.WithHint(fmt.Errorf("answers to %s, want %d",
+		return nil, usererr.WithHint(fmt.Errorf("answers to %s, want %d",
 			format.Count(lines.n-first, "row"), rows), "write one line for each row, in the order of "+
 			"the file, and skip none: not even a customer's first, whose history is empty")
 	}
@@ -73,7 +73,7 @@ func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error)
 	all := make([]Ranking, rows)
 	for i := range all {
 		if all[i], err = read(lines.at(first + i)); err != nil {
-			return nil, cli.WithHint(fmt.Errorf("row %d: %v", i+1, err), c.cure(err))
+			return nil, usererr.WithHint(fmt.Errorf("row %d: %v", i+1, err), c.cure(err))
 		}
 	}
 	return all, nil

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 func oneRowOfNumPy(values ...float32) string {
@@ -60,7 +60,7 @@ func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
 	} {
 		all, err := parseItems([]byte(c.file), c.label, 1)
 		got := fmt.Sprint(all)
-		if hinted := (*cli.Hinted)(nil); errors.As(err, &hinted) {
+		if hinted := (*usererr.Hinted)(nil); errors.As(err, &hinted) {
 			got = err.Error() + "; " + hinted.Hint
 		} else if err != nil {
 			got = err.Error()

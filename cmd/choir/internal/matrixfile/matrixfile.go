@@ -14,8 +14,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -37,7 +37,7 @@ func Read(path string) (*Matrix, error) {
 	}
 	m, err := parse(file)
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err), "write finite numbers with "+
+		return nil, usererr.WithHint(fmt.Errorf("%s: %w", path, err), "write finite numbers with "+
 			`numpy.save(path, outputs.astype("float32")), or as CSV with a line for each row`)
 	}
 	return m, nil
@@ -134,7 +134,7 @@ func (m *Matrix) Order(classes []string) error {
 	case len(from) == 0 || len(m.Header) == 1 && m.Header[0] == classes[1]:
 		return nil
 	case len(from) < len(classes):
-		return cli.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
+		return usererr.WithHint(fmt.Errorf("the header names %d of the %d classes", len(from),
 			len(classes)), "write a column for each class, and name it as the schema does")
 	}
 	for i, row := range m.Rows {

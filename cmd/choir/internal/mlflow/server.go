@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // Flag is --mlflow.
@@ -41,7 +41,7 @@ func (f Flag) Server() (*Server, error) {
 	// An @ in the path is the end of a password with a slash.
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 		u.RawQuery+u.Fragment != "" || strings.Contains(u.Path, "@") {
-		return nil, cli.Usage("--mlflow wants a server's address, such as http://localhost:5000", "")
+		return nil, usererr.Usage("--mlflow wants a server's address, such as http://localhost:5000", "")
 	}
 	s := &Server{
 		workspace:  strings.TrimSpace(os.Getenv("MLFLOW_WORKSPACE")),

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -151,7 +152,7 @@ func (s Source) validation(t *cli.Terminal, schema *schemas.Schema) (table, erro
 	without := *schema
 	for _, name := range s.answerColumns() {
 		if slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name }) {
-			return table{}, cli.Usage("--answers names column "+name+", which the schema has",
+			return table{}, usererr.Usage("--answers names column "+name+", which the schema has",
 				"if it has the original's answers, take it out of the schema")
 		}
 		if !slices.Contains(without.Ignore, name) {
@@ -182,7 +183,7 @@ func (s Source) answers(schema *schemas.Schema, rows table) ([][]float32, error)
 		m.TakeHeader(classes)
 	}
 	if len(m.Rows) != len(rows.rows) {
-		return nil, cli.WithHint(fmt.Errorf("%s has %s, but %s were read from %s", s.Answers,
+		return nil, usererr.WithHint(fmt.Errorf("%s has %s, but %s were read from %s", s.Answers,
 			format.Count(len(m.Rows), "answer"), format.Count(len(rows.rows), "row"), s.Validation),
 			"write one line for each row, in the same order; if rows are left out, put the answers "+
 				"into a column, and name that")
@@ -204,7 +205,7 @@ func (s Source) answersInColumns(schema *schemas.Schema, rows table) ([][]float3
 	s.AsIs = true // the first reading has judged the file
 	read, err := s.read(&cli.Terminal{Err: io.Discard}, s.Validation, only, true)
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("--answers: %v", err),
+		return nil, usererr.WithHint(fmt.Errorf("--answers: %v", err),
 			"name a file of answers, or a column that has a number in each row")
 	}
 	byLine := map[int][]float32{}

@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -26,7 +26,7 @@ func (f ArchitectureFlags) Read(talk io.Writer) (model.Spec, error) {
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {
 		if f.Input != nil || f.Outputs != 0 {
 			return model.Spec{},
-				cli.Usage("--input and --outputs need the name of an architecture; a file has its own", "")
+				usererr.Usage("--input and --outputs need the name of an architecture; a file has its own", "")
 		}
 		if IsFile(f.Spec) {
 			m, err := Read(f.Spec, talk)
@@ -39,8 +39,8 @@ func (f ArchitectureFlags) Read(talk io.Writer) (model.Spec, error) {
 	}
 	spec, err := model.Named(f.Spec, f.Input, f.Outputs)
 	if err != nil && !IsArchitecture(f.Spec) {
-		return spec, cli.WithHint(err,
-			"if you mean a file, write a dot or a slash in its name; "+cli.Suggest(f.Spec,
+		return spec, usererr.WithHint(err,
+			"if you mean a file, write a dot or a slash in its name; "+usererr.Suggest(f.Spec,
 				model.Architectures()))
 	}
 	return spec, err
@@ -62,7 +62,7 @@ func readSpec(path string) (spec model.Spec, err error) {
 	lines, err := yamlfile.ReadLines(path, &spec)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return spec, cli.WithHint(err,
+			return spec, usererr.WithHint(err,
 				"architectures that need no file: "+strings.Join(model.Architectures(), ", "))
 		}
 		return spec, err

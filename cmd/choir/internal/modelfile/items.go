@@ -9,13 +9,14 @@ import (
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/cmd/choir/internal/original"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
 // compareItems compares a recommender's best items, and returns on how many rows.
 func (s Source) compareItems(m *model.Model, rows table) (int, error) {
 	if s.answerColumns() != nil {
-		return 0, cli.Usage(fmt.Sprintf("--answers names no file %s, and a recommender's answers "+
+		return 0, usererr.Usage(fmt.Sprintf("--answers names no file %s, and a recommender's answers "+
 			"cannot be columns", s.Answers), "write each row's best items and scores to a file")
 	}
 	best, err := matrixfile.ReadItems(s.Answers, m.Schema.LabelColumn(), len(rows.rows))
@@ -50,7 +51,7 @@ func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _
 	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(t.lines[a], t.lines[b]) })
 	for k, i := range order {
 		if k > 0 && t.lines[i] == sorted.lines[k-1] {
-			return sorted, cli.WithHint(fmt.Errorf("%s:%d has several rows, so their answers cannot "+
+			return sorted, usererr.WithHint(fmt.Errorf("%s:%d has several rows, so their answers cannot "+
 				"be found", path, t.lines[i]), "write a line for each row, as CSV or JSON lines")
 		}
 		sorted.rows, sorted.lines = append(sorted.rows, t.rows[i]), append(sorted.lines, t.lines[i])

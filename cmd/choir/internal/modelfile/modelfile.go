@@ -10,6 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/compress"
 )
@@ -33,7 +34,7 @@ func ReadWith(path string, files *encoders.Files, talk io.Writer) (*model.Model,
 	}
 	body, err := os.ReadFile(path)
 	if err != nil {
-		return nil, cli.FileError("model", err)
+		return nil, usererr.FileError("model", err)
 	}
 	if body, err = files.Detach(body); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -66,7 +67,7 @@ func As(m *model.Model, variant string, prune cli.Percent) (*model.Model, error)
 	case !slices.Contains(possible, variant):
 		hint := strings.Join(append([]string{"export it without --variant"}, possible...),
 			", or --variant ")
-		return nil, cli.WithHint(
+		return nil, usererr.WithHint(
 			fmt.Errorf("a model in %s cannot be exported as %s", m.Variant, variant), hint)
 	}
 	m, err := m.Native()

@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -58,10 +59,10 @@ func (s Source) Load(
 	ctx context.Context, t *cli.Terminal, path string,
 ) (m *model.Model, _ []schemas.Row, err error) {
 	if s.Answers != "" && s.Validation == "" {
-		return nil, nil, cli.Usage("--answers needs --validation", "name the rows that were answered")
+		return nil, nil, usererr.Usage("--answers needs --validation", "name the rows that were answered")
 	}
 	if s.Codes != nil && s.Schema == "" {
-		return nil, nil, cli.Usage("--codes needs --schema", "")
+		return nil, nil, usererr.Usage("--codes needs --schema", "")
 	}
 	var rows table
 	if s.Schema != "" {
@@ -106,10 +107,10 @@ type table struct {
 func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, error) {
 	switch {
 	case !IsImported(path) && cli.Exists(path):
-		return nil, table{}, cli.Usage("--schema is for a file whose name ends in .onnx",
+		return nil, table{}, usererr.Usage("--schema is for a file whose name ends in .onnx",
 			"or give what save_model of XGBoost (.json) or LightGBM has written")
 	case s.Validation == "":
-		return nil, table{}, cli.Usage("--schema needs --validation",
+		return nil, table{}, usererr.Usage("--schema needs --validation",
 			"name a file of public rows; they give the model's statistics, and measure its variants")
 	}
 	schema, err := rowsfile.ReadSchema(s.Schema)
@@ -117,7 +118,7 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 		return nil, table{}, err
 	}
 	for c := range vectors.Columns(schema) {
-		return nil, table{}, cli.WithHint(
+		return nil, table{}, usererr.WithHint(
 			fmt.Errorf("column %s names an encoder, whose vectors no imported model reads", c.Name),
 			"teach a model on that encoder the answers of yours, with --teacher-outputs")
 	}
@@ -173,7 +174,7 @@ func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, err
 	}
 	switch {
 	case err != nil && IsImported(path) && !errors.Is(err, os.ErrNotExist):
-		return nil, table{}, cli.WithHint(err,
+		return nil, table{}, usererr.WithHint(err,
 			"a graph of another program needs --schema FILE and --validation FILE")
 	case err != nil || s.Validation == "":
 		return m, table{}, err
@@ -199,7 +200,7 @@ func (s Source) read(
 	}
 	f, err := how.Open(path, schema)
 	if err != nil {
-		return all, cli.FileError("data", err)
+		return all, usererr.FileError("data", err)
 	}
 	defer f.Close()
 	how.Unlabelled = unlabelled
@@ -211,7 +212,7 @@ func (s Source) read(
 		return nil
 	})
 	if cure := rowsfile.Hint(err); cure != "" {
-		return all, cli.WithHint(err, cure)
+		return all, usererr.WithHint(err, cure)
 	}
 	if err == nil && len(all.rows) == 0 {
 		err = fmt.Errorf("%s has no rows", path)
@@ -240,7 +241,7 @@ func readAndMatch(
 ) (*model.Model, []modelimport.UnmatchedCategories, error) {
 	file, err := readAtMost(path, model.MaxONNX)
 	if err != nil {
-		return nil, nil, cli.FileError("model", err)
+		return nil, nil, usererr.FileError("model", err)
 	}
 	root, err := os.OpenRoot(filepath.Dir(path))
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -51,7 +51,7 @@ func Compare(m *model.Model, a Answered) error {
 	if err != nil || len(differing) == 0 {
 		return err
 	}
-	return cli.WithHint(c.report(differing), c.cause(differing))
+	return usererr.WithHint(c.report(differing), c.cause(differing))
 }
 
 // Differing counts the rows that the model answers otherwise; all if it cannot be compared.

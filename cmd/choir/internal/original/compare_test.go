@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -140,7 +140,7 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 		s := load(t, "xgboost-two", boolean)
 		m := s.model(t)
 		spoil(s)
-		hinted, ok := errors.AsType[*cli.Hinted](Compare(m, s.Answered))
+		hinted, ok := errors.AsType[*usererr.Hinted](Compare(m, s.Answered))
 		if !ok || !strings.Contains(hinted.Error()+hinted.Hint, want) {
 			t.Errorf("%+v, want %q", hinted, want)
 		}

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -64,7 +64,7 @@ func CompareItems(m *model.Model, r Ranked) error {
 	if len(fewest) == 0 {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("%s: the model answers %d of %s otherwise than the original: %s",
+	return usererr.WithHint(fmt.Errorf("%s: the model answers %d of %s otherwise than the original: %s",
 		r.File, len(fewest), format.Count(len(r.Rows), "row"),
 		strings.Join(fewest[:min(len(fewest), 3)], "; ")),
 		"check that the answers are in the order of the rows, and leave out no items but the owner's; "+

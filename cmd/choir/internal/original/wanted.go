@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 // readWanted converts the original's answers, and finds how exact they are.
@@ -14,10 +14,10 @@ func (c *comparison) readWanted() error {
 	width, classes := len(c.Answers[0]), max(len(c.label.Categories), 2)
 	switch {
 	case c.label.Kind == schemas.Numeric && width != 1:
-		return cli.WithHint(fmt.Errorf("%d answers for a row, but label %s is one number", width,
+		return usererr.WithHint(fmt.Errorf("%d answers for a row, but label %s is one number", width,
 			c.label.Name), "write only the predicted number, without an index")
 	case c.label.Kind != schemas.Numeric && width != classes && (width != 1 || classes != 2):
-		return cli.WithHint(fmt.Errorf("%d answers for a row, but label %s has %d classes", width,
+		return usererr.WithHint(fmt.Errorf("%d answers for a row, but label %s has %d classes", width,
 			c.label.Name, classes), "write the probability of each class, in the schema's order")
 	}
 	var all []float64

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/timezone"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -42,7 +43,7 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 			return nil, wrongLength(every, dates)
 		}
 		if (newest-oldest)/length >= farthest {
-			return nil, cli.Usage(fmt.Sprintf("--every is %s, too short for values from %v to %v",
+			return nil, usererr.Usage(fmt.Sprintf("--every is %s, too short for values from %v to %v",
 				every, oldest, newest), "")
 		}
 		c.length, c.start = length, oldest
@@ -75,7 +76,7 @@ func wrongLength(every string, dates bool) error {
 	if dates {
 		want = "the column has dates; want a length such as 6h, 1d or 7d, or month or year"
 	}
-	return cli.Usage(fmt.Sprintf("--every is %q, but %s", every, want), "")
+	return usererr.Usage(fmt.Sprintf("--every is %q, but %s", every, want), "")
 }
 
 // usualLength returns the shortest round length that gives no more than usualPeriods.

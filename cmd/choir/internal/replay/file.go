@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/simulate/federation"
 )
@@ -69,7 +69,7 @@ func Read(s Source) (*File, error) {
 	}
 	s.Time = cmp.Or(s.Time, timeColumn(s.Schema))
 	if s.Time == "" {
-		return nil, cli.Usage(s.Name+" has no column of dates that orders its rows",
+		return nil, usererr.Usage(s.Name+" has no column of dates that orders its rows",
 			"name a column with --time; it may hold plain numbers, such as years")
 	}
 	f := &File{source: s, table: newTable(s.Schema)}
@@ -129,7 +129,7 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 		}
 		d := dated{row: r[:len(f.table.columns)]}
 		if d.time, err = times.read(r[when]); err != nil {
-			return nil, false, cli.WithHint(fmt.Errorf("%s: column %s: %w", s.Name, s.Time, err),
+			return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s: %w", s.Name, s.Time, err),
 				"--time wants the schema's time column, or one of plain numbers or dates like 2026-03-14")
 		}
 		if by >= 0 {
@@ -138,7 +138,7 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 		rows = append(rows, d)
 	}
 	if len(rows) == 0 {
-		return nil, false, cli.WithHint(fmt.Errorf("%s: column %s has no values", s.Name, s.Time),
+		return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s has no values", s.Name, s.Time),
 			"name another with --time")
 	}
 	return rows, times.dates, nil
@@ -151,11 +151,11 @@ func include(s *schemas.Schema, name, flag string) (int, error) {
 	columns := newTable(s).columns
 	switch at, ignored := slices.IndexFunc(columns, same), slices.IndexFunc(s.Ignore, same); {
 	case same(s.Label):
-		return 0, cli.Usage(flag+" names the label, "+s.Label, "name another column")
+		return 0, usererr.Usage(flag+" names the label, "+s.Label, "name another column")
 	case at >= 0:
 		return at, nil
 	case ignored < 0:
-		return 0, cli.Usage(fmt.Sprintf("%s: there is no column %q among %.500s", flag, name,
+		return 0, usererr.Usage(fmt.Sprintf("%s: there is no column %q among %.500s", flag, name,
 			strings.Join(slices.Concat(columns, s.Ignore), ", ")), "")
 	default:
 		s.Columns = append(slices.Clip(s.Columns),
@@ -221,15 +221,15 @@ func (f *File) deal(rows []dated) ([]int, error) {
 	}
 	switch {
 	case s.NodesBy != "" && len(groups) < 2:
-		return nil, cli.WithHint(
+		return nil, usererr.WithHint(
 			fmt.Errorf("column %s has one value, and a federation needs two nodes", s.NodesBy),
 			"leave out --nodes-by")
 	case s.NodesBy != "" && s.Nodes == 0 && len(groups) > MostNodes:
-		return nil, cli.WithHint(fmt.Errorf("column %s has %d values, and a replay has at most %d nodes",
+		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, and a replay has at most %d nodes",
 			s.NodesBy, len(groups), MostNodes),
 			"name another with --nodes-by, or let values share a node with --nodes 4")
 	case s.NodesBy != "" && s.Nodes > len(groups):
-		return nil, cli.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes", s.NodesBy,
+		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes", s.NodesBy,
 			len(groups), s.Nodes), "leave out --nodes-by, or --nodes")
 	case s.NodesBy != "":
 		n = cmp.Or(s.Nodes, len(groups))
@@ -257,7 +257,7 @@ func (f *File) divide(rows []dated, nodes []int) error {
 	if f.source.From != "" {
 		at, err := f.calendar.parse(f.source.From)
 		if err != nil {
-			return cli.Usage("--from: "+err.Error(), "")
+			return usererr.Usage("--from: "+err.Error(), "")
 		}
 		from = f.calendar.index(at)
 	}
@@ -282,10 +282,10 @@ func (f *File) divide(rows []dated, nodes []int) error {
 	}
 	switch {
 	case len(f.periods) < 2:
-		return cli.WithHint(fmt.Errorf("all rows lie in one period, %s", f.periods[0].name),
+		return usererr.WithHint(fmt.Errorf("all rows lie in one period, %s", f.periods[0].name),
 			"choose shorter periods with --every, or another column with --time")
 	case f.first == 0 || f.Scored() == 0:
-		return cli.Usage("--from must leave rows before it, and after it",
+		return usererr.Usage("--from must leave rows before it, and after it",
 			fmt.Sprintf("choose one from %s to %s", f.periods[1].name, f.periods[len(f.periods)-1].name))
 	case f.Scored() > mostPeriods:
 		return errTooManyPeriods
@@ -293,5 +293,5 @@ func (f *File) divide(rows []dated, nodes []int) error {
 	return nil
 }
 
-var errTooManyPeriods error = cli.WithHint(errors.New("a replay scores at most 1500 periods"),
+var errTooManyPeriods error = usererr.WithHint(errors.New("a replay scores at most 1500 periods"),
 	"choose longer ones with --every, or a later start with --from")

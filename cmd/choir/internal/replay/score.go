@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/usererr"
 )
 
 // answer is what a model says about one row: a probability, a value, a probability for each of
@@ -75,7 +75,7 @@ type scorer struct {
 func newScorer(s *schemas.Schema) (*scorer, error) {
 	kind := s.LabelColumn().Kind
 	if kind == schemas.ID && historyOf(s) == nil {
-		return nil, cli.WithHint(fmt.Errorf("label %s holds ids, and has no history", s.Label),
+		return nil, usererr.WithHint(fmt.Errorf("label %s holds ids, and has no history", s.Label),
 			"add a column of kind sequence, with of: "+s.Label+" and by: the column of its owner")
 	}
 	return &scorer{kind: kind, counts: map[string]float64{}}, nil

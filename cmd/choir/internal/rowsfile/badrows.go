@@ -11,9 +11,9 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/simulate/report"
 )
@@ -41,7 +41,7 @@ func NewBadRows(path string) (*BadRows, error) {
 	case err != nil:
 		return nil, fmt.Errorf("--bad-rows: %w", err)
 	case strings.TrimRight(old, "\r\n") != strings.Join(badRowsHeader, ","):
-		return nil, cli.WithHint(fmt.Errorf("--bad-rows: %s already exists and is not a list of bad rows",
+		return nil, usererr.WithHint(fmt.Errorf("--bad-rows: %s already exists and is not a list of bad rows",
 			path), "name another file")
 	default:
 		if err := os.Remove(path); err != nil {

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -101,7 +102,7 @@ func openFor(how *data.CSV, path string, s *schemas.Schema) (io.ReadSeekCloser, 
 	}
 	file, err := how.Open(path, s)
 	if err != nil {
-		return nil, cli.FileError("data", err)
+		return nil, usererr.FileError("data", err)
 	}
 	return file, nil
 }

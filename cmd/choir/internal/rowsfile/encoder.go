@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -86,7 +87,7 @@ func (l *letters) add(text string) {
 func hashesText(c schemas.Column) bool { return c.Kind == schemas.Text && c.Encoder == "" }
 
 // errNoText is the error of --encoder for rows without texts.
-var errNoText = cli.WithHint(
+var errNoText = usererr.WithHint(
 	errors.New("--encoder is for a column of texts, and the schema has none"),
 	"leave --encoder out; or write the column into the schema as {name: NAME, kind: text}")
 

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -44,7 +44,7 @@ func OpenTable(path string) (io.ReadSeekCloser, error) {
 	}
 	file, err := new(data.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
-		return nil, cli.FileError("data", err)
+		return nil, usererr.FileError("data", err)
 	}
 	return file, nil
 }
@@ -121,7 +121,7 @@ func WithImage(values []string, input string, shape []int) ([]string, error) {
 		}
 		image, err := imageText(path, shape)
 		if err != nil {
-			return nil, cli.FileError("image", err)
+			return nil, usererr.FileError("image", err)
 		}
 		values[i] = input + "=" + image
 	}
@@ -168,7 +168,7 @@ func imageText(path string, shape []int) (string, error) {
 func DraftFolder(path, label string) ([]byte, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return nil, cli.FileError("data", err)
+		return nil, usererr.FileError("data", err)
 	}
 	class := schemas.Column{Name: label, Kind: schemas.Category}
 	for _, e := range entries {

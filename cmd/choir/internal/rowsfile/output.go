@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -35,7 +36,7 @@ func (o Output) Path(name string) string { return filepath.Join(o.dir, name) }
 // Write writes one of its files.
 func (o Output) Write(name string, body []byte) error {
 	if err := os.MkdirAll(o.dir, 0o755); err != nil {
-		return cli.WithHint(err, "name another directory with --out")
+		return usererr.WithHint(err, "name another directory with --out")
 	}
 	return cli.WriteNew(o.Path(name), body, o.force)
 }
@@ -142,7 +143,7 @@ func (from SchemaSource) given() (*schemas.Schema, []byte, error) {
 		return nil, nil, err
 	}
 	if label := from.Draft.Label; label != "" && label != s.Label {
-		return nil, nil, cli.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
+		return nil, nil, usererr.Usage(fmt.Sprintf("--label is %s, but the schema's label is %s", label,
 			s.Label), "leave out --label or --schema")
 	}
 	if err := from.checkOwner(s); err != nil {

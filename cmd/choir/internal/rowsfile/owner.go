@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -41,7 +42,7 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 	if owners != nil {
 		has = "the schema's owner is " + strings.Join(owners, " and ")
 	}
-	return cli.Usage(fmt.Sprintf("--owner is %s, but %s", from.Owner, has),
+	return usererr.Usage(fmt.Sprintf("--owner is %s, but %s", from.Owner, has),
 		"leave out --owner or --schema; in a schema, owner: true marks the owner column")
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // OpenOrPipe is Open, but the path - stands for standard input. The size of a pipe is 0. Reading it
@@ -22,7 +23,7 @@ func OpenOrPipe(ctx context.Context, path string) (io.ReadSeekCloser, int64, err
 		return os.Stdin, info.Size(), nil
 	}
 	if cli.IsTerminal(os.Stdin) {
-		return nil, 0, cli.Usage("standard input is a terminal, not rows",
+		return nil, 0, usererr.Usage("standard input is a terminal, not rows",
 			"put the program that writes them in front: cat rows.csv | choir data import -")
 	}
 	return newPipe(ctx, os.Stdin), 0, nil
@@ -85,14 +86,14 @@ func (e *ends) check() error {
 	begins := func(with string) bool { return bytes.HasPrefix(e.head, []byte(with)) }
 	switch {
 	case len(e.head) == 0:
-		return cli.WithHint(errors.New("standard input is empty"),
+		return usererr.WithHint(errors.New("standard input is empty"),
 			"nothing was imported; did the program before the | fail?")
 	case e.last == '\n' || e.last == '\r' || slices.ContainsFunc(packed, begins):
 		return nil
 	case begins("{") && e.last == '}', begins("[") && e.last == ']':
 		return nil
 	}
-	return cli.WithHint(errors.New("standard input ends in the middle of a line"),
+	return usererr.WithHint(errors.New("standard input ends in the middle of a line"),
 		"nothing was imported; did the program before the | fail? "+
 			"If not, end its output with a line break")
 }

@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -46,7 +47,7 @@ func (f *Flags) How(format string) (data.Format, data.CSV, error) {
 	}
 	if wrong := (*setting.Error)(nil); errors.As(err, &wrong) {
 		flag := "--" + strings.ReplaceAll(wrong.Path, "_", "-")
-		return found, how, cli.Usage(flag+wrong.Err.Error(), "")
+		return found, how, usererr.Usage(flag+wrong.Err.Error(), "")
 	}
 	return found, how, err
 }
@@ -55,7 +56,7 @@ func (f *Flags) How(format string) (data.Format, data.CSV, error) {
 func Open(path string) (*os.File, int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, 0, cli.FileError("data", err)
+		return nil, 0, usererr.FileError("data", err)
 	}
 	info, err := f.Stat()
 	if err == nil && info.IsDir() {
@@ -128,7 +129,7 @@ func Hint(err error) string {
 // Hinted adds its hint to an error about a file of rows, if it has one.
 func Hinted(err error) error {
 	if cure := Hint(err); cure != "" {
-		return cli.WithHint(err, cure)
+		return usererr.WithHint(err, cure)
 	}
 	return err
 }

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 // withoutDerived removes the values that ReadSchema fills in.
@@ -40,7 +40,7 @@ func ReadSchema(path string) (*schemas.Schema, error) {
 func ReadTableSchema(path string) (*schemas.Schema, error) {
 	s := &schemas.Schema{}
 	if err := yamlfile.Read(path, s); err != nil {
-		return nil, cli.FileError("schema", err)
+		return nil, usererr.FileError("schema", err)
 	}
 	s.Complete()
 	if err := s.Validate(); err != nil {

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 )
 
 // schemaText reads a schema from a text.
@@ -73,7 +73,7 @@ func TestSchemaFileErrors(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.column, err, c.want)
 		}
-		if cure := (*cli.Hinted)(nil); strings.Contains(c.want, "UTF-8") &&
+		if cure := (*usererr.Hinted)(nil); strings.Contains(c.want, "UTF-8") &&
 			(!errors.As(err, &cure) || !strings.Contains(cure.Hint, "save the file as UTF-8")) {
 			t.Errorf("%s: no cure with %v", c.column, err)
 		}

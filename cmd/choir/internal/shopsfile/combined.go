@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // A combined file has the rows of several shops, and a column that says whose each row is.
@@ -112,7 +112,7 @@ func (f File) CheckValues(file string, counts map[string]int) error {
 	}
 	err = fmt.Errorf("%s: %s %s not imported, because %s does not list %s %s: %s", file,
 		format.Count(rows, "row"), were, Name, their, f.Column(), strings.Join(unknown, ", "))
-	return cli.WithHint(err, fmt.Sprintf("in %s, add a shop with the value, or add the value to a "+
+	return usererr.WithHint(err, fmt.Sprintf("in %s, add a shop with the value, or add the value to a "+
 		"shop's values; then restart choir up and import the file again. To skip such rows, add the "+
 		"line ignore: [%s]", Name, unknown[0]))
 }

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // checkOnce returns an error if two paths lead to the same file, or to the same bytes. Two shops
@@ -18,15 +18,15 @@ func checkOnce(files []string) error {
 	for _, file := range files {
 		info, err := os.Stat(file)
 		if err != nil {
-			return cli.FileError("data", err)
+			return usererr.FileError("data", err)
 		}
 		for i, other := range seen {
 			switch {
 			case os.SameFile(info, other):
-				return cli.Usage(fmt.Sprintf("%s and %s are the same file", files[i], file),
+				return usererr.Usage(fmt.Sprintf("%s and %s are the same file", files[i], file),
 					"each file is a shop, so name it once")
 			case sameSize(info, other) && sums.equal(files[i], file):
-				return cli.Usage(fmt.Sprintf("%s is a copy of %s", file, files[i]),
+				return usererr.Usage(fmt.Sprintf("%s is a copy of %s", file, files[i]),
 					"each file is a shop, so leave out one of them")
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/usererr"
 )
 
 // The extensions of files that hold rows, and of those that do only if a folder has no others.
@@ -42,7 +43,7 @@ func Find(paths []string, oneTable bool) (shops []Shop, left []string, err error
 	for _, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil {
-			return nil, nil, cli.FileError("data", err)
+			return nil, nil, usererr.FileError("data", err)
 		}
 		if !info.IsDir() {
 			files = append(files, path)
@@ -87,7 +88,7 @@ func inFolder(dir string, oneTable bool) (files, left []string, err error) {
 	case imagefile.AnyIn(os.DirFS(dir)):
 		return []string{dir}, nil, nil
 	}
-	return nil, nil, cli.WithHint(fmt.Errorf("%s has no file of rows", dir),
+	return nil, nil, usererr.WithHint(fmt.Errorf("%s has no file of rows", dir),
 		"a folder counts its files that end in "+strings.Join(tables, ", ")+"; name others one by one")
 }
 
@@ -95,7 +96,7 @@ func inFolder(dir string, oneTable bool) (files, left []string, err error) {
 func list(dir string) (files, folders []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, nil, cli.FileError("data", err)
+		return nil, nil, usererr.FileError("data", err)
 	}
 	for _, entry := range entries {
 		path := filepath.Join(dir, entry.Name())

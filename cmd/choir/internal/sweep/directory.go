@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
@@ -61,7 +62,7 @@ func openDirectory(
 		*x = *withClipping(*x, mechanism.PlainClipping)
 	case d.relocatedInputs(x, fidelity) != nil: // the run compares their content
 	default:
-		return nil, nil, nil, cli.WithHint(fmt.Errorf("%s contains another run", path),
+		return nil, nil, nil, usererr.WithHint(fmt.Errorf("%s contains another run", path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
 				d.file(experimentName)))
 	}
@@ -104,7 +105,7 @@ const (
 
 // errHasRun is the error for a directory that already has a run.
 func (d *directory) errHasRun() error {
-	return cli.WithHint(fmt.Errorf("%s already contains a run", d.path),
+	return usererr.WithHint(fmt.Errorf("%s already contains a run", d.path),
 		"add --resume to continue it, or choose another directory")
 }
 
@@ -154,7 +155,7 @@ func (d *directory) file(name string) string { return filepath.Join(d.path, name
 func (d *directory) begin(experiment []byte) error {
 	if entries, err := os.ReadDir(d.path); err == nil &&
 		slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lockName }) {
-		return cli.WithHint(fmt.Errorf("%s is not empty and contains no run", d.path),
+		return usererr.WithHint(fmt.Errorf("%s is not empty and contains no run", d.path),
 			"choose a directory that is empty or does not exist")
 	}
 	err := os.MkdirAll(d.path, 0o755)
@@ -187,7 +188,7 @@ func (d *directory) handleLock(unlock func(), err error) error {
 		unlock, err, d.alone = func() {}, nil, true
 	}
 	if errors.Is(err, lockdir.ErrTaken) {
-		return cli.WithHint(fmt.Errorf("the run in %s is still running: %w", d.path, err),
+		return usererr.WithHint(fmt.Errorf("the run in %s is still running: %w", d.path, err),
 			"wait for it, stop it, or choose another directory")
 	}
 	if err != nil {
@@ -257,7 +258,7 @@ func (d *directory) readSnapshot() (*simulate.Snapshot, error) {
 	defer f.Close()
 	s, err := simulate.ReadSnapshot(f)
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("%s: %w", f.Name(), err), d.restartHint())
+		return nil, usererr.WithHint(fmt.Errorf("%s: %w", f.Name(), err), d.restartHint())
 	}
 	return s, nil
 }
@@ -274,10 +275,10 @@ func (d *directory) restore() (*simulate.Snapshot, error) {
 		return nil, err
 	}
 	if d.points, err = readPoints(d.file(linesName)); err != nil {
-		return nil, cli.WithHint(err, d.restartHint())
+		return nil, usererr.WithHint(err, d.restartHint())
 	}
 	if len(d.points) < s.Round {
-		return nil, cli.WithHint(fmt.Errorf("%s ends after round %d, but the snapshot is from round %d",
+		return nil, usererr.WithHint(fmt.Errorf("%s ends after round %d, but the snapshot is from round %d",
 			d.file(linesName), len(d.points), s.Round), d.restartHint())
 	}
 	d.points = d.points[:s.Round]
@@ -401,7 +402,7 @@ func readResult(path string) (*simulate.Result, error) {
 		err = errors.New("it contains no result")
 	}
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("%s: %w", path, err),
+		return nil, usererr.WithHint(fmt.Errorf("%s: %w", path, err),
 			"it was changed, or choir did not write it: remove it and run with --resume")
 	}
 	return r, nil

@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/fedavg"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 )
 
@@ -70,13 +70,13 @@ func (f *Flags) Cells(fidelity simulate.Fidelity) (all []Cell, err error) {
 				}
 				c.from = from
 				if seen[c.settings] {
-					return nil, cli.Usage(fmt.Sprintf("the sweep has %s %s with seed %d twice", x.Name,
+					return nil, usererr.Usage(fmt.Sprintf("the sweep has %s %s with seed %d twice", x.Name,
 						combination.text, seed),
 						"remove the value or the seed that is given twice, or a flag that overrides another")
 				}
 				seen[c.settings] = true
 				if all = append(all, c); len(all) > maxCells {
-					return nil, cli.Usage(fmt.Sprintf("the sweep has more than %d cells", maxCells),
+					return nil, usererr.Usage(fmt.Sprintf("the sweep has more than %d cells", maxCells),
 						"use fewer values")
 				}
 			}
@@ -155,13 +155,13 @@ func MatchNames(given []string) (names []string, err error) {
 		before := len(names)
 		for _, name := range experimentfile.BuiltinNames() {
 			if ok, err := path.Match(e, name); err != nil {
-				return nil, cli.Usage(fmt.Sprintf("%q: %v", e, err), "")
+				return nil, usererr.Usage(fmt.Sprintf("%q: %v", e, err), "")
 			} else if ok {
 				names = append(names, name)
 			}
 		}
 		if len(names) == before {
-			return nil, cli.Usage(fmt.Sprintf("no experiment is called %q", e),
+			return nil, usererr.Usage(fmt.Sprintf("no experiment is called %q", e),
 				"choir simulate list shows their names")
 		}
 	}
@@ -185,7 +185,7 @@ func (f *Flags) combinations() ([]combination, error) {
 		var c combination
 		for _, a := range splitValues(l) {
 			if !strings.Contains(a, "=") {
-				return nil, cli.Usage(fmt.Sprintf("--list %.80q, want PATH=VALUE,PATH=VALUE", l),
+				return nil, usererr.Usage(fmt.Sprintf("--list %.80q, want PATH=VALUE,PATH=VALUE", l),
 					"put a value with commas into [ ] or quotes")
 			}
 			c = c.with(experimentfile.Change{Flag: "--list", Text: a})
@@ -195,7 +195,7 @@ func (f *Flags) combinations() ([]combination, error) {
 	for _, g := range f.Grid {
 		key, values, ok := strings.Cut(g, "=")
 		if !ok || key == "" || values == "" {
-			return nil, cli.Usage(fmt.Sprintf("--grid %.80q, want PATH=VALUE,VALUE", g),
+			return nil, usererr.Usage(fmt.Sprintf("--grid %.80q, want PATH=VALUE,VALUE", g),
 				"such as --grid local.learning_rate=0.1,0.05")
 		}
 		var more []combination
@@ -205,7 +205,7 @@ func (f *Flags) combinations() ([]combination, error) {
 			}
 		}
 		if all = more; len(all) > maxCells {
-			return nil, cli.Usage(fmt.Sprintf("the grid has more than %d combinations", maxCells),
+			return nil, usererr.Usage(fmt.Sprintf("the grid has more than %d combinations", maxCells),
 				"use fewer values")
 		}
 	}
@@ -223,7 +223,7 @@ func (c combination) checkKeys() error {
 	for _, change := range c.changes {
 		key, _, _ := strings.Cut(change.Text, "=")
 		if key = strings.TrimSpace(key); flags[key] != "" {
-			return cli.Usage(fmt.Sprintf("%s and %s both set %s", flags[key], change.Flag, key),
+			return usererr.Usage(fmt.Sprintf("%s and %s both set %s", flags[key], change.Flag, key),
 				fmt.Sprintf("give all its values in one flag: --grid %s=V1,V2", key))
 		}
 		flags[key] = change.Flag
@@ -279,7 +279,7 @@ func parseSeeds(text string) (seeds []uint64, err error) {
 		}
 		if err1 != nil || err2 != nil || to < from || to-from >= maxSeeds ||
 			uint64(len(seeds))+to-from >= maxSeeds {
-			return nil, cli.Usage(fmt.Sprintf("--seeds %.60q, want numbers and ranges, at most %d seeds in all", text, maxSeeds), "such as --seeds 0-2 or --seeds 0,7,9")
+			return nil, usererr.Usage(fmt.Sprintf("--seeds %.60q, want numbers and ranges, at most %d seeds in all", text, maxSeeds), "such as --seeds 0-2 or --seeds 0,7,9")
 		}
 		for s := from; ; s++ {
 			seeds = append(seeds, s)

@@ -13,12 +13,12 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/data/filedigest"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 )
 
@@ -65,7 +65,7 @@ func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
 	if len(stale) > shown {
 		stale = append(stale[:shown], "…")
 	}
-	return cli.WithHint(fmt.Errorf("%s changed since %s ran in %s: %s",
+	return usererr.WithHint(fmt.Errorf("%s changed since %s ran in %s: %s",
 		strings.Join(slices.Compact(changes), ", "), count, s.Dir, strings.Join(stale, ", ")),
 		"choose another --out, or move the directories of these cells away to run them again")
 }
@@ -151,7 +151,7 @@ func (o *Run) explainChange(err error) error {
 	if !errors.As(err, new(*filedigest.Changed)) {
 		return err
 	}
-	return cli.WithHint(err,
+	return usererr.WithHint(err,
 		fmt.Sprintf("choose another --out, or move %s away to run it again", o.Dir))
 }
 

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/plot"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 	"choir.example/simulate/partition"
 	"choir.example/simulate/report"
@@ -56,7 +56,7 @@ func readRun(dir string) (*report.Run, error) {
 	}
 	run, err := d.readReportRun(r)
 	if err != nil {
-		return nil, cli.WithHint(err,
+		return nil, usererr.WithHint(err,
 			fmt.Sprintf("it was changed or damaged: remove %s and run it again, or move it away", dir))
 	}
 	return run, nil

@@ -14,6 +14,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/internal/usererr"
 	"choir.example/model/task"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
@@ -111,7 +112,7 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 		err = errors.Join(o.explainChange(err), d.abandon()) // it was refused before its next round
 	}
 	if errors.Is(err, federation.ErrFederation) && o.Dir != "" {
-		err = cli.WithHint(err,
+		err = usererr.WithHint(err,
 			fmt.Sprintf("remove %s; the run then starts again and gives the same result",
 				d.file(FederationName)))
 	}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // Shard is one machine's share of a sweep: every Of-th cell, starting with the index-th.
@@ -40,7 +40,7 @@ func ParseShard(text, from string) (Shard, error) {
 	index, err1 := strconv.Atoi(i)
 	of, err2 := strconv.Atoi(n)
 	if !ok || err1 != nil || err2 != nil || of < 1 || of > maxShards || index < 0 || index > of {
-		return Shard{}, cli.Usage(fmt.Sprintf("%s %.40q, want I/N with I from 0 to N-1, or from 1 to N",
+		return Shard{}, usererr.Usage(fmt.Sprintf("%s %.40q, want I/N with I from 0 to N-1, or from 1 to N",
 			from, text), "such as --shard 0/4 to 3/4 on four machines")
 	}
 	return Shard{index % of, of, from}, nil
@@ -62,11 +62,11 @@ func ScheduledShard(getenv func(string) string) (Shard, error) {
 func kubernetesShard(getenv func(string) string) (Shard, error) {
 	index, of := getenv("JOB_COMPLETION_INDEX"), getenv("JOB_COMPLETIONS")
 	if of == "" {
-		return Shard{}, cli.Usage("JOB_COMPLETION_INDEX is set, but JOB_COMPLETIONS, the number of shares, is not",
+		return Shard{}, usererr.Usage("JOB_COMPLETION_INDEX is set, but JOB_COMPLETIONS, the number of shares, is not",
 			"set it to the job's completions, as deploy/kubernetes/sweep.yaml does, or use --shard I/N")
 	}
 	if index == of {
-		return Shard{}, cli.Usage(fmt.Sprintf("JOB_COMPLETION_INDEX is %s and JOB_COMPLETIONS is %s, but the last index is %[1]s-1", index, of),
+		return Shard{}, usererr.Usage(fmt.Sprintf("JOB_COMPLETION_INDEX is %s and JOB_COMPLETIONS is %s, but the last index is %[1]s-1", index, of),
 			"set JOB_COMPLETIONS to the job's completions")
 	}
 	return ParseShard(index+"/"+of, "JOB_COMPLETION_INDEX/JOB_COMPLETIONS")
@@ -84,7 +84,7 @@ func slurmShard(getenv func(string) string) (Shard, error) {
 		}
 		var err error
 		if n[name], err = strconv.Atoi(text); err != nil || n[name] < 0 {
-			return Shard{}, cli.Usage(fmt.Sprintf("%s%s is %q, want a number", variable, name, text),
+			return Shard{}, usererr.Usage(fmt.Sprintf("%s%s is %q, want a number", variable, name, text),
 				"use --shard I/N")
 		}
 	}
@@ -93,13 +93,13 @@ func slurmShard(getenv func(string) string) (Shard, error) {
 		max(of-1, 0))
 	switch {
 	case of == 0:
-		return Shard{}, cli.Usage(variable+"ID is set, but "+variable+"COUNT, the number of shares, is not",
+		return Shard{}, usererr.Usage(variable+"ID is set, but "+variable+"COUNT, the number of shares, is not",
 			"use --shard I/N")
 	case getenv(variable+"MAX") != "" && (n["MAX"]-n["MIN"])/step+1 != of:
-		return Shard{}, cli.Usage(fmt.Sprintf("the array has gaps: %sMIN is %d, _MAX %d and _STEP %d, which would be %d tasks, and _COUNT is %d",
+		return Shard{}, usererr.Usage(fmt.Sprintf("the array has gaps: %sMIN is %d, _MAX %d and _STEP %d, which would be %d tasks, and _COUNT is %d",
 			variable, n["MIN"], n["MAX"], step, (n["MAX"]-n["MIN"])/step+1, of), cure)
 	case past < 0 || past%step != 0 || past/step >= of:
-		return Shard{}, cli.Usage(fmt.Sprintf("%sID is %d, which is not in an array with _MIN %d, _STEP %d and _COUNT %d", variable, n["ID"], n["MIN"], step, of), cure)
+		return Shard{}, usererr.Usage(fmt.Sprintf("%sID is %d, which is not in an array with _MIN %d, _STEP %d and _COUNT %d", variable, n["ID"], n["MIN"], step, of), cure)
 	}
 	return ParseShard(fmt.Sprintf("%d/%d", past/step, of), variable+"ID of "+variable+"COUNT")
 }

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/report"
@@ -53,7 +54,7 @@ type FailedCell struct {
 func newFailedCell(c *Cell, err error) FailedCell {
 	err = c.from.Explain(err)
 	f := FailedCell{Cell: c.dir, Reason: err.Error()}
-	var known *cli.Hinted
+	var known *usererr.Hinted
 	if errors.As(err, &known) {
 		f.Hint = known.Hint
 	}
@@ -65,7 +66,7 @@ func CheckDirectory(path string) error {
 	if !hasRun(path) {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("%s already contains a run", path),
+	return usererr.WithHint(fmt.Errorf("%s already contains a run", path),
 		"choose a directory that is empty or does not exist")
 }
 

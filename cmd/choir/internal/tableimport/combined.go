@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -27,7 +28,7 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 		return c.importWhole(ctx, t)
 	}
 	if c.File == "-" {
-		return cli.Usage("standard input can be read only once, and the shops of a combined file "+
+		return usererr.Usage("standard input can be read only once, and the shops of a combined file "+
 			"each read all rows", "write the rows to a file, and import that")
 	}
 	each, err := c.forEachShop(t)
@@ -152,7 +153,7 @@ func (c *Command) countValues(
 ) (counts map[string]int, err error) {
 	file, err := src.CSV.Open(c.File, schema)
 	if err != nil {
-		return nil, cli.FileError("data", err)
+		return nil, usererr.FileError("data", err)
 	}
 	defer file.Close()
 	counts, src.CSV.Filter = map[string]int{}, nil
@@ -184,14 +185,14 @@ func importEach(ctx context.Context, t *cli.Terminal, each []*Command) error {
 	if failed == nil {
 		return nil
 	}
-	return cli.WithHint(fmt.Errorf("the import failed for %d of %d nodes: %s", len(failed), len(each),
+	return usererr.WithHint(fmt.Errorf("the import failed for %d of %d nodes: %s", len(failed), len(each),
 		strings.Join(failed, ", ")), "fix the cause, and import the file again with --node "+failed[0])
 }
 
 // printError prints an error that does not end the command.
 func printError(t *cli.Terminal, err error) {
 	fmt.Fprintf(t.Err, "choir: error: %s\n", format.ShowBidi([]byte(err.Error())))
-	if hinted, ok := errors.AsType[*cli.Hinted](err); ok {
+	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
 		fmt.Fprintf(t.Err, "hint: %s\n", hinted.Hint)
 	}
 }

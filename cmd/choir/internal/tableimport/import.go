@@ -19,7 +19,7 @@ import (
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -117,14 +117,14 @@ func (c *Command) idx() (bool, error) {
 	case c.Labels == "" && c.Format != "idx":
 		return false, nil
 	case c.Labels == "" || c.Format != "" && c.Format != "idx":
-		return false, cli.Usage("--format idx and --labels FILE go together",
+		return false, usererr.Usage("--format idx and --labels FILE go together",
 			"images and labels are two files")
 	case c.File == "-":
-		return true, cli.Usage("images cannot be read from standard input", "save them to a file first")
+		return true, usererr.Usage("images cannot be read from standard input", "save them to a file first")
 	case c.SkipBad != 0:
-		return true, cli.Usage("--skip-bad is for rows, not for images", "")
+		return true, usererr.Usage("--skip-bad is for rows, not for images", "")
 	case rows != rowsfile.Flags{}:
-		return true, cli.Usage("flags about rows cannot be used with images, except for --positive", "")
+		return true, usererr.Usage("flags about rows cannot be used with images, except for --positive", "")
 	}
 	return true, nil
 }
@@ -145,12 +145,12 @@ func (c *Command) source() (node.Source, error) {
 	case err != nil:
 		return src, err
 	case c.Part != "" && c.Shares != "":
-		return src, cli.Usage("--part and --shares cannot be used together",
+		return src, usererr.Usage("--part and --shares cannot be used together",
 			"--part puts all rows into one part")
 	case idx && c.Positive != "":
 		src.Positive, err = strconv.Atoi(c.Positive)
 		if err != nil || src.Positive < 1 || src.Positive > 255 {
-			return src, cli.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive), "")
+			return src, usererr.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive), "")
 		}
 	case !idx:
 		src.Format, src.CSV, err = c.How(c.Format)
@@ -163,7 +163,7 @@ func (c *Command) source() (node.Source, error) {
 		return src, err
 	}
 	if src.Shares, err = node.ParseShares(c.Shares); err != nil {
-		return src, cli.Usage("--shares: "+err.Error(), "")
+		return src, usererr.Usage("--shares: "+err.Error(), "")
 	}
 	return src, nil
 }
@@ -299,7 +299,7 @@ func (c *Command) listBad(
 	t *cli.Terminal, file io.ReadSeeker, schema *schemas.Schema, src node.Source,
 ) error {
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return cli.Usage("--bad-rows needs a file that it can read twice",
+		return usererr.Usage("--bad-rows needs a file that it can read twice",
 			"save it to a file first")
 	}
 	bad, err := rowsfile.NewBadRows(c.BadRows)
@@ -309,7 +309,7 @@ func (c *Command) listBad(
 	src.CSV.Bad = bad.Of(src.Name)
 	_, err = src.Format.Check(file, src.Name, schema, src.CSV)
 	if err != nil {
-		err = errkind.Of(err, node.ErrNotImported)
+		err = usererr.WithKind(err, node.ErrNotImported)
 	}
 	if err = bad.Close(err); err != nil {
 		return err
@@ -336,7 +336,7 @@ func (c *Command) importIDX(
 func importHint(err error) error {
 	cure := rowsfile.Hint(err)
 	switch {
-	case errors.As(err, new(*cli.Hinted)):
+	case errors.As(err, new(*usererr.Hinted)):
 		return err
 	case errors.Is(err, store.ErrWhichTable):
 		return TableHint(err)
@@ -356,7 +356,7 @@ func importHint(err error) error {
 	default:
 		return err // not about the file's contents
 	}
-	return cli.WithHint(err, "nothing was imported; "+cure)
+	return usererr.WithHint(err, "nothing was imported; "+cure)
 }
 
 // choose returns the table of an import, and its schema.
@@ -365,7 +365,7 @@ func (c *Command) choose(
 ) (localnode.Data, *schemas.Schema, error) {
 	h, schema, err := c.SchemaOf(ctx, t, h, c.Schema, true)
 	if err == nil && schema == nil {
-		err = cli.Usage("the store has no schema yet",
+		err = usererr.Usage("the store has no schema yet",
 			"say what the columns mean with --schema FILE; deploy/local/shop.yaml is an example")
 	}
 	return h, schema, err

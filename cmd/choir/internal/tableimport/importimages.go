@@ -8,7 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/errkind"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node"
 )
@@ -19,7 +19,7 @@ func (c *Command) loadImages(
 ) error {
 	file, err := src.CSV.Open(c.File, schema)
 	if err != nil {
-		return cli.FileError("data", err)
+		return usererr.FileError("data", err)
 	}
 	defer file.Close()
 	if src.Size, err = file.Seek(0, io.SeekEnd); err != nil {
@@ -55,7 +55,7 @@ func (e embedding) Import(
 	got, err := e.Data.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
-		return got, errkind.Of(refused, node.ErrNotImported)
+		return got, usererr.WithKind(refused, node.ErrNotImported)
 	}
 	if len(skipped.Warnings) == 0 { // only the node knows the table's earlier rows
 		skipped.Warnings = got.Skipped.Warnings

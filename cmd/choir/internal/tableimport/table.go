@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -23,11 +24,11 @@ type TableFlag struct {
 // TableHint adds a hint to an error about the choice of a table.
 func TableHint(err error) error {
 	switch {
-	case errors.As(err, new(*cli.Hinted)):
+	case errors.As(err, new(*usererr.Hinted)):
 	case errors.Is(err, store.ErrWhichTable):
-		return cli.WithHint(err, "name one with --table")
+		return usererr.WithHint(err, "name one with --table")
 	case errors.Is(err, store.ErrNoTable):
-		return cli.WithHint(err, "a schema makes a table: choir data schema FILE")
+		return usererr.WithHint(err, "a schema makes a table: choir data schema FILE")
 	}
 	return err
 }
@@ -77,7 +78,7 @@ func (f TableFlag) setSchema(
 		if widen {
 			schema, err = widened(ctx, t, table, held, schema, hasRows(all, name))
 		} else if read != nil {
-			err = cli.WithHint(fmt.Errorf("table %s holds rows with column %s, and cannot ignore it",
+			err = usererr.WithHint(fmt.Errorf("table %s holds rows with column %s, and cannot ignore it",
 				name, read[0]), ignoreCure)
 		}
 		if err != nil {
@@ -86,7 +87,7 @@ func (f TableFlag) setSchema(
 	}
 	schema = zoneFor(t.Err, all, name, schema)
 	if err := h.SetSchema(ctx, schema); errors.Is(err, store.ErrWhichTable) {
-		return nil, cli.WithHint(err, fmt.Sprintf(
+		return nil, usererr.WithHint(err, fmt.Sprintf(
 			"name that table with --table to add to it; --table %s starts a new one", schema.Name))
 	} else if err != nil {
 		return nil, err

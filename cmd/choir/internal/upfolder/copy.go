@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/coordinatorfile"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -71,14 +72,14 @@ func (f Folder) CheckOriginal() error {
 	}
 	if at, record := f.recorded(); at != "" && !f.is(at) {
 		if _, theirs := at.recorded(); bytes.Equal(record, theirs) {
-			return cli.WithHint(fmt.Errorf("%s is a copy of %s, with the same keys", here, at),
+			return usererr.WithHint(fmt.Errorf("%s is a copy of %s, with the same keys", here, at),
 				"work in the original. To use the copy instead, stop choir up in the original, and "+
 					"delete or rename that folder. For a separate federation, copy only shops.yaml, "+
 					"schema.yaml and job.yaml into a new folder")
 		}
 	}
 	if address := f.runsElsewhere(); address != "" {
-		return cli.WithHint(fmt.Errorf("%s is a copy: its coordinator runs from another folder, at %s",
+		return usererr.WithHint(fmt.Errorf("%s is a copy: its coordinator runs from another folder, at %s",
 			here, address), "work in that folder, or stop choir up there to use this one instead. To "+
 			"send a command to that coordinator from here, add --context "+cli.ShellWord(f.Context()))
 	}

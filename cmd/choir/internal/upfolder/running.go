@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/usererr"
 )
 
 // choir up holds two locks, which end with its process however that ends.
@@ -56,7 +57,7 @@ func (f Folder) lock(ctx context.Context, name string) (unlock func(), err error
 			return unlock, err
 		}
 		if left <= 0 || pause.For(ctx, lookAgain) != nil {
-			return nil, cli.WithHint(fmt.Errorf("choir up runs in %s already", f),
+			return nil, usererr.WithHint(fmt.Errorf("choir up runs in %s already", f),
 				"use it from a second terminal, or stop it with Ctrl-C and start it again")
 		}
 	}
@@ -95,7 +96,7 @@ func (f Folder) Await(ctx context.Context, talk io.Writer, runsApart func() bool
 	if err := f.CheckOriginal(); err != nil {
 		return err
 	}
-	return cli.WithHint(fmt.Errorf("the federation in %s does not run", f),
+	return usererr.WithHint(fmt.Errorf("the federation in %s does not run", f),
 		"start it in another terminal: choir up "+cli.ShellWord(string(f)))
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/usererr"
 )
 
 // Folder is the path of such a folder.
@@ -59,7 +60,7 @@ func Find() (Folder, error) {
 	}
 	f := Folder(dir)
 	if !isOwn(f.CoordinatorConfig()) || !isOwn(f.Path(shopsfile.Name)) {
-		return "", cli.WithHint(fmt.Errorf("the federation in %s belongs to another user", dir),
+		return "", usererr.WithHint(fmt.Errorf("the federation in %s belongs to another user", dir),
 			"if you trust it, give --context "+cli.ShellWord(f.Context()))
 	}
 	if err := f.CheckOriginal(); err != nil {

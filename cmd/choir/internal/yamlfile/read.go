@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -63,7 +64,7 @@ func checkUTF8(path string, b []byte) error {
 		at += n
 	}
 	err := fmt.Errorf("%s:%d: the text is not UTF-8", path, 1+bytes.Count(b[:at], []byte{'\n'}))
-	return cli.WithHint(err,
+	return usererr.WithHint(err,
 		"save the file as UTF-8, with Save as in an editor or with iconv -f windows-1252 -t utf-8")
 }
 
@@ -148,7 +149,7 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 		seen[k.Value] = k.Line
 		f := find(fields, k.Value)
 		if f == nil {
-			return cli.WithHint(w.fail(k, "", "%w", &UnknownKey{k.Value, key}), suggestKey(k.Value, fields))
+			return usererr.WithHint(w.fail(k, "", "%w", &UnknownKey{k.Value, key}), suggestKey(k.Value, fields))
 		}
 		if err := w.value(joinKeys(key, k.Value), value, f.Value); err != nil {
 			return err
@@ -199,7 +200,7 @@ func (w decoder) list(key string, n *yaml.Node, v reflect.Value) error {
 	if n.Kind != yaml.SequenceNode {
 		err := w.fail(n, key, "want a list such as [a, b], not %s", describeNode(n))
 		if n.Tag == "!!null" { // as after its last item was removed
-			return cli.WithHint(err, "if the list is to be empty, remove the key")
+			return usererr.WithHint(err, "if the list is to be empty, remove the key")
 		}
 		return err
 	}
@@ -240,7 +241,7 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		v.SetInt(int64(d))
 	case v.Kind() == reflect.String:
 		if n.Tag != "!!str" { // 1e3, true or 2026-01-01 may be meant as a text or be a mistake
-			return cli.WithHint(bad, fmt.Sprintf("if you mean a text, put it in quotes: %q", n.Value))
+			return usererr.WithHint(bad, fmt.Sprintf("if you mean a text, put it in quotes: %q", n.Value))
 		}
 		v.SetString(n.Value)
 	case v.Kind() == reflect.Bool:

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"go.yaml.in/yaml/v4"
 )
 
@@ -17,12 +17,12 @@ import (
 func Set(from, assignment string, into any) error {
 	path, text, ok := strings.Cut(assignment, "=")
 	if path = strings.TrimSpace(path); !ok || path == "" {
-		return cli.Usage(fmt.Sprintf("%s %.60q, want path=value", from, assignment),
+		return usererr.Usage(fmt.Sprintf("%s %.60q, want path=value", from, assignment),
 			"such as local.learning_rate=0.05")
 	}
 	v, usual, err := valueAt(reflect.ValueOf(into).Elem(), path)
 	if err != nil {
-		return cli.Usage(from+" "+err.Text, err.Hint)
+		return usererr.Usage(from+" "+err.Text, err.Hint)
 	}
 	if strings.TrimSpace(text) == "null" {
 		v.SetZero()
@@ -32,17 +32,17 @@ func Set(from, assignment string, into any) error {
 	if v.Kind() == reflect.String { // taken as it is, because shells remove quotes
 		doc.Content = []*yaml.Node{{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}}
 	} else if strings.ContainsAny(text, "\n\r") {
-		return cli.Usage(fmt.Sprintf("%s %s: the value has more than one line", from, path), "")
+		return usererr.Usage(fmt.Sprintf("%s %s: the value has more than one line", from, path), "")
 	} else if err := yaml.Unmarshal([]byte(text), &doc); err != nil {
-		return cli.Usage(fmt.Sprintf("%s %s: %v", from, path, syntaxError("", err)), "")
+		return usererr.Usage(fmt.Sprintf("%s %s: %v", from, path, syntaxError("", err)), "")
 	}
 	if len(doc.Content) != 1 {
-		return cli.Usage(fmt.Sprintf("%s %s: no value", from, path), "such as "+path+"=VALUE")
+		return usererr.Usage(fmt.Sprintf("%s %s: no value", from, path), "such as "+path+"=VALUE")
 	}
 	w := decoder{lines: map[string]int{}}
 	if err := cmp.Or(w.value(path, doc.Content[0], v),
 		w.checkZero(path, doc.Content[0], v, usual)); err != nil {
-		return cli.Usage(from+" "+err.Error(), "")
+		return usererr.Usage(from+" "+err.Error(), "")
 	}
 	return nil
 }
@@ -59,7 +59,7 @@ func CheckZeros(from, assignment string, of any) error {
 		f := find(Fields(v), key)
 		at = joinKeys(at, key)
 		if f.Usual != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
-			return cli.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.Usual)), "")
+			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.Usual)), "")
 		}
 		v = f.Value
 	}
@@ -67,27 +67,27 @@ func CheckZeros(from, assignment string, of any) error {
 }
 
 // valueAt returns the value with a dotted name, and the default that 0 means there.
-func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *cli.UsageError) {
+func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *usererr.UsageError) {
 	at := ""
 	for key := range strings.SplitSeq(path, ".") {
 		switch v.Kind() {
 		case reflect.Struct:
 			f := find(Fields(v), key)
 			if f == nil {
-				return v, "", cli.Usage(fmt.Sprintf("%s: %v", path, &UnknownKey{key, at}),
+				return v, "", usererr.Usage(fmt.Sprintf("%s: %v", path, &UnknownKey{key, at}),
 					suggestKey(key, Fields(v)))
 			}
 			v, usual = f.Value, f.Usual
 		case reflect.Slice:
 			i, err := strconv.Atoi(key)
 			if err != nil || i < 0 || i >= v.Len() {
-				return v, "", cli.Usage(fmt.Sprintf("%s: %s has %d items, want the number of an item, "+
+				return v, "", usererr.Usage(fmt.Sprintf("%s: %s has %d items, want the number of an item, "+
 					"counted from 0",
 					path, at, v.Len()), "")
 			}
 			v, usual = v.Index(i), ""
 		default:
-			return v, "", cli.Usage(fmt.Sprintf("%s: %s is a value and has no key %q", path, at, key), "")
+			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is a value and has no key %q", path, at, key), "")
 		}
 		at = joinKeys(at, key)
 	}

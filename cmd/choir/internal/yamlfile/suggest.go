@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 // suggestKey is the hint for a key that is not among the fields: the sections that have it, or a
@@ -24,7 +24,7 @@ func suggestKey(key string, fields []Field) string {
 		}
 	}
 	if len(sections) == 0 || slices.Contains(known, key+"s") {
-		return cli.Suggest(key, known)
+		return usererr.Suggest(key, known)
 	}
 	return fmt.Sprintf("%s is a key of the section %s", key, strings.Join(sections, " or "))
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 )
 
 func TestAKeyOutsideItsSection(t *testing.T) {
@@ -24,7 +24,7 @@ func TestAKeyOutsideItsSection(t *testing.T) {
 		"modle": `did you mean "model"?`,
 	} {
 		err := Decode("f.yaml", []byte(key+": none\n"), &file)
-		if got := (*cli.Hinted)(nil); !errors.As(err, &got) || got.Hint != want {
+		if got := (*usererr.Hinted)(nil); !errors.As(err, &got) || got.Hint != want {
 			t.Errorf("%s: %#v, want the hint %q", key, err, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 )
 
@@ -29,7 +30,7 @@ func readReceipt(path string) (file []byte, ok bool) {
 // verifyReceipt is `choir audit verify` for the receipt of a withdrawal.
 func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string) error {
 	if root == "" {
-		return cli.WithHint(errors.New("nothing shows which federation the receipt is from"),
+		return usererr.WithHint(errors.New("nothing shows which federation the receipt is from"),
 			"give the root's fingerprint with --root")
 	}
 	var w *audit.Withdrawn
@@ -38,7 +39,7 @@ func (c *verifyCommand) verifyReceipt(t *cli.Terminal, file []byte, root string)
 		w, err = r.Verify(root)
 	}
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("%s does not verify: %w", c.Bundle, err),
+		return usererr.WithHint(fmt.Errorf("%s does not verify: %w", c.Bundle, err),
 			"give the fingerprint of the root at the time when the node left")
 	}
 	var names []string

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // reportCommand is `choir audit report`.
@@ -81,11 +82,11 @@ func printSummary(w io.Writer, summary []auditreport.Finding) {
 func checkDays(from, to string) error {
 	for _, f := range [][2]string{{"--from", from}, {"--to", to}} {
 		if _, err := time.Parse(time.DateOnly, f[1]); err != nil && f[1] != "" {
-			return cli.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
+			return usererr.Usage(fmt.Sprintf("%s is %q, want a day such as 2026-03-31", f[0], f[1]), "")
 		}
 	}
 	if to != "" && to < from {
-		return cli.Usage(fmt.Sprintf("--to %s is before --from %s", to, from), "")
+		return usererr.Usage(fmt.Sprintf("--to %s is before --from %s", to, from), "")
 	}
 	return nil
 }

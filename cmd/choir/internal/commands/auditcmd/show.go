@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -94,12 +95,12 @@ func (c *showCommand) job(all []*auditedRound) (string, error) {
 	}
 	switch len(jobs) {
 	case 0:
-		return "", cli.WithHint(fmt.Errorf("no round %d is recorded", c.Round),
+		return "", usererr.WithHint(fmt.Errorf("no round %d is recorded", c.Round),
 			"choir audit rounds lists the rounds")
 	case 1:
 		return jobs[0], nil
 	}
-	return "", cli.Usage(fmt.Sprintf("jobs %s have a round %d", strings.Join(jobs, ", "), c.Round),
+	return "", usererr.Usage(fmt.Sprintf("jobs %s have a round %d", strings.Join(jobs, ", "), c.Round),
 		"name one with --job")
 }
 

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/usererr"
 )
 
 // logSource are the flags of commands that read the audit log from a coordinator or a bundle.
@@ -21,14 +22,14 @@ type logSource struct {
 // log returns the verified log.
 func (c *logSource) log(ctx context.Context, t *cli.Terminal) (*auditlog.Log, error) {
 	if (c.Bundle == "") != (c.Root == "") {
-		return nil, cli.Usage("--bundle and --root go together", "choir audit export prints the root")
+		return nil, usererr.Usage("--bundle and --root go together", "choir audit export prints the root")
 	}
 	if c.Bundle == "" {
 		return auditlog.Fetch(ctx, t, c.ContextFlag)
 	}
 	b, err := os.ReadFile(c.Bundle)
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
+		return nil, usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
 	return auditlog.Verify(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
 }

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/trace"
+	"choir.example/internal/usererr"
 )
 
 // traceCommand is `choir audit trace`.
@@ -29,7 +30,7 @@ Example: choir audit trace purchase@3 --bundle run.bundle --root $(cat root.fing
 // Run prints a trace.
 func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if (c.What == "") == (c.Node == "") {
-		return cli.Usage("name either a prediction or release, or a node with --node", "")
+		return usererr.Usage("name either a prediction or release, or a node with --node", "")
 	}
 	log, err := c.log(ctx, t)
 	if err != nil {
@@ -40,7 +41,7 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	releases, err := trace.New(log.Records).Releases(c.What)
 	if err != nil {
-		return cli.WithHint(err, "choir model list shows the releases. Ids from nodes before protocol 3 "+
+		return usererr.WithHint(err, "choir model list shows the releases. Ids from nodes before protocol 3 "+
 			"name no release: use model_name and model_version of the reply")
 	}
 	if c.JSON() {
@@ -61,7 +62,7 @@ func (c *traceCommand) traceNode(t *cli.Terminal, log *trace.Log) error {
 	n, err := log.Node(c.Node)
 	switch {
 	case err != nil:
-		return cli.WithHint(err, "choir cluster nodes lists the nodes")
+		return usererr.WithHint(err, "choir cluster nodes lists the nodes")
 	case c.JSON():
 		return cli.PrintJSON(t.Out, n)
 	}

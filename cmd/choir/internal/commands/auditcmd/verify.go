@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 )
 
@@ -43,7 +44,7 @@ Example: choir audit verify run.bundle --root $(cat root.fingerprint) --since la
 func (c *verifyCommand) Run(t *cli.Terminal) error {
 	root := strings.ToLower(strings.TrimSpace(c.Root))
 	if b, err := hex.DecodeString(root); err != nil || len(b) != 32 && c.Root != "" {
-		return cli.Usage(fmt.Sprintf("--root is %q, want a fingerprint of 64 hex digits", c.Root),
+		return usererr.Usage(fmt.Sprintf("--root is %q, want a fingerprint of 64 hex digits", c.Root),
 			"context.yaml has it as root, and choir audit export prints it")
 	}
 	if file, ok := readReceipt(c.Bundle); ok {
@@ -51,7 +52,7 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	}
 	r, err := c.verify(root)
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
+		return usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
 	since, failed, err := c.compare(&r)
 	if err != nil {
@@ -66,14 +67,14 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	case err != nil || r.OK:
 		return err
 	case r.Self:
-		return cli.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but "+
+		return usererr.WithHint(fmt.Errorf("self-consistent only: the bundle agrees with itself, but "+
 			"nothing shows which federation it is from"), "give the root's fingerprint with --root")
 	case failed[audit.VerdictFork] != "":
-		return cli.WithHint(
+		return usererr.WithHint(
 			fmt.Errorf("%s and %s show a fork of the audit log", c.Bundle, failed[audit.VerdictFork]),
 			"keep both files: they prove that coordinators signed two histories")
 	case failed[audit.VerdictBehind] != "":
-		return cli.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, failed[audit.VerdictBehind]),
+		return usererr.WithHint(fmt.Errorf("%s does not extend %s", c.Bundle, failed[audit.VerdictBehind]),
 			"give the older file to --since; if a fresh export fails too, records were dropped")
 	}
 	hint := "do not rely on this bundle: export it again, and compare the root's fingerprint with " +
@@ -81,7 +82,7 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	if r.Newer {
 		hint = auditlog.NewerHint
 	}
-	return cli.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)), hint)
+	return usererr.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)), hint)
 }
 
 func (c *verifyCommand) verify(root string) (audit.Report, error) {
@@ -132,7 +133,7 @@ func compareWith(bundle []byte, path string) (all []audit.Comparison, _ error) {
 		all, err = audit.Since(bundle, older)
 	}
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("compare with %s: %w", path, err),
+		return nil, usererr.WithHint(fmt.Errorf("compare with %s: %w", path, err),
 			"--since takes a file of this federation, from choir audit export or choir node head")
 	}
 	return all, nil

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 )
 
@@ -45,7 +46,7 @@ func TestABundleOfALaterReleaseAsksForThatRelease(t *testing.T) {
 		term := &cli.Terminal{Out: io.Discard, Err: io.Discard}
 		_, reading := (&logSource{Bundle: path, Root: root}).log(t.Context(), term)
 		for _, err := range []error{(&verifyCommand{Bundle: path, Root: root}).Run(term), reading} {
-			var hinted *cli.Hinted
+			var hinted *usererr.Hinted
 			if !errors.As(err, &hinted) || hinted.Hint != auditlog.NewerHint {
 				t.Errorf("record %x: %#v", record, err)
 			}

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -49,7 +50,7 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	fmt.Fprintf(t.Err, "%s at %s asks to join; fingerprint of its key: %s\n", join.Name, join.Address,
 		print)
 	if !strings.HasPrefix(print, strings.ToLower(c.Key)) {
-		return cli.WithHint(fmt.Errorf("the key's fingerprint does not start with %s", c.Key),
+		return usererr.WithHint(fmt.Errorf("the key's fingerprint does not start with %s", c.Key),
 			"do not approve it: somebody else may have the token; revoke the token with choir token revoke")
 	}
 	root, err := c.OpenRoot(t, f)

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -76,7 +77,7 @@ func copyVerified(w io.Writer, backup io.Reader, warnings io.Writer) error {
 			"run a newer version; use that version for choir cluster verify-backup")
 		_, err = io.Copy(w, backup)
 	case err != nil:
-		return cli.WithHint(fmt.Errorf("check what the coordinator sent: %w", err),
+		return usererr.WithHint(fmt.Errorf("check what the coordinator sent: %w", err),
 			"no file was written; try again with another coordinator's address first in context.yaml")
 	}
 	return err

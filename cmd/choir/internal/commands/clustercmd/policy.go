@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -88,10 +89,10 @@ func (c *policyCommand) decideMasks(d *audit.Decision, old audit.Masks) error {
 	were := old != audit.Masks{}
 	switch {
 	case c.Masks != "" && c.Masks != "required" && c.Masks != "optional":
-		return cli.Usage(fmt.Sprintf("--masks is %q, want required or optional", c.Masks), "")
+		return usererr.Usage(fmt.Sprintf("--masks is %q, want required or optional", c.Masks), "")
 	case c.Masks == "required" || c.Masks == "" && were:
 	case c.HideAmong != nil || c.Colluders != nil:
-		return cli.Usage("--hide-among and --colluders are for required masks", "give --masks required")
+		return usererr.Usage("--hide-among and --colluders are for required masks", "give --masks required")
 	default:
 		d.LiftsMasks = were
 		return nil
@@ -100,7 +101,7 @@ func (c *policyCommand) decideMasks(d *audit.Decision, old audit.Masks) error {
 	d.Masks = audit.Masks{HideAmong: *cmp.Or(c.HideAmong, &m.HideAmong),
 		Colluders: *cmp.Or(c.Colluders, &m.Colluders)}
 	if err := d.Masks.Check(); err != nil {
-		return cli.Usage(err.Error(), "")
+		return usererr.Usage(err.Error(), "")
 	}
 	return nil
 }
@@ -108,7 +109,7 @@ func (c *policyCommand) decideMasks(d *audit.Decision, old audit.Masks) error {
 // decision returns the policy in force, changed by the flags.
 func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	if c.Officer != "" && c.Officer != "required" && c.Officer != "optional" {
-		return nil, cli.Usage(fmt.Sprintf("--officer is %q, want required or optional", c.Officer), "")
+		return nil, usererr.Usage(fmt.Sprintf("--officer is %q, want required or optional", c.Officer), "")
 	}
 	d := &audit.Decision{Action: audit.DecidePolicy,
 		Required: c.Officer == "required" || c.Officer == "" && old.OfficerRequired}
@@ -118,12 +119,12 @@ func (c *policyCommand) decision(old *choirv1.Policy) (*audit.Decision, error) {
 	}
 	epsilon, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(epsilon > 0 && epsilon <= 1e6) {
-		return nil, cli.Usage(fmt.Sprintf("--epsilon is %q, want above 0 and at most 1e6", text),
+		return nil, usererr.Usage(fmt.Sprintf("--epsilon is %q, want above 0 and at most 1e6", text),
 			"--epsilon none, without --delta, removes the cap")
 	}
 	delta, err := strconv.ParseFloat(cmp.Or(c.Delta, old.Delta, "1e-5"), 64)
 	if err != nil || !(delta > 0) || c.Delta != "" && delta > mechanism.MaxDelta {
-		return nil, cli.Usage(fmt.Sprintf("--delta is %q, want above 0 and at most %v", c.Delta,
+		return nil, usererr.Usage(fmt.Sprintf("--delta is %q, want above 0 and at most %v", c.Delta,
 			mechanism.MaxDelta), "a larger delta makes any epsilon look small; usual is 1e-5")
 	}
 	d.SetCap(epsilon, delta)

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -24,7 +25,7 @@ func certifyCoordinator(
 		return nil, fmt.Errorf("coordinator %s: %w", c.Name, err)
 	}
 	if len(keys.Issuer) == 0 {
-		return nil, cli.WithHint(fmt.Errorf("coordinator %s does not answer, and no other one knows "+
+		return nil, usererr.WithHint(fmt.Errorf("coordinator %s does not answer, and no other one knows "+
 			"its issuing key", c.Name), "start it, and try again")
 	}
 	out := &choirv1.CertifiedCoordinator{Name: c.Name}
@@ -89,5 +90,5 @@ func (c *renewCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.Tell(t, t.Err, map[string]any{"name": c.Name, "expires": ends},
 			"the certificates of %s are valid until %s", c.Name, ends)
 	}
-	return cli.WithHint(fmt.Errorf("there is no coordinator %q", c.Name), cli.Suggest(c.Name, names))
+	return usererr.WithHint(fmt.Errorf("there is no coordinator %q", c.Name), usererr.Suggest(c.Name, names))
 }

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -115,17 +116,17 @@ func (c *restoreCommand) context(cfg coordinator.Config, root *seal.Root) error 
 func restoreHint(err error) error {
 	switch {
 	case errors.Is(err, seal.ErrRecipient):
-		return cli.WithHint(err, "name the right one with --identity or --backup-passphrase-file")
+		return usererr.WithHint(err, "name the right one with --identity or --backup-passphrase-file")
 	case errors.Is(err, coordinator.ErrBadBackup), errors.Is(err, seal.ErrSealed):
-		return cli.WithHint(err, "use another copy of the backup, or an older backup")
+		return usererr.WithHint(err, "use another copy of the backup, or an older backup")
 	case errors.Is(err, state.ErrNewer):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"install the version of choir that the lost coordinators ran, or a newer one")
 	case errors.Is(err, coordinator.ErrUsed):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"name another dir in the configuration; if an interrupted restore left this one, empty it")
 	case errors.Is(err, seal.ErrForeign):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"name the root key that was in use at the time of the backup with --root-key")
 	}
 	return backupfile.Hint(err)

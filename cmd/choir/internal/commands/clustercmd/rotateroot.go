@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -44,7 +45,7 @@ Example: choir cluster rotate-root --root-key root.key --new-root-key root-2.key
 // Run rotates the root.
 func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.New == c.RootKey {
-		return cli.Usage("--new-root-key is the file of the current root key",
+		return usererr.Usage("--new-root-key is the file of the current root key",
 			"choose a file that does not exist yet")
 	}
 	f, err := c.ContextFlag.Open(t)
@@ -66,7 +67,7 @@ func (c *rotateRootCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case err != nil:
 		return err
 	case f.IsEarlierRoot(next.Certificate()):
-		return cli.WithHint(fmt.Errorf("%s is an earlier root key of the federation", c.New),
+		return usererr.WithHint(fmt.Errorf("%s is an earlier root key of the federation", c.New),
 			"choose a file that does not exist for --new-root-key")
 	default:
 		if err := c.rotateRoot(ctx, t, f, next, list); err != nil {
@@ -113,7 +114,7 @@ func (c *rotateRootCommand) rotateRoot(
 		return nil // a handshake showed the new root, so it worked
 	}
 	if err != nil {
-		return cli.WithHint(client.Explain(err),
+		return usererr.WithHint(client.Explain(err),
 			"run the same command again to continue with "+c.New+", or to learn that it is done")
 	}
 	roots, err := f.Roots.Succeed(req.Cross, req.Root, now)
@@ -136,7 +137,7 @@ func (c *rotateRootCommand) nextRoot(t *cli.Terminal, f *client.Federation) (*se
 				root.Certificate().Subject.CommonName)
 		}
 		if err != nil {
-			return nil, cli.WithHint(err, "choose a file that does not exist for --new-root-key")
+			return nil, usererr.WithHint(err, "choose a file that does not exist for --new-root-key")
 		}
 		return root, nil
 	} else if !errors.Is(err, os.ErrNotExist) {

@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/coordinator"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -21,11 +22,11 @@ func (c *runCommand) FoundFederation(
 	t *cli.Terminal, cfg coordinator.Config, deps coordinator.Deps,
 ) error {
 	if coordinator.Furnished(cfg.Dir) {
-		return cli.WithHint(fmt.Errorf("%s already belongs to a coordinator of a federation",
+		return usererr.WithHint(fmt.Errorf("%s already belongs to a coordinator of a federation",
 			cfg.Dir), "start it without --bootstrap: choir coordinator --config "+c.Config)
 	}
 	if cfg.Cluster == "" {
-		return cli.WithHint(fmt.Errorf("%s: cluster is missing", c.Config),
+		return usererr.WithHint(fmt.Errorf("%s: cluster is missing", c.Config),
 			"give the federation a name, such as cluster: shop")
 	}
 	dir, err := c.ContextFlag.Dir()
@@ -87,13 +88,13 @@ func (c *runCommand) root(
 	case noContext == nil &&
 		(old.Cluster != cfg.Cluster || !slices.Equal(old.Addresses, []string{cfg.Address}) ||
 			noRoot != nil):
-		return nil, cli.WithHint(fmt.Errorf("%s is already the context of federation %s", dir,
+		return nil, usererr.WithHint(fmt.Errorf("%s is already the context of federation %s", dir,
 			old.Cluster),
 			"name another directory with --context; to add a coordinator to that federation, use --join")
 	case noContext == nil:
 		return c.OpenRoot(t, old)
 	case noRoot == nil:
-		return nil, cli.WithHint(fmt.Errorf("%s already exists: it is the root key of a federation",
+		return nil, usererr.WithHint(fmt.Errorf("%s already exists: it is the root key of a federation",
 			c.RootKey),
 			"name another file with --root-key; to add a coordinator to that federation, use --join")
 	}

@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/coordinator"
 	"choir.example/coordinator/state"
+	"choir.example/internal/usererr"
 )
 
 // runCommand is `choir coordinator [run]`.
@@ -43,7 +44,7 @@ Example: choir coordinator --bootstrap --config c1.yaml --root-key root.key`
 // Run runs the coordinator until it is told to stop.
 func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if len(c.Officers) > 0 && !c.Bootstrap {
-		return cli.Usage("--officer-request goes with --bootstrap",
+		return usererr.Usage("--officer-request goes with --bootstrap",
 			"to add an officer later, use choir credential create officer --request FILE")
 	}
 	file, err := coordinatorfile.Read(c.Config)
@@ -90,11 +91,11 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 // explain adds the file, the line and a hint to an error.
 func (c *runCommand) explain(file coordinatorfile.File, err error) error {
 	if errors.Is(err, coordinator.ErrNoIdentity) {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"start it the first time with choir coordinator --bootstrap or --join TOKEN-FILE")
 	}
 	if errors.Is(err, state.ErrNewer) {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"install the version that the other coordinators run and start again; no data is lost")
 	}
 	return daemon.StartError(daemon.InFile(c.Config, file, err))

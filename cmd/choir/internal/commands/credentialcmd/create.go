@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -46,7 +47,7 @@ Example: choir credential create operator --name ada --root-key root.key --out a
 // Run certifies a person.
 func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Life < time.Minute || c.Life > 5*client.PersonLife {
-		return cli.Usage(fmt.Sprintf("--life is %v, want 1m to 43800h", c.Life), "")
+		return usererr.Usage(fmt.Sprintf("--life is %v, want 1m to 43800h", c.Life), "")
 	}
 	dir, err := c.ContextFlag.Dir()
 	if err != nil {
@@ -59,24 +60,24 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	f.Dial = t.Dial
 	switch {
 	case c.Replace != "" && (c.Role != string(seal.RoleOfficer) || c.Request == ""):
-		return cli.Usage("--replaces needs role officer and --request",
+		return usererr.Usage("--replaces needs role officer and --request",
 			"the federation registers only the keys of officers")
 	case c.Renew && (c.Request != "" || c.Out != ""):
-		return cli.Usage("--renew cannot be used with --request or --out",
+		return usererr.Usage("--renew cannot be used with --request or --out",
 			"it renews the credential of this context")
 	case c.Renew:
 		return c.renew(t, f)
 	case c.Out == "":
-		return cli.Usage("--out is missing",
+		return usererr.Usage("--out is missing",
 			"name the directory of the new context, or with --request the file of the certificate")
 	case c.Request != "":
 		return c.certifyRequest(ctx, t, f)
 	case c.Role == string(seal.RoleOfficer):
-		return cli.Usage("officers make their own keys",
+		return usererr.Usage("officers make their own keys",
 			"the officer runs choir credential request officer --name NAME --out FILE and sends you the "+
 				"file for --request")
 	case c.Name == "":
-		return cli.Usage("--name is missing", "say whose credential it is")
+		return usererr.Usage("--name is missing", "say whose credential it is")
 	}
 	return c.createCredential(t, f)
 }
@@ -84,7 +85,7 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 // createCredential makes a key and a context for it.
 func (c *createCommand) createCredential(t *cli.Terminal, f *client.Federation) error {
 	if entries, err := os.ReadDir(c.Out); err == nil && len(entries) > 0 {
-		return cli.WithHint(fmt.Errorf("%s is not empty", c.Out),
+		return usererr.WithHint(fmt.Errorf("%s is not empty", c.Out),
 			"name a directory that does not exist yet")
 	}
 	key, err := seal.NewKey(rand.Reader)
@@ -110,7 +111,7 @@ func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
 	crt := filepath.Join(f.Dir, c.Role+".crt")
 	old, err := client.ReadPEM(crt, "CERTIFICATE")
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("renew: %w", err),
+		return usererr.WithHint(fmt.Errorf("renew: %w", err),
 			"there is no credential to renew; make one with --name and --out")
 	}
 	cert, err := x509.ParseCertificate(old[0])
@@ -123,7 +124,7 @@ func (c *createCommand) renew(t *cli.Terminal, f *client.Federation) error {
 	}
 	name := cert.Subject.CommonName
 	if c.Name != "" && c.Name != name {
-		return cli.Usage(fmt.Sprintf("the credential is %s's, not %s's", name, c.Name),
+		return usererr.Usage(fmt.Sprintf("the credential is %s's, not %s's", name, c.Name),
 			"leave --name out")
 	}
 	chain, err := c.certify(t, f, name, key.Public().(ed25519.PublicKey))
@@ -145,7 +146,7 @@ func (c *createCommand) certifyRequest(
 		return err
 	}
 	if c.Name != "" && c.Name != name {
-		return cli.Usage(fmt.Sprintf("the request is %s's, not %s's", name, c.Name),
+		return usererr.Usage(fmt.Sprintf("the request is %s's, not %s's", name, c.Name),
 			"leave --name out, or ask for a request with that name")
 	}
 	fmt.Fprintf(t.Err, "request of %s; fingerprint of the key: %s\n", name, client.KeyFingerprint(key))
@@ -213,7 +214,7 @@ func (c *createCommand) registerOfficer(
 	if c.Replace != "" {
 		b, err := hex.DecodeString(strings.ToLower(c.Replace))
 		if err != nil || len(b) != len(replaces) {
-			return cli.Usage(fmt.Sprintf("--replaces is %q, want the fingerprint of an officer's key: "+
+			return usererr.Usage(fmt.Sprintf("--replaces is %q, want the fingerprint of an officer's key: "+
 				"64 hex digits", c.Replace), "choir cluster status lists the officers' keys")
 		}
 		replaces = [32]byte(b)
@@ -234,7 +235,7 @@ func (c *createCommand) registerOfficer(
 		}
 	}
 	if root.Fingerprint() != f.Root { // Certificates may just have stored a new root
-		return cli.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", c.RootKey,
+		return usererr.WithHint(fmt.Errorf("%s is the root key %s, which was replaced by %s", c.RootKey,
 			root.Fingerprint(), f.Root), "name the new root key with --root-key")
 	}
 	req := &choirv1.AdmitOfficerRequest{Key: print[:], Name: name,

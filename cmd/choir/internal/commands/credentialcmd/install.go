@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
+	"choir.example/internal/usererr"
 )
 
 // installCommand is `choir credential install`.
@@ -46,11 +47,11 @@ func (c *installCommand) Run(t *cli.Terminal) error {
 	}
 	chain, err := client.ReadPEM(c.Certificate, "CERTIFICATE")
 	if err != nil {
-		return cli.FileError("certificate", err)
+		return usererr.FileError("certificate", err)
 	}
 	id, err := f.Roots.VerifyChain(chain, clock.Now())
 	if err != nil {
-		return cli.WithHint(fmt.Errorf("certificate %s: %w", c.Certificate, err),
+		return usererr.WithHint(fmt.Errorf("certificate %s: %w", c.Certificate, err),
 			client.CredentialHint(err, id.Role))
 	}
 	if !slices.Contains(client.PersonRoles, id.Role) {
@@ -61,7 +62,7 @@ func (c *installCommand) Run(t *cli.Terminal) error {
 		return err
 	}
 	if !id.Key.Equal(key.Public()) {
-		return cli.WithHint(fmt.Errorf("certificate %s does not match %s.key in %s", c.Certificate,
+		return usererr.WithHint(fmt.Errorf("certificate %s does not match %s.key in %s", c.Certificate,
 			id.Role, dir), "install it in the context that made the request")
 	}
 	if err := client.WritePEM(filepath.Join(dir, string(id.Role)+".crt"), "CERTIFICATE",

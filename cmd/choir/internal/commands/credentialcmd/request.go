@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -42,11 +43,11 @@ Example: choir credential request officer --name olga --out olga.csr`
 // Run makes a key and a request.
 func (c *requestCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.From != "" && c.Wait <= 0 || c.Wait > 0 && client.CertificatePath(c.Out) == c.Out {
-		return cli.Usage("--from needs --wait, and --wait a request that does not end in .crt",
+		return usererr.Usage("--from needs --wait, and --wait a request that does not end in .crt",
 			"for example: --out olga.csr --wait 1h --from shared-context")
 	}
 	if err := seal.CheckName(seal.Role(c.Role), c.Name); err != nil {
-		return cli.Usage("--name: "+err.Error(), "")
+		return usererr.Usage("--name: "+err.Error(), "")
 	}
 	dir, err := c.Dir()
 	if err != nil {
@@ -89,7 +90,7 @@ func (c *requestCommand) install(ctx context.Context, t *cli.Terminal) error {
 			return (&installCommand{c.ContextFlag, c.OutputFlag, path, c.From}).Run(t)
 		}
 		if pause.For(ctx, 250*time.Millisecond) != nil {
-			return cli.WithHint(fmt.Errorf("no certificate has come: %w", err),
+			return usererr.WithHint(fmt.Errorf("no certificate has come: %w", err),
 				"the request stays valid; run this command again, or choir credential install FILE")
 		}
 	}

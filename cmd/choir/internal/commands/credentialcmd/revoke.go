@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -35,7 +36,7 @@ func (c *revokeCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	print := strings.ToLower(c.Fingerprint)
 	if print == seal.Fingerprint(f.Credential.Chain[0]) && !c.Yes {
-		return cli.Usage("this is the credential you are using",
+		return usererr.Usage("this is the credential you are using",
 			"add --yes to confirm; you will need the root key for a new one")
 	}
 	certificate := client.KnownHere(f.Dir, print)

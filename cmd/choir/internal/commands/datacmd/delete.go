@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/node/store"
 )
 
@@ -44,7 +45,7 @@ func (c *deleteCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if errors.Is(err, store.ErrWhichTable) {
 		return tableimport.TableHint(err)
 	} else if err != nil {
-		return cli.WithHint(err, "choir data list shows the imports")
+		return usererr.WithHint(err, "choir data list shows the imports")
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, gone)

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 )
 
 // dropCommand is `choir data drop`.
@@ -30,7 +31,7 @@ Example: choir data drop visits --yes`
 // Run drops a table.
 func (c *dropCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	if c.Table == "" {
-		return cli.Usage("the name of the table is empty", "choir data list shows the tables")
+		return usererr.Usage("the name of the table is empty", "choir data list shows the tables")
 	}
 	if err := cli.Confirm(t, c.Yes, "drop table "+c.Table+" and destroy all its rows?"); err != nil {
 		return err

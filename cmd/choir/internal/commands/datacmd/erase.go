@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/usererr"
 	"choir.example/node/store"
 )
 
@@ -60,7 +61,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		c.print(t.Out, name, o)
 	}
 	if !c.Yes {
-		return cli.WithHint(errors.Join(errors.New("nothing was erased"), o.Err()),
+		return usererr.WithHint(errors.Join(errors.New("nothing was erased"), o.Err()),
 			"add --yes if you are sure")
 	}
 	fmt.Fprintln(t.Err, "older backups still hold the rows, and no shared model has changed; "+
@@ -75,7 +76,7 @@ func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	partial := "the erasure is partial, and rows of the customer may remain: " +
 		strings.Join(whys, "; ")
 	if len(o.Unowned)+len(o.Colliding) > 0 {
-		return cli.WithHint(errors.New(partial), cures[0])
+		return usererr.WithHint(errors.New(partial), cures[0])
 	}
 	// The other gaps are everyday ones, such as a guest's row, and scripts must go on beside them.
 	fmt.Fprintln(t.Err, "warning: "+partial)

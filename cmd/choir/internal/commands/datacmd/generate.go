@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/sampleorders"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -59,13 +60,13 @@ const otherDirectory = "name another directory with --to"
 func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, error) {
 	shop, err := data.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
 	if err != nil {
-		return nil, cli.Usage(err.Error(), "")
+		return nil, usererr.Usage(err.Error(), "")
 	}
 	m := cli.NewMeter(t.Err, "generate "+c.What)
 	paths, err := shop.Write(dir, func(done, all int64) { m.Count(done, all, "sessions") })
 	m.Finish()
 	if err != nil {
-		return nil, cli.WithHint(err, otherDirectory)
+		return nil, usererr.WithHint(err, otherDirectory)
 	}
 	return paths, nil
 }
@@ -75,13 +76,13 @@ func (c *generateCommand) writeOrders(_ *cli.Terminal, dir string) (paths []stri
 	for _, f := range files {
 		path := filepath.Join(dir, f.Path)
 		if _, err := os.Lstat(path); err == nil {
-			return nil, cli.WithHint(fmt.Errorf("%s exists", path), otherDirectory)
+			return nil, usererr.WithHint(fmt.Errorf("%s exists", path), otherDirectory)
 		}
 		paths = append(paths, path)
 	}
 	for i, path := range paths {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return nil, cli.WithHint(err, otherDirectory)
+			return nil, usererr.WithHint(err, otherDirectory)
 		}
 		if err := cli.WriteNew(path, files[i].Text, false); err != nil {
 			return nil, err

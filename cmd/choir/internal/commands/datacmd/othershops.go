@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -55,7 +56,7 @@ func checkOtherShops(
 	if own.held != "" || !elsewhere {
 		commands = slices.Insert(commands, 0, command+" "+first.Option)
 	}
-	return cli.WithHint(errors.New(strings.Join(findings, "; ")),
+	return usererr.WithHint(errors.New(strings.Join(findings, "; ")),
 		"the same id may be another customer in another shop, so name the shop:\n  "+
 			strings.Join(commands, "\n  "))
 }

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -63,7 +64,7 @@ func (c *restoreCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	spent, err := b.Succeed(ctx, claim)
 	if err != nil && c.Given() {
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"the rows are restored, and count as spent; go on with choir node succeed")
 	} else if err != nil { // a running node of an earlier version
 		fmt.Fprintf(t.Err, "choir: warning: the privacy ledger may not be restored: %v\n", err)

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -50,13 +51,13 @@ Example: choir data schema --draft visits.csv --label bought > visits.yaml`
 func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Draft != "" && (c.File != "" || c.JSON()):
-		return cli.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
+		return usererr.Usage("--draft prints a schema in YAML and cannot be used with FILE or -o json",
 			"choir data schema --draft "+filepath.Base(c.Draft)+" > schema.yaml")
 	case c.Draft != "" && c.Table != "":
-		return cli.Usage("--draft needs no node, and cannot be used with --table",
+		return usererr.Usage("--draft needs no node, and cannot be used with --table",
 			"give --table to choir data import")
 	case c.Encoder != "" && (c.Draft == "" || rowsfile.IsImageFolder(c.Draft)):
-		return cli.Usage("--encoder needs --draft with a file of texts",
+		return usererr.Usage("--encoder needs --draft with a file of texts",
 			"in a schema's file, write encoder: NAME into the text column")
 	case rowsfile.IsImageFolder(c.Draft):
 		text, err := rowsfile.DraftFolder(c.Draft, cmp.Or(c.Label, "class"))
@@ -75,10 +76,10 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		}
 		return err
 	case c.Format != "" || c.Label != "" || c.NodesBy != "" || c.Flags != rowsfile.Flags{Zone: c.Zone}:
-		return cli.Usage("flags about rows need --draft", "")
+		return usererr.Usage("flags about rows need --draft", "")
 	}
 	if _, err := timezone.Load(cmp.Or(c.Zone, "UTC")); err != nil {
-		return cli.Usage(fmt.Sprintf("--zone is %q, %v", c.Zone, err), "")
+		return usererr.Usage(fmt.Sprintf("--zone is %q, %v", c.Zone, err), "")
 	}
 	h, done, err := c.OpenData(ctx, t)
 	if err != nil {
@@ -93,7 +94,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return tableimport.TableHint(err)
 	}
 	if schema == nil {
-		return cli.WithHint(errors.New("the store has no schema yet"),
+		return usererr.WithHint(errors.New("the store has no schema yet"),
 			"choir data schema FILE sets one; so does choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
@@ -102,7 +103,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	}
 	if !c.All {
 		if schema, err = toShare(ctx, t, h, schema); err != nil {
-			return cli.WithHint(err, "--all shows the schema without reading its rows")
+			return usererr.WithHint(err, "--all shows the schema without reading its rows")
 		}
 	}
 	if c.JSON() {

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/platform/osfile"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/secagg"
 	"choir.example/simulate/demo"
 )
@@ -71,7 +72,7 @@ Example: choir demo --rounds 10 --keep /tmp/choir-demo`
 func (c *Command) check() error {
 	about, err := demo.Find(c.Name)
 	if err != nil {
-		return cli.Usage(err.Error(), "")
+		return usererr.Usage(err.Error(), "")
 	}
 	if c.Rounds == nil {
 		c.Rounds = &about.Rounds
@@ -81,21 +82,21 @@ func (c *Command) check() error {
 	}
 	switch {
 	case *c.Rounds < 1 || *c.Rounds > 1000:
-		return cli.Usage(fmt.Sprintf("--rounds is %d, want 1 to 1000", *c.Rounds), "")
+		return usererr.Usage(fmt.Sprintf("--rounds is %d, want 1 to 1000", *c.Rounds), "")
 	case c.Epsilon != nil && !(*c.Epsilon > 0):
-		return cli.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", *c.Epsilon), "")
+		return usererr.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", *c.Epsilon), "")
 	case *c.Nodes < 1 || *c.Nodes > 100:
-		return cli.Usage(fmt.Sprintf("--nodes is %d, want 1 to 100", *c.Nodes), "")
+		return usererr.Usage(fmt.Sprintf("--nodes is %d, want 1 to 100", *c.Nodes), "")
 	case c.Masked && *c.Nodes < secagg.MinGroup:
-		return cli.Usage(fmt.Sprintf("--nodes is %d, and masks need at least %d", *c.Nodes,
+		return usererr.Usage(fmt.Sprintf("--nodes is %d, and masks need at least %d", *c.Nodes,
 			secagg.MinGroup), "of two nodes, each could subtract its own update from the sum")
 	case c.Coordinators < 1 || c.Coordinators > 7:
-		return cli.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
+		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	case c.Coordinators < 3 && !c.NoKill:
-		return cli.Usage(fmt.Sprintf("with %d coordinators there is no majority after one is killed",
+		return usererr.Usage(fmt.Sprintf("with %d coordinators there is no majority after one is killed",
 			c.Coordinators), "add --no-kill, or use three coordinators")
 	case *c.Nodes < 2 && !c.NoKill:
-		return cli.Usage("the demo needs two nodes to kill the leader in the middle of a round",
+		return usererr.Usage("the demo needs two nodes to kill the leader in the middle of a round",
 			"add --no-kill, or use two nodes")
 	}
 	return nil
@@ -152,7 +153,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) (err error) {
 func (c *Command) directories() (dir, report string, cleanup func(made bool) error, err error) {
 	if c.Keep != "" {
 		if entries, err := os.ReadDir(c.Keep); err == nil && len(entries) > 0 {
-			return "", "", nil, cli.WithHint(fmt.Errorf("%s is not empty", c.Keep),
+			return "", "", nil, usererr.WithHint(fmt.Errorf("%s is not empty", c.Keep),
 				"choose a directory that is empty or does not exist")
 		}
 		if err := osfile.MkdirAll(c.Keep); err != nil {
@@ -161,7 +162,7 @@ func (c *Command) directories() (dir, report string, cleanup func(made bool) err
 		return c.Keep, filepath.Join(c.Keep, "report.html"), func(bool) error { return nil }, nil
 	}
 	if dir, err = os.MkdirTemp("", "choir-demo-"); err != nil {
-		return "", "", nil, cli.WithHint(fmt.Errorf("make a temporary directory: %w", err),
+		return "", "", nil, usererr.WithHint(fmt.Errorf("make a temporary directory: %w", err),
 			"choose another directory with --keep or TMPDIR")
 	}
 	page := dir + ".html"

@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
@@ -50,7 +51,7 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	terms := oversight.TermsOf(log.Records, c.Name)
 	if terms == nil {
-		return cli.WithHint(fmt.Errorf("job %q does not exist", c.Name), "choir job list shows the jobs")
+		return usererr.WithHint(fmt.Errorf("job %q does not exist", c.Name), "choir job list shows the jobs")
 	}
 	d := &audit.Decision{Action: audit.DecideApprove, Job: c.Name, Terms: terms.Digest(),
 		Reason: c.Reason}
@@ -90,7 +91,7 @@ func (c *approveCommand) limits(
 ) (audit.Limits, error) {
 	if speaks < protocol.V3 {
 		if c.Until != "" && c.Until != "never" {
-			return audit.Limits{}, cli.WithHint(fmt.Errorf("an end date needs protocol %d", protocol.V3),
+			return audit.Limits{}, usererr.WithHint(fmt.Errorf("an end date needs protocol %d", protocol.V3),
 				"upgrade all coordinators, or approve without --until")
 		}
 		return audit.Limits{}, nil
@@ -109,7 +110,7 @@ func (c *approveCommand) limits(
 	}
 	day, err := time.Parse(time.DateOnly, until)
 	if err != nil || until < today {
-		return limits, cli.Usage(fmt.Sprintf("--until is %q, want a day from %s on, or never",
+		return limits, usererr.Usage(fmt.Sprintf("--until is %q, want a day from %s on, or never",
 			until, today), "to end an approval now, use choir job halt")
 	}
 	limits.Until = int64(dp.DayOf(day))

@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator/state"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -96,11 +97,11 @@ Example: choir job continue purchase --rounds 10`
 // Run continues the job.
 func (c *continueCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Rounds > 1e6 {
-		return cli.Usage(fmt.Sprintf("--rounds is %d, want 0 to 1000000", c.Rounds), "")
+		return usererr.Usage(fmt.Sprintf("--rounds is %d, want 0 to 1000000", c.Rounds), "")
 	}
 	err := c.control(ctx, t, state.ActionContinue, c.Rounds, "continues")
 	if rpc.Reason(err) == rpc.NoRounds {
-		return cli.WithHint(err, "add --rounds N, the number of extra rounds")
+		return usererr.WithHint(err, "add --rounds N, the number of extra rounds")
 	}
 	return err
 }

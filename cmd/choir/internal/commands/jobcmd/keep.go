@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/coordinator/state"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -28,7 +29,7 @@ Example: choir job keep purchase --models 8`
 // Run changes how many models the job keeps.
 func (c *keepCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Models < 1 || c.Models > 1e6 {
-		return cli.Usage(fmt.Sprintf("--models is %d, want 1 to 1000000", c.Models), "")
+		return usererr.Usage(fmt.Sprintf("--models is %d, want 1 to 1000000", c.Models), "")
 	}
 	f, err := c.Open(t)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/rpc/jobwatch"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -74,15 +75,15 @@ func findRoundWithModel(s *choirv1.JobStatus, number uint64) (*choirv1.RoundStat
 			continue
 		}
 		if r.Deleted {
-			return nil, cli.WithHint(fmt.Errorf("the model of round %d of job %s was deleted by retention",
+			return nil, usererr.WithHint(fmt.Errorf("the model of round %d of job %s was deleted by retention",
 				r.Round, s.Name), "choir job keep sets how many models are kept")
 		}
 		return r, nil
 	}
 	hint := fmt.Sprintf("choir job show %s lists its rounds", s.Name)
 	if number == 0 {
-		return nil, cli.WithHint(fmt.Errorf("job %s has closed no training round yet", s.Name), hint)
+		return nil, usererr.WithHint(fmt.Errorf("job %s has closed no training round yet", s.Name), hint)
 	}
-	return nil, cli.WithHint(fmt.Errorf("job %s has closed no training round %d", s.Name, number),
+	return nil, usererr.WithHint(fmt.Errorf("job %s has closed no training round %d", s.Name, number),
 		hint)
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/rpc/jobwatch"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -44,7 +45,7 @@ func (c *showCommand) last() int {
 // Run shows a job.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.last() < 0 {
-		return cli.Usage(fmt.Sprintf("--last is %d, want 0 or more", c.last()), "")
+		return usererr.Usage(fmt.Sprintf("--last is %d, want 0 or more", c.last()), "")
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -115,7 +116,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func termsOf(s *choirv1.JobStatus) (*oversight.Terms, error) {
 	records, err := (&audit.Bundle{Records: s.TermRecords}).Decoded()
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err), "upgrade this program")
+		return nil, usererr.WithHint(fmt.Errorf("terms of job %s: %w", s.Name, err), "upgrade this program")
 	}
 	return oversight.TermsOf(records, s.Name), nil
 }

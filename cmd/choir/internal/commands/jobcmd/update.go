@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -49,7 +50,7 @@ func (c *updateCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return c.explain(err)
 	}
 	if file.Spec.Name != c.Name {
-		return cli.WithHint(fmt.Errorf("%s is the file of job %s, not of %s", c.File, file.Spec.Name,
+		return usererr.WithHint(fmt.Errorf("%s is the file of job %s, not of %s", c.File, file.Spec.Name,
 			c.Name), "write name: "+c.Name+" in it, or start another job with choir job submit")
 	}
 	f, err := c.Open(t)
@@ -95,7 +96,7 @@ func (c *updateCommand) explain(err error) error {
 	if _, notSchema := rowsfile.ReadSchema(c.File); notSchema != nil {
 		return err
 	}
-	return cli.WithHint(fmt.Errorf("%s is a schema, not a job's file", c.File),
+	return usererr.WithHint(fmt.Errorf("%s is a schema, not a job's file", c.File),
 		fmt.Sprintf("run choir job update %s JOBFILE --schema %s", c.Name, c.File))
 }
 

@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/coordinator/state"
 	"choir.example/internal/rpc/jobwatch"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -91,10 +92,10 @@ func (c *WatchCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	switch {
 	case v.State != "finished":
-		return cli.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, inBrackets(v.Reason)),
+		return usererr.WithHint(fmt.Errorf("job %s: %s%s", v.Name, v.State, inBrackets(v.Reason)),
 			v.failureHint())
 	case len(v.Variants) > 0 && !view.AnyPublished(v.Variants):
-		return cli.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason),
+		return usererr.WithHint(fmt.Errorf("job %s: %s", v.Name, v.Reason),
 			view.WithheldHint(v.Name, v.Variants))
 	}
 	return nil

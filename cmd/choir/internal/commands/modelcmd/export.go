@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/csource"
 )
@@ -81,10 +82,10 @@ type exported struct {
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	c.Format = cmp.Or(c.Format, modelfile.FormatOf(c.To))
 	if c.Prefix != "" && c.Format != "c" && c.Format != "h" {
-		return cli.Usage("--prefix is for the formats c and h", "")
+		return usererr.Usage("--prefix is for the formats c and h", "")
 	}
 	if c.MissingBooleans && c.Format != "onnx" {
-		return cli.Usage("--missing-booleans is for the format onnx",
+		return usererr.Usage("--missing-booleans is for the format onnx",
 			"leave it out: the other formats always take missing booleans")
 	}
 	m, version, err := c.model(ctx, t)
@@ -93,7 +94,7 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	out, err := c.encode(ctx, t, m)
 	if err != nil && c.Format != "safetensors" && vectors.Needed(m.Schema) {
-		return cli.WithHint(err, "FILE is the float32 model, which choir model pull NAME --variant "+
+		return usererr.WithHint(err, "FILE is the float32 model, which choir model pull NAME --variant "+
 			"float32 writes; TEXTS is a CSV file with a header, and needs only the texts")
 	} else if err != nil {
 		return err
@@ -160,14 +161,14 @@ func (c *exportCommand) safetensors(
 func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, uint64, error) {
 	switch release := !modelfile.IsFile(c.Name) && c.Schema == ""; {
 	case c.Schema == "" && c.Answers == "" && c.Validation != "":
-		return nil, 0, cli.Usage("--validation needs --schema", "")
+		return nil, 0, usererr.Usage("--validation needs --schema", "")
 	case release && c.Given():
-		return nil, 0, cli.Usage("--answers and --codes are for a file, not for a release", "")
+		return nil, 0, usererr.Usage("--answers and --codes are for a file, not for a release", "")
 	case release:
 		return c.release(ctx, t)
 	}
 	if c.Version != 0 {
-		return nil, 0, cli.Usage("--version is for a release, not for a file", "")
+		return nil, 0, usererr.Usage("--version is for a release, not for a file", "")
 	}
 	m, err := c.file(ctx, t)
 	if err == nil {

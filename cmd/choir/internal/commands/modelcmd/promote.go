@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -63,5 +64,5 @@ func (c *promoteCommand) explain(ctx context.Context, f *client.Federation, err 
 	default:
 		return client.Explain(err)
 	}
-	return cli.WithHint(client.Explain(err), hint)
+	return usererr.WithHint(client.Explain(err), hint)
 }

@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -108,7 +109,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	req, file, err := p.Job()
 	if cure := rowsfile.Hint(err); cure != "" {
-		return cli.WithHint(err, cure)
+		return usererr.WithHint(err, cure)
 	} else if err != nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	reply, err := pushJob(ctx, f, req, file)
 	switch {
 	case status.Code(err) == codes.AlreadyExists:
-		return cli.WithHint(fmt.Errorf("%s was pushed before, by job %s",
+		return usererr.WithHint(fmt.Errorf("%s was pushed before, by job %s",
 			cmp.Or(c.File, c.TeacherOutputs), req.Spec.Name),
 			pushedHint(ctx, f, req.Spec, served))
 	case err != nil:
@@ -182,7 +183,7 @@ func (c *pushCommand) masks(
 	case err != nil || p.HideAmong == 0:
 		return none, client.Explain(err)
 	case c.Canary > 0:
-		return none, cli.WithHint(
+		return none, usererr.WithHint(
 			errors.New("an officer requires masks, and a masked job has no canary"),
 			"give public rows with --validation FILE, so that nodes measure nothing")
 	}
@@ -252,7 +253,7 @@ func (c *pushCommand) settings(
 	m.Alert, m.Unsure = *cmp.Or(c.Alert, &m.Alert), *cmp.Or(c.Unsure, &m.Unsure)
 	p.Prune = *cmp.Or(c.Prune, &prune)
 	if err := m.Thresholds.Check(); err != nil {
-		return cli.Usage("--"+err.Error(), "")
+		return usererr.Usage("--"+err.Error(), "")
 	}
 	return nil
 }

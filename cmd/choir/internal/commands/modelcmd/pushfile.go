@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/job"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -19,7 +20,7 @@ func (c *pushCommand) source() modelfile.Source {
 // imported reads an ONNX file, or any file that is to be compared with its original.
 func (c *pushCommand) imported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
-		return nil, cli.Usage("--like is for a .safetensors file, and --schema for an .onnx file",
+		return nil, usererr.Usage("--like is for a .safetensors file, and --schema for an .onnx file",
 			"--answers and --codes cannot be used with --like, either")
 	}
 	m, _, err := c.source().Load(ctx, t, c.File)
@@ -30,14 +31,14 @@ func (c *pushCommand) imported(ctx context.Context, t *cli.Terminal) (*model.Mod
 }
 
 func (c *pushCommand) errInt8() error {
-	return cli.WithHint(fmt.Errorf("%s has int8 weights, want float32", c.File),
+	return usererr.WithHint(fmt.Errorf("%s has int8 weights, want float32", c.File),
 		"push the file that they were made from; coordinators make int8 themselves")
 }
 
 // model reads the file. With --like it takes everything but the parameters from a release.
 func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.TeacherOutputs != "" && c.Like != "" {
-		return nil, cli.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
+		return nil, usererr.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
 	} else if c.TeacherOutputs != "" {
 		return c.Distil(ctx, t, c.source())
 	}
@@ -46,7 +47,7 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 	}
 	body, err := os.ReadFile(c.File)
 	if err != nil {
-		return nil, cli.FileError("model", err)
+		return nil, usererr.FileError("model", err)
 	}
 	if body, err = c.encoders.Detach(body); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.File, err)
@@ -56,19 +57,19 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 	case err == nil && m.Quantised != nil:
 		return nil, c.errInt8()
 	case err == nil && m.Schema != nil && c.Like != "":
-		return nil, cli.Usage(fmt.Sprintf("--like is for a file without a schema, and %s has one",
+		return nil, usererr.Usage(fmt.Sprintf("--like is for a file without a schema, and %s has one",
 			c.File), "")
 	case err == nil && m.Schema != nil:
 		return m, nil
 	case c.Like == "" && err != nil && !modelfile.IsForeign(body):
 		return nil, fmt.Errorf("%s: %w", c.File, err)
 	case c.Like == "":
-		return nil, cli.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
+		return nil, usererr.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
 			"name a release with the same architecture and schema, such as --like purchase")
 	}
 	ref, err := job.ParseRelease(c.Like)
 	if err != nil {
-		return nil, cli.Usage("--like "+err.Error(), "")
+		return nil, usererr.Usage("--like "+err.Error(), "")
 	}
 	f, r, err := releaseName{c.ContextFlag, ref.Model, ref.Version}.get(ctx, t)
 	if err != nil {

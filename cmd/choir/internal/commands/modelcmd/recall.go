@@ -12,6 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -47,7 +48,7 @@ Example: choir model recall purchase --version 3 --reason no-consent --yes`
 // Run recalls the release, unless that is done, and shows how far the recall is.
 func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Version == 0 {
-		return cli.Usage("there is no release 0", "choir model list shows the releases")
+		return usererr.Usage("there is no release 0", "choir model list shows the releases")
 	}
 	f, err := c.Open(t)
 	if err != nil {
@@ -62,7 +63,7 @@ func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if view == nil && strings.TrimSpace(c.Reason) == "" {
-		return cli.Usage("a recall needs a reason", "add --reason TEXT")
+		return usererr.Usage("a recall needs a reason", "add --reason TEXT")
 	}
 	log, gave, err := c.giveAll(ctx, t, f, o, view == nil)
 	if err != nil {
@@ -86,7 +87,7 @@ func (c *recallCommand) order(ctx context.Context, f *client.Federation) (*audit
 	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: c.Name, Version: c.Version})
 	switch missing := status.Code(err) == codes.NotFound; {
 	case missing && !c.Lost:
-		return nil, cli.WithHint(client.Explain(err),
+		return nil, usererr.WithHint(client.Explain(err),
 			"choir model list shows the releases; add --lost if a restore has lost this one")
 	case err != nil && !missing:
 		return nil, client.Explain(err)
@@ -127,7 +128,7 @@ func (c *recallCommand) giveAll(
 		}
 		for _, one := range orders {
 			if err := f.Give(ctx, one, nil); err != nil && one != o {
-				return nil, gave, cli.WithHint(fmt.Errorf("recall the copy %s, release %d: %w", one.Model,
+				return nil, gave, usererr.WithHint(fmt.Errorf("recall the copy %s, release %d: %w", one.Model,
 					one.Version, err), "run this command again; it recalls the copies that are left")
 			} else if err != nil {
 				return nil, gave, err

@@ -9,6 +9,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -76,7 +77,7 @@ func (n releaseName) ask(
 	r, err := f.Operators().GetRelease(ctx, &choirv1.ReleaseRequest{Model: n.Name, Version: n.Version,
 		Fleet: fleet})
 	if status.Code(err) == codes.NotFound {
-		return nil, nil, cli.WithHint(client.Explain(err), "choir model list shows the releases")
+		return nil, nil, usererr.WithHint(client.Explain(err), "choir model list shows the releases")
 	}
 	return f, r, client.Explain(err)
 }
@@ -93,16 +94,16 @@ func fetchVariant(
 	}
 	switch {
 	case r.Recalled > 0:
-		return nil, nil, cli.WithHint(fmt.Errorf("release %d of %s was recalled", r.Version, r.Model),
+		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s was recalled", r.Version, r.Model),
 			"choir model list shows which releases still have files")
 	case r.Deleted:
-		return nil, nil, cli.WithHint(fmt.Errorf("the files of release %d of %s were deleted", r.Version,
+		return nil, nil, usererr.WithHint(fmt.Errorf("the files of release %d of %s were deleted", r.Version,
 			r.Model), "choir model list shows which releases still have files")
 	case v == nil:
-		return nil, nil, cli.WithHint(fmt.Errorf("release %d of %s has no variant %s", r.Version, r.Model,
+		return nil, nil, usererr.WithHint(fmt.Errorf("release %d of %s has no variant %s", r.Version, r.Model,
 			name), "choir model show "+r.Model+" lists the variants")
 	case !v.Published:
-		return nil, nil, cli.WithHint(fmt.Errorf("variant %s of release %d of %s was not published: %s",
+		return nil, nil, usererr.WithHint(fmt.Errorf("variant %s of release %d of %s was not published: %s",
 			name, r.Version, r.Model, v.Reason), unpublishedHint(r))
 	}
 	body, err := f.Blob(ctx, t, v.Blob, "fetching "+r.Model+" "+name)

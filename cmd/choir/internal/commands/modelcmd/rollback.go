@@ -6,6 +6,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -37,7 +38,7 @@ func (c *rollbackCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	r, err := f.Rollouts().RollBack(ctx, &choirv1.RollBackRequest{Model: c.Name, Version: c.To,
 		CanaryPercent: uint32(c.Canary)})
 	if code := status.Code(err); code == codes.NotFound || code == codes.FailedPrecondition {
-		return cli.WithHint(client.Explain(err), "choir model list shows the releases")
+		return usererr.WithHint(client.Explain(err), "choir model list shows the releases")
 	} else if err != nil {
 		return client.Explain(err)
 	}

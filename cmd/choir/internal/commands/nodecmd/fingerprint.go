@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/usererr"
 )
 
 // fingerprintCommand is `choir node fingerprint`.
@@ -35,7 +36,7 @@ func (c *fingerprintCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case err != nil:
 		return err
 	case s.Fingerprint == "":
-		return cli.WithHint(errors.New("the node runs an older version of choir"),
+		return usererr.WithHint(errors.New("the node runs an older version of choir"),
 			"restart it with this one")
 	case c.JSON():
 		return cli.PrintJSON(t.Out, map[string]string{"name": s.Name, "fingerprint": s.Fingerprint})

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -37,7 +38,7 @@ func (c *headCommand) Run(t *cli.Terminal) error {
 	}
 	kept, err := node.ReadHeads(file.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return cli.WithHint(fmt.Errorf("the node in %s has seen no head yet", file.Dir),
+		return usererr.WithHint(fmt.Errorf("the node in %s has seen no head yet", file.Dir),
 			"let it run until it reaches a coordinator; give its configuration with --config")
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -46,14 +47,14 @@ func (c *leaveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return c.leave(ctx, h, file.Name)
 		})
 	case left.KeepRows != c.KeepRows:
-		err = cli.WithHint(fmt.Errorf("node %s has left already, with --keep-rows=%v", left.Node,
+		err = usererr.WithHint(fmt.Errorf("node %s has left already, with --keep-rows=%v", left.Node,
 			left.KeepRows), "repeat the command as it was; choir data drop destroys kept rows")
 	}
 	if err != nil {
 		return err
 	}
 	if left, err = node.FinishLeaving(ctx, file.Dir); err != nil {
-		return cli.WithHint(fmt.Errorf("the node has left, but its files are not all destroyed: %w",
+		return usererr.WithHint(fmt.Errorf("the node has left, but its files are not all destroyed: %w",
 			err), "run the command again")
 	}
 	return c.report(t, left)
@@ -67,7 +68,7 @@ func (c *leaveCommand) leave(ctx context.Context, h localnode.Eraser, name strin
 	if c.KeepRows {
 		what = "destroy its identity and models, and finish the erasures that officers have ordered"
 	}
-	return cli.WithHint(fmt.Errorf("node %s would leave its federation for good, and %s", name, what),
+	return usererr.WithHint(fmt.Errorf("node %s would leave its federation for good, and %s", name, what),
 		"add --yes if you are sure")
 }
 
@@ -84,7 +85,7 @@ func (c *leaveCommand) report(t *cli.Terminal, left *node.Left) error {
 	} else {
 		path, root := cmp.Or(c.Receipt, left.Node+".receipt"), seal.Fingerprint(r.Root)
 		if err := seal.WriteFile(path, left.Receipt); err != nil {
-			return cli.WithHint(fmt.Errorf("the node has left, but its receipt is not saved: %w", err),
+			return usererr.WithHint(fmt.Errorf("the node has left, but its receipt is not saved: %w", err),
 				"run the command again with another --receipt")
 		}
 		all["receipt"], all["root"] = path, root

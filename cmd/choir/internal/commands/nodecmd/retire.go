@@ -5,6 +5,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/usererr"
 )
 
 // retireCommand is `choir node retire`.
@@ -39,7 +40,7 @@ func (c *retireCommand) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 		if err := cli.WriteNew(c.File, final, c.Force); err != nil {
-			return cli.WithHint(err, "the node has retired; repeat the command with another file")
+			return usererr.WithHint(err, "the node has retired; repeat the command with another file")
 		}
 		return c.Tell(t, t.Out, map[string]any{"file": c.File, "successor": c.Successor},
 			"the node has retired from private jobs; restore its backup on %s, and run there: "+

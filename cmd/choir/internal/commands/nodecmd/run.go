@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/internal/sealedfile"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -88,7 +89,7 @@ func (c *runCommand) notEnrolled(err error) error {
 	if _, missing := daemon.ReadToken(c.Join); c.Join != "" && missing != nil {
 		return missing
 	}
-	return cli.WithHint(err, "enrol it with a token: choir node --join-file TOKEN-FILE --config FILE")
+	return usererr.WithHint(err, "enrol it with a token: choir node --join-file TOKEN-FILE --config FILE")
 }
 
 // Enrol enrols the node. It does nothing if the node is enrolled and the token's file is gone.

@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/usererr"
 )
 
 // succeedCommand is `choir node succeed`.
@@ -31,7 +32,7 @@ Example: choir node succeed --final-ledger n1.final`
 // Run makes the claim.
 func (c *succeedCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !c.Given() {
-		return cli.Usage("nothing says what the old node has spent",
+		return usererr.Usage("nothing says what the old node has spent",
 			"give --final-ledger FILE, or --trust-log if the old machine is lost")
 	}
 	claim, err := c.Claim()

@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/data/written"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -96,14 +97,14 @@ func (b *batcher) read(
 		from = cli.WatchFile(file, size, b.shown)
 	}
 	skipped, err := kind.Read(from, b.name, b.schema, how, b.takeGood)
-	if cut, ok := errors.AsType[*cli.Hinted](rowsfile.PipeError(file)); ok {
-		return skipped, cli.WithHint(cut, strings.TrimPrefix(cut.Hint, "nothing was imported; "))
+	if cut, ok := errors.AsType[*usererr.Hinted](rowsfile.PipeError(file)); ok {
+		return skipped, usererr.WithHint(cut, strings.TrimPrefix(cut.Hint, "nothing was imported; "))
 	}
 	if err == nil {
 		return skipped, b.send()
 	}
 	if cure := rowsHint(err, b.schema); cure != "" {
-		err = cli.WithHint(err, cure)
+		err = usererr.WithHint(err, cure)
 	}
 	return skipped, err
 }

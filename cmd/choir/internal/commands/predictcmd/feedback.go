@@ -9,6 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -129,10 +130,10 @@ func (c *FeedbackCommand) models(ctx context.Context, t *cli.Terminal) (names []
 	case err != nil:
 		return nil, err
 	case len(status.Models) == 0:
-		return nil, cli.WithHint(errors.New("the node serves no model"),
+		return nil, usererr.WithHint(errors.New("the node serves no model"),
 			"choir node status shows what the node does; give the model with --model")
 	case len(status.Models) > 1 && len(c.Values) > 0:
-		return nil, cli.Usage("the node serves several models",
+		return nil, usererr.Usage("the node serves several models",
 			"give the model that made the prediction with --model")
 	}
 	for _, m := range status.Models {

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/safetensors"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/predict"
 	"choir.example/model/task"
@@ -67,27 +68,27 @@ func (c *Command) fromFile(t *cli.Terminal) error {
 // loadRelease reads a model file that can answer without a node.
 func loadRelease[R any](c *Command, load func(file []byte) (*R, error)) (*R, error) {
 	if c.URL != "" || c.Token != "" || c.CA != "" {
-		return nil, cli.Usage("--url, --token-file and --ca cannot be used with a model file",
+		return nil, usererr.Usage("--url, --token-file and --ca cannot be used with a model file",
 			"choir predict "+filepath.Base(c.Name)+" KEY=VALUE …")
 	}
 	if c.Items < 1 {
-		return nil, cli.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
+		return nil, usererr.Usage(fmt.Sprintf("--items is %d, want at least 1", c.Items), "")
 	}
 	path := c.Name
 	file, err := os.ReadFile(path)
 	if err != nil {
-		return nil, cli.FileError("model", err)
+		return nil, usererr.FileError("model", err)
 	}
 	release, err := load(file)
 	if err == nil {
 		return release, nil
 	}
 	if m, bad := model.DecodeAny(file); bad == nil && m.Schema == nil {
-		return nil, cli.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", path),
+		return nil, usererr.WithHint(fmt.Errorf("%s has no schema, which says what the inputs mean", path),
 			"choir train writes the schema for models of rows")
 	}
 	if err = fmt.Errorf("%s: %w", path, err); errors.Is(err, model.ErrExternal) {
-		return nil, cli.WithHint(err, "ask a node that has the trainer")
+		return nil, usererr.WithHint(err, "ask a node that has the trainer")
 	}
 	return nil, err
 }

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -103,7 +103,7 @@ func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, er
 	for _, text := range values {
 		key, value, ok := strings.Cut(text, "=")
 		if !ok {
-			return nil, cli.Usage(fmt.Sprintf("%q is not KEY=VALUE", text),
+			return nil, usererr.Usage(fmt.Sprintf("%q is not KEY=VALUE", text),
 				"choir predict NAME pages=12 weekend=true")
 		}
 		i := slices.IndexFunc(known, func(in tensorView) bool { return in.Name == key })
@@ -111,21 +111,21 @@ func parseInputs(known []tensorView, ignored, values []string) ([]tensorView, er
 			continue
 		}
 		if i < 0 {
-			return nil, cli.Usage(fmt.Sprintf("the model has no input %q", key),
-				cli.Suggest(key, inputNames(known)))
+			return nil, usererr.Usage(fmt.Sprintf("the model has no input %q", key),
+				usererr.Suggest(key, inputNames(known)))
 		}
 		if slices.ContainsFunc(out, func(in tensorView) bool { return in.Name == key }) {
-			return nil, cli.Usage(fmt.Sprintf("%s is given twice", key), "")
+			return nil, usererr.Usage(fmt.Sprintf("%s is given twice", key), "")
 		}
 		v, err := parseInput(known[i].Datatype, value)
 		if err != nil {
-			return nil, cli.Usage(fmt.Sprintf("%s is %q, want %v", key, value, err), "")
+			return nil, usererr.Usage(fmt.Sprintf("%s is %q, want %v", key, value, err), "")
 		}
 		out = append(out, tensorView{Name: key, Datatype: known[i].Datatype, Shape: []int{1},
 			Data: []any{v}})
 	}
 	if len(out) == 0 {
-		return nil, cli.Usage("there are no inputs",
+		return nil, usererr.Usage("there are no inputs",
 			"give KEY=VALUE for the inputs that you know: "+firstOf(inputNames(known))+
 				"; or give a file of rows")
 	}

@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/usererr"
 )
 
 // Command is `choir predict`.
@@ -77,7 +78,7 @@ type prediction struct {
 // Run asks for a prediction.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if len(c.Values) == 0 && isTable(c.Name) {
-		return cli.Usage(c.Name+" is a file of rows, and no model",
+		return usererr.Usage(c.Name+" is a file of rows, and no model",
 			"name the model first: choir predict MODEL "+cli.ShellWord(c.Name))
 	}
 	if !c.namesFile() && c.URL == "" && c.Wait == 0 {
@@ -89,10 +90,10 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	case at >= 0 && len(c.Values) == 1:
 		return c.scoreFile(ctx, t, c.Values[0])
 	case at >= 0 && !strings.Contains(c.Values[at], "="):
-		return cli.Usage(c.Values[at]+" is not the only input",
+		return usererr.Usage(c.Values[at]+" is not the only input",
 			"score one file at a time, or give KEY=VALUE for each input")
 	case c.Flags != rowsfile.Flags{} || c.Format != "" || c.Schema != "" || c.Wait != 0:
-		return cli.Usage("flags about a file of rows need such a file", "choir predict MODEL FILE")
+		return usererr.Usage("flags about a file of rows need such a file", "choir predict MODEL FILE")
 	case c.namesFile():
 		return c.fromFile(t)
 	}

@@ -20,6 +20,7 @@ import (
 	"choir.example/internal/data/written"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 
 	"golang.org/x/sync/errgroup"
@@ -114,11 +115,11 @@ func checkPaths(path string, out io.Writer) error {
 	}
 	info, err := os.Stat(path)
 	if err != nil {
-		return cli.FileError("data", err)
+		return usererr.FileError("data", err)
 	}
 	if file, ok := out.(*os.File); ok && info.Mode().IsRegular() {
 		if own, err := file.Stat(); err == nil && os.SameFile(info, own) {
-			return cli.Usage(path+" is both the input and the output", "write to another file")
+			return usererr.Usage(path+" is both the input and the output", "write to another file")
 		}
 	}
 	return nil
@@ -127,7 +128,7 @@ func checkPaths(path string, out io.Writer) error {
 func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) {
 	switch {
 	case !c.namesFile() && c.Schema != "":
-		return nil, cli.Usage("--schema is for a model file",
+		return nil, usererr.Usage("--schema is for a model file",
 			"a node reads by its table's schema; choir data schema FILE changes that")
 	case !c.namesFile():
 		return c.nodeScorer(ctx, t)
@@ -159,7 +160,7 @@ func openRows(
 	ctx context.Context, path string, how *data.CSV, s *schemas.Schema,
 ) (io.ReadSeekCloser, int64, error) {
 	if path == "-" && cli.IsTerminal(os.Stdin) {
-		return nil, 0, cli.Usage("standard input is a terminal, not rows",
+		return nil, 0, usererr.Usage("standard input is a terminal, not rows",
 			"put the program that writes them in front: cat rows.csv | choir predict MODEL -")
 	}
 	if path == "-" {
@@ -167,7 +168,7 @@ func openRows(
 	}
 	file, err := how.Open(path, s)
 	if err != nil {
-		return nil, 0, cli.FileError("data", err)
+		return nil, 0, usererr.FileError("data", err)
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 		return file, info.Size(), nil
@@ -192,7 +193,7 @@ func (c *Command) conclude(t *cli.Terminal, in *batcher, s *scorer) error {
 	if specific := rowsHint(in.firstBad, s.Schema); specific != "" {
 		cure = specific + "; " + cure
 	}
-	return cli.WithHint(fmt.Errorf("%d of %s got no answer", in.bad, rowCount(in.rows)), cure)
+	return usererr.WithHint(fmt.Errorf("%d of %s got no answer", in.bad, rowCount(in.rows)), cure)
 }
 
 func rowCount(n int) string { return format.Plural(fmt.Sprint(n), "row", "rows") }
@@ -292,10 +293,10 @@ func (o *output) abandon(err error) error {
 	}
 	cure := fmt.Sprintf("do not use the output, which has %s; score the file again",
 		rowCount(o.written))
-	if known, ok := errors.AsType[*cli.Hinted](err); ok {
+	if known, ok := errors.AsType[*usererr.Hinted](err); ok {
 		cure = known.Hint + "; " + cure
 	}
-	return cli.WithHint(err, cure)
+	return usererr.WithHint(err, cure)
 }
 
 func (o *output) warn(t *cli.Terminal) {

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -169,12 +170,12 @@ func (c *Command) diagnose(ctx context.Context, err error) (why string, _ time.D
 	}
 	switch {
 	case missing.path:
-		return "", 0, cli.WithHint(errors.New("the node is too old to score files"),
+		return "", 0, usererr.WithHint(errors.New("the node is too old to score files"),
 			"update it, or score with a file of choir model pull")
 	case len(served) == 0:
-		return "the node serves no model yet", firstRelease, cli.WithHint(missing,
+		return "the node serves no model yet", firstRelease, usererr.WithHint(missing,
 			"choir job list shows whether it is trained yet, and choir node status what the node does")
 	}
 	return "the node does not serve " + c.Name, releaseArrives,
-		cli.WithHint(missing, cli.Suggest(c.Name, served))
+		usererr.WithHint(missing, usererr.Suggest(c.Name, served))
 }

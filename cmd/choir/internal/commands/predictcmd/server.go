@@ -22,6 +22,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -45,7 +46,7 @@ func (s serverFlag) server() (*server, error) {
 	out := &server{url: strings.TrimRight(s.URL, "/"), client: &http.Client{Timeout: 30 * time.Second}}
 	if u, err := url.Parse(out.url); s.URL != "" &&
 		(err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return nil, cli.Usage(fmt.Sprintf("--url is %q, want the address of a prediction server",
+		return nil, usererr.Usage(fmt.Sprintf("--url is %q, want the address of a prediction server",
 			s.URL), "give one such as http://127.0.0.1:8080")
 	}
 	path, ca := s.Token, s.CA
@@ -55,7 +56,7 @@ func (s serverFlag) server() (*server, error) {
 		case err != nil && s.URL == "":
 			return nil, err
 		case err == nil && s.URL == "" && file.HTTP == "":
-			return nil, cli.WithHint(errors.New("the node has no prediction server"),
+			return nil, usererr.WithHint(errors.New("the node has no prediction server"),
 				"set http in its configuration, such as 127.0.0.1:8080")
 		case err == nil && s.URL == "":
 			out.url = "http://" + file.HTTP
@@ -129,7 +130,7 @@ func (s *server) send(ctx context.Context, method, path, kind string, body []byt
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return nil, cli.WithHint(unanswered(err),
+		return nil, usererr.WithHint(unanswered(err),
 			"does the node run, and does its configuration have this http address? "+
 				"After choir up, change to its folder")
 	}
@@ -167,17 +168,17 @@ func serverError(code int, body []byte) error {
 	}
 	err := fmt.Errorf("the node answered: %w", said.Err())
 	if errors.Is(err, schemas.ErrNewID) {
-		return cli.WithHint(err, rowsfile.Growth)
+		return usererr.WithHint(err, rowsfile.Growth)
 	}
 	switch code {
 	case http.StatusUnauthorized, http.StatusForbidden:
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"give the node's token with --token-file; it is in http.token in the node's directory")
 	case http.StatusNotFound:
 		if errors.Is(err, node.ErrUnknownPrediction) {
-			return cli.WithHint(err, "give the inputs again: choir feedback ID yes KEY=VALUE …")
+			return usererr.WithHint(err, "give the inputs again: choir feedback ID yes KEY=VALUE …")
 		}
-		return cli.WithHint(&notFoundError{err, strings.HasPrefix(said.Error, "unknown path")},
+		return usererr.WithHint(&notFoundError{err, strings.HasPrefix(said.Error, "unknown path")},
 			"choir node status lists the node's models")
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/dp"
 )
 
@@ -27,7 +28,7 @@ func (f accountingFlags) account(multiplier float64) (e accountedEpsilon, err er
 		e.PLD, err = dp.PLD(f.Delta, event)
 	}
 	if err != nil {
-		return e, cli.Usage(err.Error(), "")
+		return e, usererr.Usage(err.Error(), "")
 	}
 	return e, nil
 }
@@ -90,7 +91,7 @@ func (c *noiseCommand) Run(t *cli.Terminal) error {
 		return accountant(c.Delta, dp.Event{Multiplier: multiplier, Rate: c.SampleRate, Steps: c.Steps})
 	})
 	if err != nil {
-		return cli.Usage(err.Error(), "")
+		return usererr.Usage(err.Error(), "")
 	}
 	e, err := c.account(multiplier)
 	if err != nil {

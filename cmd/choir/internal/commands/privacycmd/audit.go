@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 )
 
@@ -33,7 +34,7 @@ Example: choir privacy audit --epsilon 3`
 // Run attacks a run with noise and one without.
 func (c *auditCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if !(c.Epsilon > 0) {
-		return cli.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", c.Epsilon), "")
+		return usererr.Usage(fmt.Sprintf("--epsilon is %v, want more than 0", c.Epsilon), "")
 	}
 	on, err := simulate.AuditCanaries(ctx, c.Canaries, c.Epsilon, c.Seed)
 	if err != nil {

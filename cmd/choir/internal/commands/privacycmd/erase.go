@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc/ownerid"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -58,11 +59,11 @@ Example: choir privacy erase --owner-file id.txt --nodes n1,n2 --reason ticket-8
 // Run orders an erasure.
 func (c *eraseCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Again > 0 && c.AllNodes {
-		return cli.Usage("--again is for the nodes that have not done that order",
+		return usererr.Usage("--again is for the nodes that have not done that order",
 			"leave out --all-nodes")
 	}
 	if c.Again == 0 && c.AllNodes == (len(c.Nodes) > 0) {
-		return cli.Usage("want either --nodes or --all-nodes",
+		return usererr.Usage("want either --nodes or --all-nodes",
 			"the same id may be another customer in another shop, so name the nodes that you mean")
 	}
 	secret, err := c.secret()
@@ -151,22 +152,22 @@ func (c *eraseCommand) secret() ([]byte, error) {
 		var err error
 		if c.OwnerFile != "-" {
 			if in, err = os.Open(c.OwnerFile); err != nil {
-				return nil, cli.FileError("the customer's id", err)
+				return nil, usererr.FileError("the customer's id", err)
 			}
 			defer in.Close()
 		}
 		b, err := io.ReadAll(io.LimitReader(in, 4096))
 		if err != nil {
-			return nil, cli.FileError("the customer's id", err)
+			return nil, usererr.FileError("the customer's id", err)
 		}
 		id = strings.TrimPrefix(string(b), "\ufeff")
 	}
 	secret, err := ownerid.Pack(id)
 	if err != nil {
-		return nil, cli.Usage(err.Error(), "give one order for each customer")
+		return nil, usererr.Usage(err.Error(), "give one order for each customer")
 	}
 	if strings.Contains(strings.ToLower(c.Reason), strings.ToLower(strings.TrimSpace(id))) {
-		return nil, cli.Usage("--reason contains the customer's id, and the audit log keeps it for ever",
+		return nil, usererr.Usage("--reason contains the customer's id, and the audit log keeps it for ever",
 			"write another reason, or none")
 	}
 	return secret, nil
@@ -193,11 +194,11 @@ func (c *eraseCommand) repeat(ctx context.Context, f *client.Federation) (uint64
 			}
 		}
 		if len(c.Nodes) == 0 {
-			return 0, cli.WithHint(fmt.Errorf("no member is outstanding for order %d", c.Again), hint)
+			return 0, usererr.WithHint(fmt.Errorf("no member is outstanding for order %d", c.Again), hint)
 		}
 		return cmp.Or(o.Repeats, o.Number), nil
 	}
-	return 0, cli.WithHint(fmt.Errorf("no erasure has the number %d", c.Again), hint)
+	return 0, usererr.WithHint(fmt.Errorf("no erasure has the number %d", c.Again), hint)
 }
 
 // nodes returns the names for the order, sorted. All of them are members.
@@ -214,7 +215,7 @@ func (c *eraseCommand) nodes(ctx context.Context, f *client.Federation) ([]strin
 	}
 	for _, name := range c.Nodes {
 		if !slices.Contains(members, name) {
-			return nil, cli.WithHint(fmt.Errorf("node %.64q is not a member", name),
+			return nil, usererr.WithHint(fmt.Errorf("node %.64q is not a member", name),
 				"choir cluster nodes lists them; the owner of a former node can use choir data erase")
 		}
 	}

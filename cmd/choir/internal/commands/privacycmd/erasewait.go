@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -35,7 +36,7 @@ func (c *eraseCommand) await(
 			continue
 		}
 		if err != nil {
-			return cli.WithHint(fmt.Errorf("order %d is given, but: %w", o.Number, err),
+			return usererr.WithHint(fmt.Errorf("order %d is given, but: %w", o.Number, err),
 				"choir privacy erasures lists the answers")
 		}
 		return c.tellAnswers(t, answers)

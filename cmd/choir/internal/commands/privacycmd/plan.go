@@ -18,6 +18,7 @@ import (
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/simulate"
 )
@@ -54,7 +55,7 @@ type plannedRun struct {
 // Run simulates the job at each epsilon.
 func (c *planCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if slices.ContainsFunc(c.Epsilon, func(e float64) bool { return !(e > 0) }) {
-		return cli.Usage(fmt.Sprintf("--epsilon is %v, want numbers above 0", c.Epsilon), "")
+		return usererr.Usage(fmt.Sprintf("--epsilon is %v, want numbers above 0", c.Epsilon), "")
 	}
 	cfg := simulate.RunConfig{Seed: c.Seed, Loader: &experimentfile.NewLoader(ctx, t).Loader}
 	x, err := experimentfile.Flags{Experiment: c.Job}.Read()
@@ -123,7 +124,7 @@ func (c *planCommand) experimentOfJob(
 			return x, err
 		}
 	}
-	return x, cli.Usage("there are no rows to simulate job "+x.Name+" on",
+	return x, usererr.Usage("there are no rows to simulate job "+x.Name+" on",
 		"give public or made-up rows of its schema with --data FILE")
 }
 

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/query"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -45,7 +45,7 @@ func ask(
 	spec.Model = spec.Name
 	if _, err := f.Queries().Ask(ctx, &choirv1.AskRequest{Spec: spec}); err != nil {
 		if ctx.Err() != nil {
-			return nil, cli.WithHint(errInterrupted, "if the query has arrived, "+howToResume(spec.Name))
+			return nil, usererr.WithHint(errInterrupted, "if the query has arrived, "+howToResume(spec.Name))
 		}
 		return nil, explain(err)
 	}
@@ -69,7 +69,7 @@ func await(ctx context.Context, f *client.Federation, w watcher) (*result, error
 			return err
 		})
 		if rpc.HasCode(err, codes.NotFound) {
-			return nil, cli.WithHint(fmt.Errorf("there is no query %q", name),
+			return nil, usererr.WithHint(fmt.Errorf("there is no query %q", name),
 				"the coordinators keep the answers of the last 20 queries; ask again")
 		}
 		if err == nil && w.hasEnded(status) {
@@ -82,7 +82,7 @@ func await(ctx context.Context, f *client.Federation, w watcher) (*result, error
 			err = errInterrupted
 		}
 		if err != nil {
-			return nil, cli.WithHint(client.Explain(err), "the query goes on; "+howToResume(name))
+			return nil, usererr.WithHint(client.Explain(err), "the query goes on; "+howToResume(name))
 		}
 	}
 	if status.State == "failed" {
@@ -94,7 +94,7 @@ func await(ctx context.Context, f *client.Federation, w watcher) (*result, error
 		return err
 	})
 	if err != nil && ctx.Err() != nil {
-		return nil, cli.WithHint(errInterrupted, "choir query --resume "+name+" prints the answer")
+		return nil, usererr.WithHint(errInterrupted, "choir query --resume "+name+" prints the answer")
 	}
 	if err != nil {
 		return nil, client.Explain(err)

@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 
 	"google.golang.org/grpc/codes"
 )
@@ -23,7 +23,7 @@ func howToResume(name string) string {
 // explain words the error of the call that asks a query.
 func explain(err error) error {
 	if rpc.HasCode(err, codes.PermissionDenied) && strings.Contains(err.Error(), " may not call ") {
-		return cli.WithHint(errors.New("only an operator asks queries"),
+		return usererr.WithHint(errors.New("only an operator asks queries"),
 			"choose an operator's credential with --context; choir credential list shows your roles")
 	}
 	return client.Explain(err)
@@ -55,5 +55,5 @@ func failure(name, reason string) error {
 	if strings.Contains(reason, "the query needs") && !strings.Contains(reason, "minimum_cohort of") {
 		hints = append(hints, "--minimum-cohort sets how many must answer")
 	}
-	return cli.WithHint(fmt.Errorf("query %s failed: %s", name, reason), strings.Join(hints, "; "))
+	return usererr.WithHint(fmt.Errorf("query %s failed: %s", name, reason), strings.Join(hints, "; "))
 }

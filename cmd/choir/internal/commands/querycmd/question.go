@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/query"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -22,17 +22,17 @@ const byDay = "day"
 func (c *Command) spec(now time.Time) (*choirv1.JobSpec, error) {
 	switch asks := !c.describes() || len(c.Where) > 0 || c.Schema+c.From+c.To+c.Purpose != ""; {
 	case c.Resume != "" && asks:
-		return nil, cli.Usage("--resume takes no question", "the query has one already")
+		return nil, usererr.Usage("--resume takes no question", "the query has one already")
 	case c.Resume == "" && c.Finer:
-		return nil, cli.Usage("--finer is for --resume", "a new question gets finer bins by itself")
+		return nil, usererr.Usage("--finer is for --resume", "a new question gets finer bins by itself")
 	case c.Resume != "":
 		return nil, nil
 	case c.Schema == "":
-		return nil, cli.Usage("missing flag --schema", "name the schema that the nodes imported with")
+		return nil, usererr.Usage("missing flag --schema", "name the schema that the nodes imported with")
 	case len(c.Percent) > 0 && len(c.Quantiles) == 0:
-		return nil, cli.Usage("--percent is for --quantiles", "add --quantiles COLUMN")
+		return nil, usererr.Usage("--percent is for --quantiles", "add --quantiles COLUMN")
 	case c.MinimumCohort < 1:
-		return nil, cli.Usage("--minimum-cohort is 0", "want 1 or more")
+		return nil, usererr.Usage("--minimum-cohort is 0", "want 1 or more")
 	}
 	schema, err := rowsfile.ReadTableSchema(c.Schema)
 	if err != nil {
@@ -43,7 +43,7 @@ func (c *Command) spec(now time.Time) (*choirv1.JobSpec, error) {
 		return nil, err
 	}
 	if _, err := q.Plan(schema); err != nil {
-		return nil, cli.Usage(err.Error(), cure(err, schema))
+		return nil, usererr.Usage(err.Error(), cure(err, schema))
 	}
 	spec := q.Spec("", schema, c.MinimumCohort)
 	spec.Purpose = c.Purpose
@@ -114,7 +114,7 @@ func (c *Command) days() (_ *query.Days, err error) {
 		}
 	}
 	if days.First > days.Last {
-		return nil, cli.Usage("--from is after --to", "swap them")
+		return nil, usererr.Usage("--from is after --to", "swap them")
 	}
 	return &days, nil
 }
@@ -122,7 +122,7 @@ func (c *Command) days() (_ *query.Days, err error) {
 func parseDay(flag, text string) (int, error) {
 	t, err := time.Parse(time.DateOnly, text)
 	if err != nil {
-		return 0, cli.Usage(fmt.Sprintf("%s is %.40q, which is no day", flag, text),
+		return 0, usererr.Usage(fmt.Sprintf("%s is %.40q, which is no day", flag, text),
 			"queries take whole days, such as 2026-03-31")
 	}
 	return query.DayOf(t), nil
@@ -134,10 +134,10 @@ func addFilter(q *query.Question, schema *schemas.Schema, text string) error {
 	i := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name })
 	switch {
 	case !found || i < 0 && strings.ContainsAny(name, "<>!"):
-		return cli.Usage(fmt.Sprintf("--where is %.60q, want COLUMN=VALUE", text),
+		return usererr.Usage(fmt.Sprintf("--where is %.60q, want COLUMN=VALUE", text),
 			"filters take listed categories and booleans; a range of numbers could single out a customer")
 	case name != "" && columnOf(schema, name) == query.TimeColumn(schema):
-		return cli.Usage("--where takes no times", "choose days with --from and --to")
+		return usererr.Usage("--where takes no times", "choose days with --from and --to")
 	case i >= 0 && schema.Columns[i].Kind == schemas.Boolean:
 		switch strings.ToLower(value) {
 		case "true", "yes", "1":
@@ -183,7 +183,7 @@ func cure(err error, schema *schemas.Schema) string {
 		if unknown.Word == byDay && query.TimeColumn(schema) == "" {
 			return "days need a column of kind time"
 		}
-		return cli.Suggest(unknown.Word, unknown.Known)
+		return usererr.Suggest(unknown.Word, unknown.Known)
 	}
 	if errors.Is(err, query.ErrTooLarge) {
 		return "ask for fewer days with --from and --to, or for fewer columns or quantiles"

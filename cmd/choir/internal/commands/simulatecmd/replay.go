@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/replay"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/job"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -63,11 +64,11 @@ const (
 func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Job != "" && c.Model != "":
-		return cli.Usage("both --job and --model say what to train", "leave out one of them")
+		return usererr.Usage("both --job and --model say what to train", "leave out one of them")
 	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MostNodes):
-		return cli.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MostNodes), "")
+		return usererr.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MostNodes), "")
 	case c.Coordinators < 1 || c.Coordinators > 7:
-		return cli.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
+		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	}
 	out := rowsfile.NewOutput(c.File, c.Out, "-replay", c.Force)
 	if err := cli.CheckNew(out.Path(replayPage), c.Force); err != nil {
@@ -144,7 +145,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	source.File = rows
 	file, err := replay.Read(source)
 	if cure := rowsfile.Hint(err); cure != "" {
-		return nil, cli.WithHint(err, cure)
+		return nil, usererr.WithHint(err, cure)
 	} else if err != nil {
 		return nil, err
 	}
@@ -183,7 +184,7 @@ func (c *replayCommand) job(
 		return nil, err
 	}
 	if s.Model != nil {
-		return nil, cli.WithHint(errors.New("a replay cannot start from a model's file"),
+		return nil, usererr.WithHint(errors.New("a replay cannot start from a model's file"),
 			"use a job with one of choir's own architectures")
 	}
 	return s, nil
@@ -218,7 +219,7 @@ func (c *replayCommand) play(
 	case ctx.Err() != nil:
 		return nil, errors.New("interrupted")
 	case errors.Is(err, replay.ErrNoRelease):
-		return nil, cli.WithHint(err,
+		return nil, usererr.WithHint(err,
 			"give it more rows with a later --from, or as many --nodes as the job needs")
 	}
 	return r, err

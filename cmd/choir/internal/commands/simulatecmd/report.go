@@ -7,6 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/sweep"
+	"choir.example/internal/usererr"
 	"choir.example/simulate/report"
 )
 
@@ -42,7 +43,7 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 		fmt.Fprintf(t.Err, "left out: the run in %s is not finished\n", dir)
 	}
 	if len(runs) == 0 {
-		return cli.WithHint(fmt.Errorf("no finished run below %s", c.Dirs[0]),
+		return usererr.WithHint(fmt.Errorf("no finished run below %s", c.Dirs[0]),
 			"choir simulate run --out DIR and choir simulate sweep --out DIR make them")
 	}
 	out := c.Out

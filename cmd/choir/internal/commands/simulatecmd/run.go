@@ -13,6 +13,7 @@ import (
 	"choir.example/cmd/choir/internal/mlflow"
 	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/fedavg"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/simulate"
 )
@@ -68,7 +69,7 @@ Example: choir simulate run quick --set local.learning_rate=0.05 --set rounds=30
 // Run runs the experiment.
 func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.Resume && c.Out == "" {
-		return cli.Usage("--resume needs --out, the directory of the run", "")
+		return usererr.Usage("--resume needs --out, the directory of the run", "")
 	}
 	server, err := c.Server()
 	if err != nil {
@@ -143,18 +144,18 @@ func (c *runCommand) explain(ctx context.Context, x *simulate.Experiment, err er
 	var file *fs.PathError
 	switch {
 	case err != nil && ctx.Err() != nil && c.Out != "":
-		return cli.WithHint(errors.New("interrupted"), "run the same command with --resume to continue")
+		return usererr.WithHint(errors.New("interrupted"), "run the same command with --resume to continue")
 	case err != nil && ctx.Err() != nil:
 		return errors.New("interrupted; with --out you could resume it")
 	case errors.As(err, &file) && c.Out != "" && sweep.Unfinished(c.Out):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"mend that, or name another directory; run the same command with --resume to continue with "+
 				"what there is")
-	case errors.As(err, new(*cli.Hinted)):
+	case errors.As(err, new(*usererr.Hinted)):
 	case errors.Is(err, model.ErrDiverged):
-		return cli.WithHint(err, "try a lower "+rateOf(x, err))
+		return usererr.WithHint(err, "try a lower "+rateOf(x, err))
 	case err != nil && c.Out != "" && simulate.Founded(filepath.Join(c.Out, sweep.FederationName)):
-		return cli.WithHint(err,
+		return usererr.WithHint(err,
 			"run the same command with --resume to continue; should that come to the same, remove "+
 				filepath.Join(c.Out, sweep.FederationName)+": the run then begins anew")
 	}

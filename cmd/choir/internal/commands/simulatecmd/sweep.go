@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )
@@ -47,7 +48,7 @@ Example: choir simulate sweep quick --grid local.learning_rate=0.03,0.1,0.3 --gr
 // Run runs this machine's share.
 func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.Parallel < 0 || c.Parallel > 1024 {
-		return cli.Usage(fmt.Sprintf("--parallel is %d, want 1 to 1024", c.Parallel), "")
+		return usererr.Usage(fmt.Sprintf("--parallel is %d, want 1 to 1024", c.Parallel), "")
 	}
 	all, err := c.Cells(simulate.Fidelity(c.Fidelity))
 	if err != nil {
@@ -77,7 +78,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	s.Run(ctx, left)
 	s.Meter.Finish()
 	if ctx.Err() != nil {
-		return cli.WithHint(fmt.Errorf("interrupted; %d of %d cells are finished", len(s.Runs),
+		return usererr.WithHint(fmt.Errorf("interrupted; %d of %d cells are finished", len(s.Runs),
 			len(mine)), "run the same command again to continue")
 	}
 	printSkipped(t.Err, s)

@@ -10,6 +10,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -65,7 +66,7 @@ func fetch(
 	o, err = monitoring.GetOverview(ctx, &choirv1.OverviewRequest{})
 	switch status.Code(err) {
 	case codes.Unimplemented:
-		return nil, false, cli.WithHint(errors.New("the coordinator is too old for choir status"),
+		return nil, false, usererr.WithHint(errors.New("the coordinator is too old for choir status"),
 			"upgrade the coordinators; until then see choir cluster status, choir cluster nodes and "+
 				"choir job list")
 	case codes.Unavailable:

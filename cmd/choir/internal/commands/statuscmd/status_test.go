@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc"
@@ -39,7 +39,7 @@ func (refusing) GetStatus(
 func TestAnOlderCoordinator(t *testing.T) {
 	old := refusing{code: codes.Unimplemented}
 	_, _, err := fetch(t.Context(), old, old)
-	if hinted, ok := errors.AsType[*cli.Hinted](err); !ok ||
+	if hinted, ok := errors.AsType[*usererr.Hinted](err); !ok ||
 		!strings.Contains(err.Error(), "too old") || !strings.Contains(hinted.Hint, "upgrade") {
 		t.Error(err)
 	}

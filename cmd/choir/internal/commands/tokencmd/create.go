@@ -11,6 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -43,19 +44,19 @@ Example: choir token create --uses 500 --expires 30d --label site=ulm --out flee
 // Run makes tokens.
 func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.Count < 1 || c.Count > 1000 {
-		return cli.Usage(fmt.Sprintf("--count is %d, want 1 to 1000", c.Count), "")
+		return usererr.Usage(fmt.Sprintf("--count is %d, want 1 to 1000", c.Count), "")
 	}
 	if c.Expiry < time.Millisecond || c.Expiry > 30*24*time.Hour {
 		text := fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry)
-		return cli.Usage(text, "")
+		return usererr.Usage(text, "")
 	}
 	if c.Uses < 1 || c.Uses > 100_000 || c.Uses > 1 && c.Role != "node" {
-		return cli.Usage(fmt.Sprintf("--uses is %d for a %s, want 1 to 100000 for nodes and 1 for a "+
+		return usererr.Usage(fmt.Sprintf("--uses is %d for a %s, want 1 to 100000 for nodes and 1 for a "+
 			"coordinator", c.Uses, c.Role), "")
 	}
 	for key, value := range c.Label {
 		if key == "" || value == "" {
-			return cli.Usage(fmt.Sprintf("--label is %s=%s, want a name and a value", key, value),
+			return usererr.Usage(fmt.Sprintf("--label is %s=%s, want a name and a value", key, value),
 				"--label region=north")
 		}
 	}
@@ -79,7 +80,7 @@ func (c *createCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.Explain(err)
 	}
 	if c.Uses > 1 && reply.Uses != c.Uses {
-		return cli.WithHint(errors.New("the coordinator runs an older version, which does not "+
+		return usererr.WithHint(errors.New("the coordinator runs an older version, which does not "+
 			"support --uses"), "upgrade the coordinators; the new token is not shown, and will expire")
 	}
 	tokens := reply.Tokens
@@ -109,14 +110,14 @@ func (c *createCommand) files() (files []string, err error) {
 			path = fmt.Sprintf("%s-%d%s", strings.TrimSuffix(c.Out, ext), i+1, ext)
 		}
 		if _, err := os.Lstat(path); err == nil {
-			return nil, cli.WithHint(fmt.Errorf("%s already exists", path),
+			return nil, usererr.WithHint(fmt.Errorf("%s already exists", path),
 				"choose another file for --out; no token was made")
 		}
 		files = append(files, path)
 	}
 	probe, err := os.CreateTemp(filepath.Dir(c.Out), ".token-*")
 	if err != nil {
-		return nil, cli.WithHint(fmt.Errorf("write tokens: %w", err),
+		return nil, usererr.WithHint(fmt.Errorf("write tokens: %w", err),
 			"choose a directory that you may write to for --out; no token was made")
 	}
 	return files, errors.Join(probe.Close(), os.Remove(probe.Name()))

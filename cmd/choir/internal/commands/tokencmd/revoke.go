@@ -5,6 +5,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,9 +15,9 @@ import (
 func tokenRevokeError(err error) error {
 	switch status.Code(err) {
 	case codes.NotFound:
-		return cli.WithHint(client.Explain(err), "choir token list shows the tokens")
+		return usererr.WithHint(client.Explain(err), "choir token list shows the tokens")
 	case codes.FailedPrecondition:
-		return cli.WithHint(client.Explain(err),
+		return usererr.WithHint(client.Explain(err),
 			"to remove a member, use choir cluster revoke NODE or choir cluster remove COORDINATOR")
 	}
 	return client.Explain(err)

@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -36,7 +37,7 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	i := slices.IndexFunc(tokens, func(k *choirv1.TokenStatus) bool { return k.Id == c.ID })
 	if i < 0 {
-		return cli.WithHint(fmt.Errorf("token %q does not exist", c.ID),
+		return usererr.WithHint(fmt.Errorf("token %q does not exist", c.ID),
 			"choir token list shows the tokens")
 	}
 	nodes, err := f.Nodes(ctx)

@@ -3,7 +3,7 @@ package traincmd
 import (
 	"fmt"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -27,17 +27,17 @@ func (f scheduleFlags) check() error {
 		"such as --step-epochs 5 --step-factor 0.5"
 	switch {
 	case f.Schedule != "step" && f.StepEpochs != 0:
-		return cli.Usage(fmt.Sprintf("--step-epochs needs --schedule step, not %s", f.Schedule), cure)
+		return usererr.Usage(fmt.Sprintf("--step-epochs needs --schedule step, not %s", f.Schedule), cure)
 	case f.Schedule != "step" && f.StepFactor != 0:
-		return cli.Usage(fmt.Sprintf("--step-factor needs --schedule step, not %s", f.Schedule), cure)
+		return usererr.Usage(fmt.Sprintf("--step-factor needs --schedule step, not %s", f.Schedule), cure)
 	case f.Schedule == "step" && (f.StepEpochs < 1 || f.StepEpochs > maxEpochs):
-		return cli.Usage(fmt.Sprintf("--step-epochs is %d, want 1 to %d with --schedule step",
+		return usererr.Usage(fmt.Sprintf("--step-epochs is %d, want 1 to %d with --schedule step",
 			f.StepEpochs, maxEpochs), such)
 	case f.Schedule == "step" && !(f.StepFactor > 0 && f.StepFactor < 1):
-		return cli.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with "+
+		return usererr.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with "+
 			"--schedule step", f.StepFactor), such)
 	case f.Warmup < 0:
-		return cli.Usage(fmt.Sprintf("--warmup is %d steps, want at least 0", f.Warmup), "")
+		return usererr.Usage(fmt.Sprintf("--warmup is %d steps, want at least 0", f.Warmup), "")
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func (f scheduleFlags) check() error {
 // checkSteps refuses a warm-up that is not shorter than the training.
 func (f scheduleFlags) checkSteps(all int) error {
 	if f.Warmup > 0 && f.Warmup >= all {
-		return cli.Usage(fmt.Sprintf("--warmup is %d steps, but the training has only %d", f.Warmup, all),
+		return usererr.Usage(fmt.Sprintf("--warmup is %d steps, but the training has only %d", f.Warmup, all),
 			"use a smaller --warmup, or more --epochs")
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -189,17 +190,17 @@ func (c *Command) training() central.Training {
 func (c *Command) check() error {
 	switch {
 	case c.Epochs < 1 || c.Epochs > maxEpochs:
-		return cli.Usage(fmt.Sprintf("--epochs is %d, want 1 to %d", c.Epochs, maxEpochs), "")
+		return usererr.Usage(fmt.Sprintf("--epochs is %d, want 1 to %d", c.Epochs, maxEpochs), "")
 	case c.Batch < 1 || c.Batch > 1<<16:
-		return cli.Usage(fmt.Sprintf("--batch is %d, want 1 to 65536", c.Batch), "")
+		return usererr.Usage(fmt.Sprintf("--batch is %d, want 1 to 65536", c.Batch), "")
 	case c.Rate != nil && !(*c.Rate > 0 && *c.Rate <= 1000):
-		return cli.Usage(fmt.Sprintf("--rate is %v, want more than 0 and at most 1000", *c.Rate), "")
+		return usererr.Usage(fmt.Sprintf("--rate is %v, want more than 0 and at most 1000", *c.Rate), "")
 	case !(c.Decay >= 0 && c.Decay < 1):
-		return cli.Usage(fmt.Sprintf("--decay is %v, want at least 0 and below 1", c.Decay), "")
+		return usererr.Usage(fmt.Sprintf("--decay is %v, want at least 0 and below 1", c.Decay), "")
 	case !(c.Clip >= 0 && c.Clip <= 1e9):
-		return cli.Usage(fmt.Sprintf("--clip is %v, want 0 to 1e9", c.Clip), "")
+		return usererr.Usage(fmt.Sprintf("--clip is %v, want 0 to 1e9", c.Clip), "")
 	case c.Length < 0 || c.Length > 4096:
-		return cli.Usage(fmt.Sprintf("--length is %d, want 1 to 4096", c.Length), "")
+		return usererr.Usage(fmt.Sprintf("--length is %d, want 1 to 4096", c.Length), "")
 	}
 	if err := cmp.Or(c.scheduleFlags.check(), c.checkTrees()); err != nil || c.Out == "" {
 		return err
@@ -208,7 +209,7 @@ func (c *Command) check() error {
 		return err
 	}
 	if info, err := os.Stat(filepath.Dir(c.Out)); err != nil || !info.IsDir() {
-		return cli.WithHint(fmt.Errorf("--out: %s is not a directory", filepath.Dir(c.Out)),
+		return usererr.WithHint(fmt.Errorf("--out: %s is not a directory", filepath.Dir(c.Out)),
 			"choose a file in a directory that you may write to")
 	}
 	return nil

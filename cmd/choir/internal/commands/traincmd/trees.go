@@ -7,6 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
@@ -21,10 +22,10 @@ type treesFlags struct {
 func (c *Command) checkTrees() error {
 	switch trees := c.Model == model.TreesName; {
 	case !trees && c.treesFlags != treesFlags{}:
-		return cli.Usage("--trees, --depth and --bins are for --model trees", "")
+		return usererr.Usage("--trees, --depth and --bins are for --model trees", "")
 	case trees && (c.Epochs != 10 || c.Batch != 32 || c.Optimiser+c.Inputs != "" || c.Decay != 0 ||
 		c.Clip != 0 || c.scheduleFlags != scheduleFlags{Schedule: "constant"}):
-		return cli.Usage("--model trees takes none of the flags for a network's training",
+		return usererr.Usage("--model trees takes none of the flags for a network's training",
 			"trees have --trees, --depth, --bins and --rate")
 	}
 	return nil

@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
 
@@ -104,7 +105,7 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 		return nil, err
 	}
 	if len(shops) > 1 && c.NodesBy != "" {
-		return nil, cli.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d", len(shops)),
+		return nil, usererr.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d", len(shops)),
 			"leave it out, and each file is a node; or join the files into one")
 	}
 	for _, path := range left {
@@ -154,12 +155,12 @@ func (c *Command) output() (rowsfile.Output, error) {
 	}
 	out := rowsfile.NewOutput(name, c.Out, "-try", c.Force)
 	if cli.Exists(upfolder.Folder(out.Path("")).CoordinatorConfig()) {
-		return out, cli.WithHint(fmt.Errorf("%s holds a federation, whose tables and job rest on its "+
+		return out, usererr.WithHint(fmt.Errorf("%s holds a federation, whose tables and job rest on its "+
 			"files", out.Path("")), "name another folder with --out; to change this federation, "+
 			"edit its files and use choir data schema FILE and choir job update")
 	}
 	if info, err := os.Stat(out.Path("")); err == nil && !info.IsDir() {
-		return out, cli.WithHint(fmt.Errorf("%s is a file", out.Path("")), "name a folder with --out")
+		return out, usererr.WithHint(fmt.Errorf("%s is a file", out.Path("")), "name a folder with --out")
 	}
 	for _, file := range []string{shopsfile.Job, page, shopsfile.Name} {
 		if err := cli.CheckNew(out.Path(file), c.Force); err != nil {

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -49,7 +50,7 @@ type chain struct {
 func openChain(dir string, t *cli.Terminal, version cli.Version) (*chain, error) {
 	for _, name := range []string{"CHOIR_NAME", "CHOIR_ADDRESS"} {
 		if os.Getenv(name) != "" {
-			return nil, cli.Usage(name+" is set, and would apply to all parts of the federation",
+			return nil, usererr.Usage(name+" is set, and would apply to all parts of the federation",
 				"unset it")
 		}
 	}
@@ -58,7 +59,7 @@ func openChain(dir string, t *cli.Terminal, version cli.Version) (*chain, error)
 		ch.folder = upfolder.Folder(shortPath(cmp.Or(string(upfolder.Nearest()), ".")))
 	}
 	if !cli.Exists(ch.folder.Path(shopsfile.Name)) {
-		return nil, cli.WithHint(fmt.Errorf("there is no %s", ch.folder.Path(shopsfile.Name)),
+		return nil, usererr.WithHint(fmt.Errorf("there is no %s", ch.folder.Path(shopsfile.Name)),
 			"name the folder that choir try has written: choir try FILE... --label COLUMN --out chain, "+
 				"then choir up chain")
 	}
@@ -158,10 +159,10 @@ func (ch *chain) warn(err error) {
 }
 
 func hintOf(err error) string {
-	if cure, is := errors.AsType[*cli.Hinted](err); is {
+	if cure, is := errors.AsType[*usererr.Hinted](err); is {
 		return cure.Hint
 	}
-	if wrong, is := errors.AsType[*cli.UsageError](err); is {
+	if wrong, is := errors.AsType[*usererr.UsageError](err); is {
 		return wrong.Hint
 	}
 	return ""

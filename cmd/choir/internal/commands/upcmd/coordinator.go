@@ -11,13 +11,13 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/coordinatorfile"
 	"choir.example/cmd/choir/internal/daemon"
 	"choir.example/coordinator"
 	"choir.example/internal/platform/sockets"
 	"choir.example/internal/protocol"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
@@ -91,10 +91,10 @@ func (ch *chain) listenAsCoordinator(cfg *coordinator.Config) (net.Listener, err
 	_, port, _ := net.SplitHostPort(cfg.Address)
 	switch {
 	case sockets.IsInUse(err):
-		return nil, cli.WithHint(err, "stop the program that uses the port, or choose another one "+
+		return nil, usererr.WithHint(err, "stop the program that uses the port, or choose another one "+
 			"with --address; machines that have joined then need a new invitation")
 	case err != nil:
-		return nil, cli.WithHint(err, "give --address an address of this machine, and a port above "+
+		return nil, usererr.WithHint(err, "give --address an address of this machine, and a port above "+
 			"1023; behind NAT, add --listen :"+port)
 	}
 	return l, nil

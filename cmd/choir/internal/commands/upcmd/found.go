@@ -14,6 +14,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/coordinator"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
@@ -71,7 +72,7 @@ func (ch *chain) found(cfg coordinator.Config, deps coordinator.Deps) error {
 		return nil
 	}
 	if enrolled, _ := fs.Glob(os.DirFS(ch.dir()), "nodes/*/identity"); len(enrolled) > 0 {
-		return cli.WithHint(fmt.Errorf("the coordinator's directory %s is lost", cfg.Dir),
+		return usererr.WithHint(fmt.Errorf("the coordinator's directory %s is lost", cfg.Dir),
 			"put it back, or see docs/how-to/backup.md; to start anew, copy shops.yaml, schema.yaml "+
 				"and job.yaml into a new folder beside this one")
 	}

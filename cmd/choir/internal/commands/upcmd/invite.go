@@ -18,6 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -55,14 +56,14 @@ Example: choir invite east`
 // Run writes an invitation.
 func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := setting.CheckName(c.Name); err != nil {
-		return cli.Usage("name "+err.Error(), "")
+		return usererr.Usage("name "+err.Error(), "")
 	}
 	if c.Expiry < time.Millisecond || c.Expiry > 30*24*time.Hour {
-		return cli.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry), "")
+		return usererr.Usage(fmt.Sprintf("--expiry is %v, want more than 0 and at most 30d", c.Expiry), "")
 	}
 	out := cmp.Or(c.Out, c.Name+".invite")
 	if _, err := readInvitation(out); err != nil && cli.Exists(out) {
-		return cli.WithHint(fmt.Errorf("%s exists, and is no invitation", out),
+		return usererr.WithHint(fmt.Errorf("%s exists, and is no invitation", out),
 			"name another file with --out")
 	}
 	ch, err := c.openChain(ctx, t)
@@ -94,7 +95,7 @@ func (c *InviteCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain, error) {
 	folder := upfolder.Nearest()
 	if folder == "" {
-		return nil, cli.WithHint(errors.New("this is not the folder of choir up"),
+		return nil, usererr.WithHint(errors.New("this is not the folder of choir up"),
 			"change to it; in other federations, choir token create admits a node")
 	}
 	ch, err := openChain(string(folder), t, "")
@@ -112,7 +113,7 @@ func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain,
 		return nil, err
 	}
 	if !ch.done.Opened {
-		return nil, cli.WithHint(errors.New("no other machine can reach this federation"),
+		return nil, usererr.WithHint(errors.New("no other machine can reach this federation"),
 			"stop choir up with Ctrl-C, start it with choir up --address HOST:PORT, and invite again")
 	}
 	return ch, nil
@@ -122,14 +123,14 @@ func (c *InviteCommand) openChain(ctx context.Context, t *cli.Terminal) (*chain,
 func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation, err error) {
 	for _, s := range ch.shops {
 		if strings.EqualFold(s.Name, c.Name) {
-			return inv, cli.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
+			return inv, usererr.WithHint(fmt.Errorf("shop %s has its node on this machine", s.Name),
 				"names are not reused, so invite another, such as "+s.Name+"-2; see docs/how-to/grow.md")
 		}
 	}
 	names := ch.shopNames()
 	like := cmp.Or(c.Like, ch.firstAnswering(ctx), names[0])
 	if !slices.Contains(names, like) {
-		return inv, cli.Usage(fmt.Sprintf("--like: there is no shop %q", like), cli.Suggest(like, names))
+		return inv, usererr.Usage(fmt.Sprintf("--like: there is no shop %q", like), usererr.Suggest(like, names))
 	}
 	table, err := ch.tableOf(ctx, like)
 	if err != nil {
@@ -193,7 +194,7 @@ const maxInvitation = 16 << 20
 func readInvitation(path string) (inv invitation, err error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return inv, cli.FileError("invitation", err)
+		return inv, usererr.FileError("invitation", err)
 	}
 	defer file.Close()
 	err = json.NewDecoder(io.LimitReader(file, maxInvitation)).Decode(&inv)
@@ -201,7 +202,7 @@ func readInvitation(path string) (inv invitation, err error) {
 	err = cmp.Or(err, setting.CheckName(inv.Name), setting.CheckName(inv.Job),
 		setting.CheckName(inv.Model))
 	if err != nil || !strings.HasPrefix(inv.Token, "choir-token-") || inv.Schema == "" {
-		return inv, cli.WithHint(fmt.Errorf("%s is no invitation, or is damaged", path),
+		return inv, usererr.WithHint(fmt.Errorf("%s is no invitation, or is damaged", path),
 			"choir invite writes one; for a bare token, use choir node --join-file")
 	}
 	return inv, nil

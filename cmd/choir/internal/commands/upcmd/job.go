@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -24,6 +23,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -64,7 +64,7 @@ func (ch *chain) readJob(ctx context.Context) (err error) {
 		ch.privacy = settings.Privacy // with its defaults, and the epsilon of its noise
 	}
 	if ch.job.SchemaFile == "" {
-		return cli.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
+		return usererr.WithHint(fmt.Errorf("%s: schema is missing", path), "write schema: schema.yaml")
 	}
 	ch.model = ch.job.Spec.Model
 	if ch.schema, err = rowsfile.ReadTableSchema(ch.job.SchemaFile); err != nil {
@@ -141,7 +141,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 			}
 			since = time.Now()
 		case failed && s.Release == 0 && (!told.IsZero() || time.Since(since) > patience):
-			return "", cli.WithHint(fmt.Errorf("job %s: %s", name, s.Reason), "edit "+
+			return "", usererr.WithHint(fmt.Errorf("job %s: %s", name, s.Reason), "edit "+
 				ch.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
 				ch.folder.Path("logs")+" has the logs")
 		case awaitsVectors(s):
@@ -195,7 +195,7 @@ func (ch *chain) applyJob(ctx context.Context, f *client.Federation) error {
 	}
 	err = ch.update(ctx, f, present)
 	if err != nil && gap.what != "" {
-		return cli.WithHint(err, ch.howToGoBack())
+		return usererr.WithHint(err, ch.howToGoBack())
 	} else if err != nil {
 		return err
 	}
@@ -221,12 +221,12 @@ func (ch *chain) submit(ctx context.Context, f *client.Federation, earlier strin
 
 func (ch *chain) update(ctx context.Context, f *client.Federation, to *choirv1.JobStatus) error {
 	if to.Spec == nil {
-		return cli.WithHint(fmt.Errorf("job %s does not recur, so it cannot change", to.Name),
+		return usererr.WithHint(fmt.Errorf("job %s does not recur, so it cannot change", to.Name),
 			fmt.Sprintf("to train anew, give the job another name, and write model: %s", ch.model))
 	}
 	reply, err := ch.job.Replace(ctx, f, to, false, false, ch.t.Err)
 	if err != nil {
-		return cli.WithHint(err, cmp.Or(hintOf(err), fmt.Sprintf("undo the edit, or try it with flags: "+
+		return usererr.WithHint(err, cmp.Or(hintOf(err), fmt.Sprintf("undo the edit, or try it with flags: "+
 			"choir job update %s %s", to.Name, shopsfile.Job)))
 	}
 	if len(reply.Update.GetChanges()) > 0 {

@@ -17,6 +17,7 @@ import (
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
@@ -51,7 +52,7 @@ Example: choir join east.invite east.csv`
 // Run enrols this machine and runs its node until ctx ends.
 func (c *JoinCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Version) error {
 	if c.File == "" && c.Flags != (rowsfile.Flags{}) {
-		return cli.Usage("flags about rows need a file of rows", "give them to choir data import")
+		return usererr.Usage("flags about rows need a file of rows", "give them to choir data import")
 	}
 	inv, err := readInvitation(c.Invitation)
 	if err != nil {
@@ -138,7 +139,7 @@ func (m *member) start(ctx context.Context, version cli.Version) error {
 // prepareFolder writes the configuration unless it is there, and reads it.
 func (m *member) prepareFolder(ctx context.Context) (err error) {
 	if err := osfile.MkdirAll(m.dir); err != nil {
-		return cli.WithHint(err, "name another folder with --dir")
+		return usererr.WithHint(err, "name another folder with --dir")
 	}
 	err = ignoreInGit(filepath.Join(m.dir, ".gitignore"),
 		"# Keys and rows, which choir join keeps out of git.\n/node/\n")
@@ -152,7 +153,7 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 		return err
 	}
 	if m.config.Name != m.Name {
-		return cli.WithHint(fmt.Errorf("%s belongs to node %s, and the invitation is for %s", m.dir,
+		return usererr.WithHint(fmt.Errorf("%s belongs to node %s, and the invitation is for %s", m.dir,
 			m.config.Name, m.Name), "name another folder with --dir")
 	}
 	if err := checkStopped(ctx, m.config); err != nil {
@@ -165,12 +166,12 @@ func (m *member) prepareFolder(ctx context.Context) (err error) {
 func joinError(err error) error {
 	switch {
 	case rpc.HasCode(err, codes.AlreadyExists):
-		return cli.WithHint(err, "if this machine has joined before, name its folder with --dir; "+
+		return usererr.WithHint(err, "if this machine has joined before, name its folder with --dir; "+
 			"otherwise ask for an invitation with another name, because names are not reused")
 	case errors.Is(err, seal.ErrForeign):
 		return daemon.EnrolError(err)
 	case errors.Is(err, seal.ErrUnfitToken) || rpc.HasCode(err, codes.PermissionDenied):
-		return cli.WithHint(err, "an invitation admits one machine, for some days; ask for a new one: "+
+		return usererr.WithHint(err, "an invitation admits one machine, for some days; ask for a new one: "+
 			"choir invite NAME. If this machine has joined before, name its folder with --dir")
 	}
 	return daemon.EnrolError(err)
@@ -202,7 +203,7 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 	rows := tableimport.Command{Flag: flag, File: c.File, Flags: c.Flags, RefuseOverlap: true}
 	err := rows.Run(ctx, talking(m.t))
 	if errors.Is(err, store.ErrOverlap) {
-		return cli.WithHint(err, "nothing was imported; join without the file, and see choir data list")
+		return usererr.WithHint(err, "nothing was imported; join without the file, and see choir data list")
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/rpc"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	"google.golang.org/grpc/codes"
@@ -73,7 +74,7 @@ func openNode(
 // checkStopped returns an error if another process runs a node.
 func checkStopped(ctx context.Context, file localnode.File) error {
 	if _, err := node.Control(ctx, file.Dir); err == nil {
-		return cli.WithHint(errors.New("another process runs it already"), "stop that one first")
+		return usererr.WithHint(errors.New("another process runs it already"), "stop that one first")
 	}
 	return nil
 }
@@ -123,7 +124,7 @@ func (ch *chain) runNode(ctx context.Context, s *shop, n *node.Node) error {
 		ch.say("node %s has left the federation; %s", s.Name, ch.removal(s))
 		return nil
 	}
-	ch.warn(cli.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
+	ch.warn(usererr.WithHint(fmt.Errorf("node %s has stopped: %w", s.Name, err),
 		"fix that, and restart choir up"))
 	return ch.checkAnyRuns()
 }

@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
@@ -63,7 +63,7 @@ func readProgress(folder upfolder.Folder) (p progress, err error) {
 		err = json.Unmarshal(text, &p)
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return p, cli.WithHint(fmt.Errorf("read %s: %w", path, err),
+		return p, usererr.WithHint(fmt.Errorf("read %s: %w", path, err),
 			"remove the file; choir up makes it again")
 	}
 	if p.Shops == nil {

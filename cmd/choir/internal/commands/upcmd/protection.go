@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -94,7 +94,7 @@ func (ch *chain) pauseWeakerJobs(ctx context.Context, f *client.Federation) erro
 		switch listed.State {
 		case state.JobQueued, state.JobRunning, state.JobResting:
 			if err := ch.pauseIfWeaker(ctx, f, listed.Name); err != nil {
-				return cli.WithHint(client.JobError(listed.Name, err), "job "+listed.Name+" may still "+
+				return usererr.WithHint(client.JobError(listed.Name, err), "job "+listed.Name+" may still "+
 					"train with less protection; pause it with choir job pause "+listed.Name)
 			}
 		}
@@ -126,7 +126,7 @@ func (ch *chain) pauseIfWeaker(ctx context.Context, f *client.Federation, name s
 // needsNewJob is the error for protection that no update can give a job.
 func (ch *chain) needsNewJob(gap protectionGap) error {
 	err := fmt.Errorf("job %s cannot get %s after it has started", ch.written.Name, gap.what)
-	return cli.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s", ch.newJobKeys(),
+	return usererr.WithHint(err, fmt.Sprintf("write %s in %s, and restart choir up; %s", ch.newJobKeys(),
 		shopsfile.Job, ch.howToGoBack()))
 }
 
@@ -140,7 +140,7 @@ func (ch *chain) invalidProtection() error {
 	if ch.privacy.Protects() && ch.written.Name == ch.done.Job.Name {
 		steps += ". It must also be a new job: write " + ch.newJobKeys()
 	}
-	return cli.WithHint(ch.invalid, steps+". Then restart choir up; "+ch.howToGoBack())
+	return usererr.WithHint(ch.invalid, steps+". Then restart choir up; "+ch.howToGoBack())
 }
 
 func (ch *chain) newJobKeys() string {

@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node/store"
 )
@@ -55,7 +56,7 @@ func (ch *chain) importRows(ctx context.Context, reimport []string) error {
 		refused = append(refused, missing...)
 	}
 	if len(refused) > 0 && first {
-		return cli.WithHint(fmt.Errorf("no rows of %s", strings.Join(refused, ", ")),
+		return usererr.WithHint(fmt.Errorf("no rows of %s", strings.Join(refused, ", ")),
 			"mend the file or the shop's line in "+ch.folder.Path(shopsfile.Name)+", where flags go "+
 				"under read, as in read: {skip_bad: 10}; then run the same command again")
 	}
@@ -78,7 +79,7 @@ func (ch *chain) warnOfHashes() {
 			}
 			err := fmt.Errorf("node %s has only hashes of %s in %s, which the encoder cannot read",
 				s.Name, strings.Join(texts.HashedColumns, ", "), format.Count(texts.HashedRows, "row"))
-			ch.warn(cli.WithHint(err, fmt.Sprintf("import their files again%s: choir data import "+
+			ch.warn(usererr.WithHint(err, fmt.Sprintf("import their files again%s: choir data import "+
 				"--node %s FILE", ch.inFolder(), s.Name)))
 		}
 	}
@@ -161,10 +162,10 @@ func (ch *chain) loadFile(ctx context.Context, s *shop, had loaded, reimport boo
 		ch.say("node %s keeps its rows; %s is gone", s.Name, s.File)
 		return nil
 	case errors.Is(err, os.ErrNotExist):
-		return cli.WithHint(fmt.Errorf("read its file: %w", err), fmt.Sprintf("put the file there, or "+
+		return usererr.WithHint(fmt.Errorf("read its file: %w", err), fmt.Sprintf("put the file there, or "+
 			"correct its path in %s; then restart choir up", ch.folder.Path(shopsfile.Name)))
 	case err != nil:
-		return cli.FileError("its file", err)
+		return usererr.FileError("its file", err)
 	case reimport, same && s.Read != had.Read && !s.before.hasLaterImport(had.Rows):
 		err = ch.importFile(ctx, s, had.optionsFor(file, s.Read), s.Rows)
 	case same:
@@ -223,7 +224,7 @@ func (ch *chain) applyEdits(ctx context.Context, s *shop, had loaded) error {
 func (ch *chain) editedLine(s *shop, key string) error {
 	err := fmt.Errorf("shop %s: %s has changed in %s, but %s is not imported again, because that "+
 		"could undo later imports", s.Name, key, shopsfile.Name, s.File)
-	return cli.WithHint(err, fmt.Sprintf("to import it again, restart with: choir up %s --reimport "+
+	return usererr.WithHint(err, fmt.Sprintf("to import it again, restart with: choir up %s --reimport "+
 		"%s; then repeat the later imports", cli.ShellWord(ch.dir()), s.Name))
 }
 
@@ -264,7 +265,7 @@ func (ch *chain) importFile(
 ) error {
 	err := ch.importOf(s, read, rows).Run(ctx, talking(ch.t))
 	if errors.Is(err, store.ErrOverlap) {
-		return cli.WithHint(err, fmt.Sprintf("nothing was imported, because without a key those rows "+
+		return usererr.WithHint(err, fmt.Sprintf("nothing was imported, because without a key those rows "+
 			"would count twice. If the file replaces an earlier one, find that with choir data list "+
 			"--node %s, and run choir data delete --node %[1]s ID and choir data import --node %[1]s FILE",
 			s.Name))

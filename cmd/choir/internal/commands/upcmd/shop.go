@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 )
 
@@ -58,13 +58,13 @@ func (ch *chain) checkAnyRuns() error {
 	if len(ch.running()) > 0 || ch.done.Opened {
 		return nil
 	}
-	return cli.WithHint(errors.New("no shop's node runs"), "follow the hints above")
+	return usererr.WithHint(errors.New("no shop's node runs"), "follow the hints above")
 }
 
 // warnOfShop says why a shop's node is not started.
 func (ch *chain) warnOfShop(s *shop, err error) {
 	if hintOf(err) == "" {
-		err = cli.WithHint(err, fmt.Sprintf("fix that and restart choir up, or %s", ch.removal(s)))
+		err = usererr.WithHint(err, fmt.Sprintf("fix that and restart choir up, or %s", ch.removal(s)))
 	}
 	ch.warn(fmt.Errorf("node %s is not started: %w", s.Name, err))
 }
@@ -80,7 +80,7 @@ func (ch *chain) removal(s *shop) string {
 
 // lostNode is the error for a node whose directory or keys are gone.
 func (ch *chain) lostNode(s *shop, err error) error {
-	return cli.WithHint(err, fmt.Sprintf("replace %s with a copy of it, and restart choir up. "+
+	return usererr.WithHint(err, fmt.Sprintf("replace %s with a copy of it, and restart choir up. "+
 		"Without a copy, rename the shop in %s, because names are not reused; restart choir up, and "+
 		"run choir cluster revoke %s. The new node has only the shop's file, and knows no erasures; "+
 		"docs/how-to/recover-up.md restores a backup", s.config.Dir, ch.folder.Path(shopsfile.Name),
@@ -102,7 +102,7 @@ func (ch *chain) checkNotLeft(s *shop) error {
 		hint = fmt.Sprintf("finish that with choir node leave --node %s --yes%s; then %s", s.Name,
 			keep, hint)
 	}
-	return cli.WithHint(errors.New("it has left the federation"), hint)
+	return usererr.WithHint(errors.New("it has left the federation"), hint)
 }
 
 // warnOfRevoked names the running nodes that the federation has revoked.
@@ -121,7 +121,7 @@ func (ch *chain) warnOfRevoked(ctx context.Context) {
 	for _, s := range ch.running() {
 		if revoked[s.Name] {
 			err := fmt.Errorf("node %s is revoked: it neither trains nor gets new releases", s.Name)
-			ch.warn(cli.WithHint(err, ch.removal(s)+"; or give it a new name there, and move its rows "+
+			ch.warn(usererr.WithHint(err, ch.removal(s)+"; or give it a new name there, and move its rows "+
 				"as docs/how-to/recover-up.md says"))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/internal/usererr"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -58,13 +59,13 @@ func (ch *chain) reconcile(s *shop, schema string) (loaded, error) {
 			had.Rows = unknownRows
 		}
 	case damaged >= 0:
-		return had, cli.WithHint(errors.New(tables[damaged].Damaged), fmt.Sprintf("run choir data "+
+		return had, usererr.WithHint(errors.New(tables[damaged].Damaged), fmt.Sprintf("run choir data "+
 			"repair --node %s%s, and give the same --node to commands that it advises; then restart "+
 			"choir up", s.Name, ch.inFolder()))
 	case had.Lost, had.Schema == schema, len(tables) == 0 && (had.Schema != "" || !listed):
 		had.Schema, had.Rows, had.Lost = "", cmp.Or(had.Rows, unknownRows), true
 	case len(tables) > 0 && tableimport.RowsIn(tables[0]) > 0:
-		return had, cli.WithHint(fmt.Errorf("its table is %s, and the schema's name is %s",
+		return had, usererr.WithHint(fmt.Errorf("its table is %s, and the schema's name is %s",
 			tables[0].Name, ch.schema.Name), fmt.Sprintf("write name: %s in %s; choir data "+
 			"import --schema makes a second table", tables[0].Name, ch.job.SchemaFile))
 	default:
@@ -80,7 +81,7 @@ func (ch *chain) reconcile(s *shop, schema string) (loaded, error) {
 func (ch *chain) lostTable(s *shop) error {
 	err := fmt.Errorf("shop %s: its table was lost or dropped; %s is not imported in its place, "+
 		"because it may lack later rows and corrections", s.Name, s.File)
-	return cli.WithHint(err, fmt.Sprintf("in the folder of choir up, run choir data restore --node "+
+	return usererr.WithHint(err, fmt.Sprintf("in the folder of choir up, run choir data restore --node "+
 		"%s BACKUP. Without a backup, restart choir up with --reimport %[1]s", s.Name))
 }
 
@@ -88,13 +89,13 @@ func (ch *chain) lostTable(s *shop) error {
 func (ch *chain) refilledTable(s *shop) error {
 	err := fmt.Errorf("shop %s: its table was lost, and has had imports since, but not that of %s; "+
 		"unless you have restored a backup, its earlier rows are still missing", s.Name, s.File)
-	return cli.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
+	return usererr.WithHint(err, "see docs/how-to/recover-up.md; this warning is not repeated")
 }
 
 // unknownFile is the warning about a file that the node may have had before up.json was lost.
 func (ch *chain) unknownFile(s *shop) error {
 	err := fmt.Errorf("shop %s: %s is not imported, because %s was lost, and the node's rows may be "+
 		"newer", s.Name, s.File, progressFile)
-	return cli.WithHint(err, fmt.Sprintf("if the file has new rows, restart with: choir up %s "+
+	return usererr.WithHint(err, fmt.Sprintf("if the file has new rows, restart with: choir up %s "+
 		"--reimport %s", cli.ShellWord(ch.dir()), s.Name))
 }

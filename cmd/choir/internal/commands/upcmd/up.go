@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/usererr"
 )
 
 // Command is `choir up`.
@@ -57,8 +58,8 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 	}
 	for _, name := range c.Reimport {
 		if names := ch.shopNames(); !slices.Contains(names, name) {
-			return cli.Usage(fmt.Sprintf("--reimport: there is no shop %q", name),
-				cli.Suggest(name, names))
+			return usererr.Usage(fmt.Sprintf("--reimport: there is no shop %q", name),
+				usererr.Suggest(name, names))
 		}
 	}
 	if err := ch.folder.CheckOriginal(); err != nil {
@@ -82,7 +83,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal, version cli.Version)
 
 func (c *Command) checkFlags() error {
 	if c.Listen != "" && c.Address == "" {
-		return cli.Usage("--listen goes with --address", "")
+		return usererr.Usage("--listen goes with --address", "")
 	}
 	if c.Address == "" {
 		return nil
@@ -91,7 +92,7 @@ func (c *Command) checkFlags() error {
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Voters = "c1", "any", ".", []coordinator.Voter{{Name: "c1"}}
 	cfg.Address, cfg.Listen = c.Address, c.Listen
 	if wrong, is := errors.AsType[*setting.Error](cfg.Validate()); is {
-		return cli.Usage("--"+strings.ToLower(wrong.Path)+wrong.Err.Error(),
+		return usererr.Usage("--"+strings.ToLower(wrong.Path)+wrong.Err.Error(),
 			"give the name or address at which other machines reach this one, such as hq.example:7100")
 	}
 	return nil
