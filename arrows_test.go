@@ -131,7 +131,7 @@ var contained = map[string][]string{
 	"gonum.org/v1/gonum":             {"model/kernel", "simulate"},
 	"github.com/alecthomas/kong":     {"cmd/choir", "cmd/choir/internal/commands/..."},
 	"github.com/schollz/progressbar": {"cmd/choir/internal/commands/...", "cmd/choir", "cmd/choir/internal/cli"},
-	"go.yaml.in/yaml":                {"cmd/choir/internal/yamlfile"},
+	"go.yaml.in/yaml":                {"internal/config/yamlfile"},
 	"google.golang.org/genproto":     {"internal/rpc"},
 	"google.golang.org/grpc": {"coordinator/internal/...", "coordinator", "node/...", "simulate",
 		"simulate/federation", "cmd/choir", "cmd/choir/internal/commands/...",

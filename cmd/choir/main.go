@@ -14,7 +14,8 @@ import (
 	"syscall"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
@@ -33,7 +34,7 @@ func durationFlag(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err := ctx.Scan.PopValueInto("duration", &text); err != nil {
 		return err
 	}
-	d, err := cli.ParseDuration(text)
+	d, err := setting.ParseDuration(text)
 	target.SetInt(int64(d))
 	return err
 }

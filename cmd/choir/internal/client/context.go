@@ -15,7 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"

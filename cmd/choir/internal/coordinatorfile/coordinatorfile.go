@@ -12,9 +12,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/telemetry/scrape"
 	"choir.example/internal/usererr"
 )

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/sockets"
 	"choir.example/internal/rpc/tunnel"
 	"choir.example/internal/usererr"

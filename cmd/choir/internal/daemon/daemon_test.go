@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 )
 
 // file is a configuration with a level and something else.

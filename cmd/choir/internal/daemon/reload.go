@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 )
 
 // ReloadOnHangup reads the configuration again on each SIGHUP until ctx ends. read returns it as a

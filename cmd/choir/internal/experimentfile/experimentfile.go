@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/usererr"
 	"choir.example/simulate"
 )

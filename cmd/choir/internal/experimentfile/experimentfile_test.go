@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/simulate"
 )
 

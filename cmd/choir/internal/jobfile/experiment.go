@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/experimentfile"
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
 	"choir.example/simulate"

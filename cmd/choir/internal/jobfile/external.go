@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"

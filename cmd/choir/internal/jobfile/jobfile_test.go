@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/model"

@@ -10,8 +10,8 @@ import (
 
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"

@@ -8,9 +8,9 @@ import (
 	"io"
 	"strings"
 
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/coordinator/state"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"

@@ -1,7 +1,7 @@
 package jobfile
 
 import (
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
 )

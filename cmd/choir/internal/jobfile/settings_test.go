@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"

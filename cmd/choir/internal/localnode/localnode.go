@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"

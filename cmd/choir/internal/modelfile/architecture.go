@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )

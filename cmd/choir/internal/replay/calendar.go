@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/config/setting"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
@@ -58,7 +58,7 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 		c.length = float64(c.months)
 		return c, nil
 	}
-	length, err := cli.ParseDuration(every)
+	length, err := setting.ParseDuration(every)
 	if err != nil || length < time.Minute {
 		return nil, wrongLength(every, dates)
 	}

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )

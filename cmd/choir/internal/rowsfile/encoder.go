@@ -11,7 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/usererr"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 )

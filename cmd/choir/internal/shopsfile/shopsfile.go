@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/rowfilter"
 	"choir.example/model/data"
 )

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/experimentfile"
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/filedigest"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/format"

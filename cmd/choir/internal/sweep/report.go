@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"choir.example/cmd/choir/internal/yamlfile"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/present/plot"
 	"choir.example/internal/usererr"

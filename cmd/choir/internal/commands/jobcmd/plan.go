@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"choir.example/cmd/choir/internal/yamlfile"
 	"choir.example/fedavg"
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job"
 	choirv1 "choir.example/proto/choir/v1"

@@ -13,9 +13,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/usererr"
 	"go.yaml.in/yaml/v4"
+
+	"choir.example/internal/config/setting"
+	"choir.example/internal/usererr"
 )
 
 // Decode reads a text into a pointer to a struct. path names the file in errors.
@@ -234,7 +235,7 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 	}
 	switch {
 	case v.Type() == DurationType:
-		d, err := cli.ParseDuration(n.Value)
+		d, err := setting.ParseDuration(n.Value)
 		if err != nil || d < 0 {
 			return bad
 		}

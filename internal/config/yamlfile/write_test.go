@@ -117,7 +117,7 @@ func TestSet(t *testing.T) {
 // The experiment in docs/reference/experiments.md is valid, and has every key that
 // docs/reference/configuration.md lacks.
 func TestDocsExplainExperimentKeys(t *testing.T) {
-	doc, err := os.ReadFile(filepath.FromSlash("../../../../docs/reference/experiments.md"))
+	doc, err := os.ReadFile(filepath.FromSlash("../../../docs/reference/experiments.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
