@@ -46,6 +46,10 @@ var base = []string{
 // shared is what coordinators, nodes and everything above them have in common.
 var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 
+// workflows has the engines behind commands. It lies in internal, but is not shared: only the
+// commands may reach it.
+const workflows = "internal/workflow"
+
 func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 
 // layers says what a package may reach, directly or through others, besides base and its own
@@ -79,6 +83,7 @@ var layers = map[string][]string{
 	"internal/sealedfile":  {"privacy/seal"},
 	"internal/textencoder": {"model"},
 	"internal/testutil":    {"internal/rpc", "proto"},
+	workflows:              sharedAnd("coordinator", "node", "simulate"),
 
 	"coordinator/state":              shared,
 	"coordinator/web":                sharedAnd("coordinator/state"),
@@ -196,9 +201,13 @@ func TestArrows(t *testing.T) {
 		if layer == "proto" {
 			allowed = []string{layer}
 		}
+		denied := unreachable[layer]
+		if !underAny(path, []string{workflows, "cmd/choir"}) {
+			denied = slices.Concat(denied, []string{workflows})
+		}
 		for _, dependency := range p.Deps {
 			reached, ours := strings.CutPrefix(dependency, module)
-			if ours && (!underAny(reached, allowed) || underAny(reached, unreachable[layer])) {
+			if ours && (!underAny(reached, allowed) || underAny(reached, denied)) {
 				t.Errorf("%s reaches %s, which its layer may not", path, reached)
 			}
 		}
