@@ -85,6 +85,8 @@ var layers = map[string][]string{
 	"internal/testutil":    {"internal/rpc", "proto"},
 	workflows:              sharedAnd("coordinator", "node", "simulate"),
 
+	"internal/present/metricfmt": {"model", "proto"},
+
 	"coordinator/state":              shared,
 	"coordinator/web":                sharedAnd("coordinator/state"),
 	"coordinator/internal":           sharedAnd("coordinator/state"),

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -113,8 +113,8 @@ func (b *bench) measure(m *model.Model, ppm int64) (v variant, err error) {
 	return v, nil
 }
 
-func qualityOf(judge task.Task, sums *model.Evaluation) quality.Quality {
-	q, figures := quality.Quality{Examples: float64(sums.Examples)}, judge.Figures()
+func qualityOf(judge task.Task, sums *model.Evaluation) metricfmt.Quality {
+	q, figures := metricfmt.Quality{Examples: float64(sums.Examples)}, judge.Figures()
 	for i, value := range task.Values(judge, sums) {
 		f := figures[i]
 		if value != task.Unknown {
@@ -150,6 +150,6 @@ func (a *answers) miss(name string, teacher *answers, ppm int64) string {
 	if first := a.judge.Figures()[0]; own.GetKey() != first.Key {
 		return fmt.Sprintf("the rows give no %s", first.Title)
 	}
-	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, quality.Text(own),
-		quality.Text(before), float64(ppm)/1e6)
+	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, metricfmt.Text(own),
+		metricfmt.Text(before), float64(ppm)/1e6)
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 )
 
 // report is what choir model compress shows. The first variant is the teacher.
@@ -20,17 +20,17 @@ type report struct {
 
 // variant is what was measured of one. A teacher without a model has no size and no latency.
 type variant struct {
-	Name       string          `json:"name"`
-	Bytes      int             `json:"bytes,omitempty"`
-	Parameters int             `json:"parameters,omitempty"`
-	Metrics    quality.Quality `json:"metrics"`
-	Agreement  float64         `json:"agreement"`
-	Latency    float64         `json:"latency_seconds,omitempty"`
-	Gate       float64         `json:"gate"`             // how much of the first metric it may lose
-	Passes     *bool           `json:"passes"`           // null if the teacher's rows have no labels
-	Reason     string          `json:"reason,omitempty"` // the figure that has missed the gate
-	Cure       string          `json:"cure,omitempty"`
-	File       string          `json:"file,omitempty"`
+	Name       string            `json:"name"`
+	Bytes      int               `json:"bytes,omitempty"`
+	Parameters int               `json:"parameters,omitempty"`
+	Metrics    metricfmt.Quality `json:"metrics"`
+	Agreement  float64           `json:"agreement"`
+	Latency    float64           `json:"latency_seconds,omitempty"`
+	Gate       float64           `json:"gate"`             // how much of the first metric it may lose
+	Passes     *bool             `json:"passes"`           // null if the teacher's rows have no labels
+	Reason     string            `json:"reason,omitempty"` // the figure that has missed the gate
+	Cure       string            `json:"cure,omitempty"`
+	File       string            `json:"file,omitempty"`
 }
 
 func (r *report) print(w io.Writer) error {
@@ -53,7 +53,7 @@ func (r *report) print(w io.Writer) error {
 			gate = v.verdict()
 		}
 		tab.Add(v.Name, size, ratio(float64(teacher.Bytes), float64(v.Bytes)),
-			quality.Text(v.Metrics.First()), fmt.Sprintf("%.4f", v.Agreement), latency,
+			metricfmt.Text(v.Metrics.First()), fmt.Sprintf("%.4f", v.Agreement), latency,
 			ratio(teacher.Latency, v.Latency), gate)
 	}
 	if err := tab.Print(w, "no variants"); err != nil {

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/plot"
 )
 
@@ -69,7 +69,7 @@ func (r *Result) Failures() (lines []string) {
 // empty.
 func (r *Result) Miscalibrated() string {
 	if x, known := r.Served[ratio.key]; known {
-		return quality.Miscalibrated(x)
+		return metricfmt.Miscalibrated(x)
 	}
 	return ""
 }

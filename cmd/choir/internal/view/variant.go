@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -34,13 +34,13 @@ func WithheldHint(job string, variants []Variant) string {
 
 // Variant is one form of a released model, such as float32 or int8.
 type Variant struct {
-	Name      string          `json:"name"`
-	Digest    string          `json:"digest"`
-	Bytes     uint64          `json:"bytes"`
-	Published bool            `json:"published"`
-	Reason    string          `json:"reason,omitempty"`
-	Metrics   quality.Quality `json:"metrics"`
-	Synthetic bool            `json:"made_up,omitempty"` // measured on synthetic rows
+	Name      string            `json:"name"`
+	Digest    string            `json:"digest"`
+	Bytes     uint64            `json:"bytes"`
+	Published bool              `json:"published"`
+	Reason    string            `json:"reason,omitempty"`
+	Metrics   metricfmt.Quality `json:"metrics"`
+	Synthetic bool              `json:"made_up,omitempty"` // measured on synthetic rows
 }
 
 // SyntheticNote explains the figures of a private job without a public validation set.
@@ -51,7 +51,7 @@ const SyntheticNote = "figures of made-up rows tell how close a variant is to fl
 func Variants(variants []*choirv1.Variant) (views []Variant) {
 	for _, x := range variants {
 		views = append(views, Variant{x.Name, hex.EncodeToString(x.Blob), x.Bytes, x.Published,
-			x.Reason, quality.Of(x.Evaluation), x.MadeUp})
+			x.Reason, metricfmt.Of(x.Evaluation), x.MadeUp})
 	}
 	return views
 }

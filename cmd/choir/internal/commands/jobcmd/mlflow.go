@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/mlflow"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -72,7 +72,7 @@ func (t *tracker) reportRounds(rounds []*choirv1.RoundStatus) {
 			continue
 		}
 		t.round, t.model = r.Round, r.Model
-		t.run.Metrics("", int64(r.Round), closedAt(r), quality.Of(r.Evaluation))
+		t.run.Metrics("", int64(r.Round), closedAt(r), metricfmt.Of(r.Evaluation))
 		t.run.Metrics("updates", int64(r.Round), closedAt(r), r.Accepted)
 	}
 }

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"strings"
 
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/eval/stopping"
+	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -46,7 +46,7 @@ func (v *jobView) qualityText() (lines []string) {
 	}
 	var each []string
 	for _, x := range v.Variants {
-		text := x.Name + " " + quality.Text(x.Metrics.First())
+		text := x.Name + " " + metricfmt.Text(x.Metrics.First())
 		if !x.Published {
 			text += " (withheld)"
 		}
@@ -64,18 +64,18 @@ func (v *jobView) qualityText() (lines []string) {
 	}
 	for _, f := range v.Variants[0].Metrics.Figures {
 		if f.Key == "r2" && f.Millionths < 0 {
-			lines = append(lines, quality.WorseThanMean)
+			lines = append(lines, metricfmt.WorseThanMean)
 		}
-		off := quality.Miscalibrated(float64(f.Millionths) / 1e6)
+		off := metricfmt.Miscalibrated(float64(f.Millionths) / 1e6)
 		if f.Key == meanratio.Key && off != "" {
 			lines = append(lines, off)
 		}
 	}
-	if round, f := v.bestRound(); quality.Better(f, first) && !v.releasesBest {
+	if round, f := v.bestRound(); metricfmt.Better(f, first) && !v.releasesBest {
 		lines = append(lines,
 			fmt.Sprintf("round %d was better, with %s %s; to publish the best model, "+
 				"set release: best in the job's file; to fetch this one, use choir job model %s --round %d",
-				round, f.Title, quality.Text(f), v.Name, round))
+				round, f.Title, metricfmt.Text(f), v.Name, round))
 	}
 	return lines
 }
@@ -90,7 +90,7 @@ func (v *jobView) bestRound() (round uint64, best *choirv1.Figure) {
 			continue
 		}
 		sameRows := r.Masking == nil || r.Metrics.Examples == v.Variants[0].Metrics.Examples
-		if f := r.Metrics.First(); made > 0 && sameRows && quality.Better(f, best) {
+		if f := r.Metrics.First(); made > 0 && sameRows && metricfmt.Better(f, best) {
 			round, best = made, f
 		}
 		made = r.Round

@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/groups"
+	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-func auc(x float64) quality.Quality {
-	return quality.Of(&choirv1.EvaluationSum{Nodes: 2, Examples: 9, AucMillionths: int64(x * 1e6)})
+func auc(x float64) metricfmt.Quality {
+	return metricfmt.Of(&choirv1.EvaluationSum{Nodes: 2, Examples: 9, AucMillionths: int64(x * 1e6)})
 }
 
 // A round measures the model of the last training round before it.
@@ -57,7 +57,7 @@ func TestQualityNamesABetterRound(t *testing.T) {
 
 // The hint for a withheld release depends on who measured it.
 func TestWithheldHints(t *testing.T) {
-	for want, metrics := range map[string]quality.Quality{
+	for want, metrics := range map[string]metricfmt.Quality{
 		"on more nodes": {}, "file has only one class": {Examples: 5},
 		"rows of the other": {Examples: 5, Nodes: 3}, "needs an evaluator": {},
 	} {
@@ -70,9 +70,9 @@ func TestWithheldHints(t *testing.T) {
 
 func TestQualityWarnsOfAModelWorseThanTheMean(t *testing.T) {
 	for r2, want := range map[int64]bool{-90_000: true, 90_000: false} {
-		q := quality.Quality{Figures: []*choirv1.Figure{{Key: "rmse"}, {Key: "r2", Millionths: r2}}}
+		q := metricfmt.Quality{Figures: []*choirv1.Figure{{Key: "rmse"}, {Key: "r2", Millionths: r2}}}
 		v := jobView{Variants: []view.Variant{{Published: true, Metrics: q}}}
-		if got := v.qualityText(); slices.Contains(got, quality.WorseThanMean) != want {
+		if got := v.qualityText(); slices.Contains(got, metricfmt.WorseThanMean) != want {
 			t.Errorf("R² of %d millionths: %q", r2, got)
 		}
 	}

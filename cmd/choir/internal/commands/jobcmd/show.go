@@ -8,7 +8,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/quality"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/timing"
 	"choir.example/internal/rpc/jobwatch"
@@ -141,7 +141,7 @@ func (v *jobView) printRounds(out io.Writer) error {
 	for _, r := range v.Rounds {
 		before := ""
 		if f := r.Metrics.First(); f != nil {
-			before = f.Title + " " + quality.Text(f)
+			before = f.Title + " " + metricfmt.Text(f)
 		}
 		row := []any{r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Invited, r.Accepted,
 			r.Rejected, before}

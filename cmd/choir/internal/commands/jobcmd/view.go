@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/schemafit"
 	"choir.example/internal/present/timing"
@@ -78,7 +78,7 @@ type roundView struct {
 	Accepted uint32 `json:"accepted"`
 	Rejected uint32 `json:"rejected"`
 	// figures of the model before the round, on the nodes' validation rows
-	Metrics quality.Quality `json:"metrics"`
+	Metrics metricfmt.Quality `json:"metrics"`
 	// share of the updates' coordinates that lay outside compression.range
 	Cut float64 `json:"cut"`
 	// share of the coordinates that a coarse grid rounded to zero in all updates
@@ -98,7 +98,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		v.Rounds = append(v.Rounds, roundView{
 			Round: r.Round, Attempt: r.Attempt, Kind: view.RoundKind(r.Kind), State: r.State,
 			Reason: r.Reason, Invited: r.Invited, Accepted: r.Accepted, Rejected: r.Refused,
-			Metrics: quality.Of(r.Evaluation), Cut: float64(r.CutPpm) / 1e6,
+			Metrics: metricfmt.Of(r.Evaluation), Cut: float64(r.CutPpm) / 1e6,
 			Erased: float64(r.ErasedPpm) / 1e6, Masking: groups.Of(r.Masking),
 			Time: timing.RoundOf(r.Time),
 		})

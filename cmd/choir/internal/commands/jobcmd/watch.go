@@ -12,9 +12,9 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/mlflow"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
@@ -127,7 +127,7 @@ func (w *watcher) print(v jobView) error {
 			line += fmt.Sprintf(", %d rejected", r.Rejected)
 		}
 		if f := r.Metrics.First(); f != nil {
-			line += fmt.Sprintf(", %s before %s", f.Title, quality.Text(f))
+			line += fmt.Sprintf(", %s before %s", f.Title, metricfmt.Text(f))
 		}
 		if text := r.Metrics.OfTrainers(); text != "" {
 			line += "; trainers: " + text

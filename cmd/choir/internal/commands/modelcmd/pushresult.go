@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/coordinator/state"
+	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -80,16 +80,16 @@ func warnOfLosses(w io.Writer, r, served *choirv1.Release) {
 				old.Name, served.Version)
 		}
 	}
-	now := quality.Of(r.Variants[0].Evaluation).First()
-	before := quality.Of(served.Variants[0].Evaluation).First()
-	if now == nil || !quality.Better(before, now) ||
+	now := metricfmt.Of(r.Variants[0].Evaluation).First()
+	before := metricfmt.Of(served.Variants[0].Evaluation).First()
+	if now == nil || !metricfmt.Better(before, now) ||
 		math.Abs(float64(before.Millionths-now.Millionths)) <=
 			clearlyWorse*math.Abs(float64(before.Millionths)) {
 		return
 	}
 	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against "+
 		"%s, each on its job's validation rows\n",
-		r.Version, served.Version, now.Title, quality.Text(now), quality.Text(before))
+		r.Version, served.Version, now.Title, metricfmt.Text(now), metricfmt.Text(before))
 	if !served.Deleted {
 		fmt.Fprintf(w, "hint: take it back with choir model rollback %s --to %d\n", r.Model,
 			served.Version)

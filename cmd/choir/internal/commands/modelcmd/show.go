@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/eval/gate"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/privacy/audit"
 )
 
@@ -73,14 +73,14 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		}
 		for _, f := range x.Metrics.Figures {
 			if f.Key == gate.Key {
-				agreements = append(agreements, x.Name+" "+quality.Text(f))
+				agreements = append(agreements, x.Name+" "+metricfmt.Text(f))
 			}
 		}
 		var nodes any = int64(x.Metrics.Nodes)
 		if x.Metrics.Nodes == 0 { // a coordinator has measured it
 			nodes = "-"
 		}
-		tab.Add(x.Name, x.Bytes, quality.Text(x.Metrics.First()), published, x.Digest, nodes,
+		tab.Add(x.Name, x.Bytes, metricfmt.Text(x.Metrics.First()), published, x.Digest, nodes,
 			int64(x.Metrics.Examples))
 	}
 	if err := tab.Print(t.Out, "no variants"); err != nil || len(r.Variants) == 0 {

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/present/format"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/simulate"
 	"choir.example/simulate/report"
 )
@@ -126,7 +126,7 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		}
 	}
 	if r.Figures["r2"] < 0 {
-		fmt.Fprintln(w, "\n"+quality.WorseThanMean)
+		fmt.Fprintln(w, "\n"+metricfmt.WorseThanMean)
 	}
 	if _, recommends := r.Figures["hr@10"]; r.Chance && recommends {
 		fmt.Fprintln(w, "\nthe model is no better than offering the most popular items: "+
@@ -157,8 +157,8 @@ func printCalibration(w io.Writer, figures map[string]float64) {
 	if each != nil {
 		fmt.Fprintln(w, "\n"+strings.Join(each, ", "))
 	}
-	if ratio, ok := figures[meanratio.Key]; ok && quality.Miscalibrated(ratio) != "" {
-		fmt.Fprintln(w, quality.Miscalibrated(ratio))
+	if ratio, ok := figures[meanratio.Key]; ok && metricfmt.Miscalibrated(ratio) != "" {
+		fmt.Fprintln(w, metricfmt.Miscalibrated(ratio))
 	}
 }
 

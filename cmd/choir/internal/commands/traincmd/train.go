@@ -13,10 +13,10 @@ import (
 	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
-	"choir.example/cmd/choir/internal/quality"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )
@@ -130,7 +130,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if done.WorseThanMean() {
-		fmt.Fprintln(t.Err, quality.WorseThanMean)
+		fmt.Fprintln(t.Err, metricfmt.WorseThanMean)
 	}
 	r.Data, r.Model, r.Examples, r.Parameters = c.Data, c.Model, set.Train.Len(), m.Network.Size()
 	r.Steps, r.Loss, r.Seconds, r.Seed = done.Steps, done.Loss, done.Seconds, c.Seed

@@ -1,5 +1,5 @@
-// Package quality shows how good a model is, whatever its label is.
-package quality
+// Package metricfmt formats the metrics of an evaluation as text and JSON, for any kind of label.
+package metricfmt
 
 import (
 	"encoding/json"
