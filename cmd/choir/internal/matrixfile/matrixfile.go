@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )
@@ -45,15 +45,21 @@ func Read(path string) (*Matrix, error) {
 
 // readFile returns a file without its byte-order mark.
 func readFile(path string) (file []byte, err error) {
-	f, size, err := rowsfile.Open(path)
+	f, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, usererr.FileError("data", err)
 	}
 	defer f.Close()
-	if size <= mostBytes {
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return nil, err
+	case info.IsDir():
+		return nil, fmt.Errorf("%s is a directory", path)
+	case info.Size() <= mostBytes:
 		file, err = io.ReadAll(io.LimitReader(f, mostBytes+1))
 	}
-	if size > mostBytes || len(file) > mostBytes {
+	if info.Size() > mostBytes || len(file) > mostBytes {
 		err = errors.New("more than 1 GiB; answer fewer rows")
 	}
 	if err != nil {
