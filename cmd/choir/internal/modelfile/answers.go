@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/matrixfile"
-	"choir.example/cmd/choir/internal/original"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 )
 
@@ -44,17 +44,17 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 		}
 	}
 	sample := spread(rows.rows, compared(m, len(rows.rows)))
-	clipped := original.Clipped(m, sample)
+	clipped := parity.Clipped(m, sample)
 	if s.Answers == "" {
 		if clipped > 0 {
-			fmt.Fprintln(t.Err, original.ClippedWarning(m.Schema.LabelColumn(), clipped, len(sample)))
+			fmt.Fprintln(t.Err, parity.ClippedWarning(m.Schema.LabelColumn(), clipped, len(sample)))
 		}
 		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
 			"the validation rows with --answers")
-		for _, doubt := range original.Doubts(m, rows.rows, rows.reading) {
+		for _, doubt := range parity.Doubts(m, rows.rows, rows.reading) {
 			fmt.Fprintln(t.Err, "warning:", doubt)
 		}
-		if doubt := original.OutputDoubt(m, rows.rows); doubt != "" {
+		if doubt := parity.OutputDoubt(m, rows.rows); doubt != "" {
 			fmt.Fprintln(t.Err, "warning:", doubt)
 		}
 		return nil
@@ -67,7 +67,7 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 	if err == nil && clipped > 0 {
 		fmt.Fprintf(t.Err, "the model answers as the original did on only %d of %s\n", n-clipped,
 			format.Count(n, "validation row"))
-		fmt.Fprintln(t.Err, original.ClippedWarning(m.Schema.LabelColumn(), clipped, n))
+		fmt.Fprintln(t.Err, parity.ClippedWarning(m.Schema.LabelColumn(), clipped, n))
 	} else if err == nil {
 		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n",
 			format.Count(n, "validation row"))
@@ -81,7 +81,7 @@ func (s Source) compareAnswers(m *model.Model, rows table) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return len(answered.Rows), original.Compare(m, answered)
+	return len(answered.Rows), parity.Compare(m, answered)
 }
 
 // compared returns how many of so many rows are compared.
@@ -90,10 +90,10 @@ func compared(m *model.Model, rows int) int {
 }
 
 // answered returns the rows to compare on, with the original's answers.
-func (s Source) answered(m *model.Model, rows table) (original.Answered, error) {
+func (s Source) answered(m *model.Model, rows table) (parity.Answered, error) {
 	answers, err := s.answers(m.Schema, rows)
 	n := compared(m, len(answers))
-	return original.Answered{File: s.Validation, Codes: rows.reading.Codes, Unmatched: rows.unmatched,
+	return parity.Answered{File: s.Validation, Codes: rows.reading.Codes, Unmatched: rows.unmatched,
 		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
 }
 
@@ -104,7 +104,7 @@ func (s Source) withCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
 ) (_ *model.Model, codes []string) {
 	const mostMixed = 4 // further columns are always tried as codes
-	columns := original.Codes(m.Schema)
+	columns := parity.Codes(m.Schema)
 	if len(columns) == 0 || m.Schema.LabelColumn().Kind == schemas.ID {
 		return m, nil
 	}
@@ -112,7 +112,7 @@ func (s Source) withCodes(
 	if err != nil {
 		return m, nil
 	}
-	fewest := original.Differing(m, answered)
+	fewest := parity.Differing(m, answered)
 	for places := range 1<<min(len(columns), mostMixed) - 1 { // a bit for each that is read as before
 		if fewest == 0 {
 			break
@@ -127,7 +127,7 @@ func (s Source) withCodes(
 		if err != nil {
 			break
 		}
-		if n := original.Differing(other, answered); n < fewest {
+		if n := parity.Differing(other, answered); n < fewest {
 			m, codes, fewest = other, from.Codes, n
 		}
 	}

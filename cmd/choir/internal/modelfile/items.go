@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/matrixfile"
-	"choir.example/cmd/choir/internal/original"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 )
 
@@ -24,7 +24,7 @@ func (s Source) compareItems(m *model.Model, rows table) (int, error) {
 		return 0, err
 	}
 	n, owned := compared(m, len(best)), schemas.NewHoldings(m.Schema, rows.rows).Before(rows.rows)
-	return n, original.CompareItems(m, original.Ranked{File: s.Validation, Best: spread(best, n),
+	return n, parity.CompareItems(m, parity.Ranked{File: s.Validation, Best: spread(best, n),
 		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Owned: spread(owned, n)})
 }
 

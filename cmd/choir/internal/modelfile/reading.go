@@ -7,9 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"choir.example/cmd/choir/internal/original"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
+	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 )
 
@@ -19,8 +19,8 @@ const probedBytes = 256 << 20
 // reading finds out what a file takes by position. It imports the file again with other names in
 // the schema: if the model stays the same, the names did not count. What is too costly to try, or
 // cannot be tried, counts as taken by position.
-func reading(path string, from model.ONNXSource, m *model.Model) original.Reading {
-	r := original.Reading{Codes: from.Codes, Converted: IsONNX(path),
+func reading(path string, from model.ONNXSource, m *model.Model) parity.Reading {
+	r := parity.Reading{Codes: from.Codes, Converted: IsONNX(path),
 		XGBoost: boosterKind(path) == modelimport.XGBoost}
 	if m.Schema.Image != nil {
 		return r
@@ -93,6 +93,6 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 	if numbers != nil {
 		fmt.Fprintf(w, "warning: %s: a scaler before trees rounds otherwise in ONNX, so a value right "+
-			"at a threshold may go the other way; trees need no scaler\n", original.Columns(numbers))
+			"at a threshold may go the other way; trees need no scaler\n", parity.Columns(numbers))
 	}
 }

@@ -13,12 +13,12 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoders"
-	"choir.example/cmd/choir/internal/original"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/parity"
 	"choir.example/model"
 	"choir.example/model/data"
 )
@@ -98,7 +98,7 @@ type table struct {
 	rows  []schemas.Row
 	lines []int // of each row
 	// how an imported model reads them; with answers, only its codes
-	reading original.Reading
+	reading parity.Reading
 	// the categories that only the model has, or only the schema
 	unmatched []modelimport.UnmatchedCategories
 }

@@ -1,4 +1,4 @@
-package original
+package parity
 
 import (
 	"cmp"
@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/matrixfile"
 	"choir.example/model"
 )
 

@@ -1,4 +1,4 @@
-package original
+package parity
 
 import (
 	"fmt"

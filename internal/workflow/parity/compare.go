@@ -1,7 +1,7 @@
-// Package original compares a model that choir has imported with what it answered at home. The
+// Package parity compares a model that choir has imported with what it answered at home. The
 // model answers raw rows with the code that a node serves with, so a difference shows any fault of
 // the schema, the converter or the import.
-package original
+package parity
 
 import (
 	"cmp"

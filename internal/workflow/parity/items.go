@@ -1,4 +1,4 @@
-package original
+package parity
 
 import (
 	"fmt"
@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/matrixfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model"
