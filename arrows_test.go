@@ -40,6 +40,7 @@ var base = []string{
 	"internal/present/format",
 	"internal/present/plot",
 	"internal/protocol",
+	"internal/reasons",
 	"internal/telemetry",
 }
 

@@ -3,10 +3,10 @@ package store
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/reasons"
 )
 
 // corrections ends the doubts about stored rows that a change replaces by corrected ones.
@@ -44,7 +44,7 @@ func (k *corrections) see(place uint64, before, after schemas.Row) {
 			}
 		}
 		if found != nil {
-			found.correct(name)
+			found.correct(name, k.places)
 			k.found = true
 		}
 	}
@@ -52,7 +52,7 @@ func (k *corrections) see(place uint64, before, after schemas.Row) {
 
 // correct counts a corrected number, and ends the column's doubt after the last. Older states
 // share the maps and the list, so it replaces them.
-func (r *reviewed) correct(column string) {
+func (r *reviewed) correct(column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]
 	p.Mended++
@@ -61,8 +61,8 @@ func (r *reviewed) correct(column string) {
 		return
 	}
 	delete(r.Pending, column)
-	r.Doubts = slices.DeleteFunc(slices.Clone(r.Doubts),
-		func(text string) bool { return strings.Contains(text, ": column "+column+": ") })
+	r.Doubts, r.Codes, _ = r.splitWarnings(numbers,
+		func(w reasons.Warning) bool { return w.Column == column })
 	if note := r.Notes[column]; note.Jumped && !note.Confirmed {
 		note.Jumped, note.Part = false, false
 		r.Notes = merged(r.Notes, validate.Notes{column: note})

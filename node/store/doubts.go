@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/reasons"
 	"choir.example/model/data"
 )
 
@@ -33,6 +34,29 @@ type reviewed struct {
 	Doubted int64          `json:"doubted,omitempty"` // when, in seconds since 1970
 
 	Pending map[string]validate.Pending `json:"pending,omitempty"` // what would end Doubts, by column
+	// one for each of Doubts; versions before protocol 5 store none
+	Codes []reasons.Warning `json:"doubt_codes,omitempty"`
+}
+
+// splitWarnings returns the record's warnings that do not match, with their codes, and the codes
+// of those that do. numbers has the table's numeric columns.
+func (r *reviewed) splitWarnings(
+	numbers map[string]int, matches func(reasons.Warning) bool,
+) (texts []string, codes, matched []reasons.Warning) {
+	for i, text := range r.Doubts {
+		var w reasons.Warning
+		if len(r.Codes) == len(r.Doubts) {
+			w = r.Codes[i]
+		} else {
+			w = reasons.DecodeWarning(text, maps.Keys(numbers))
+		}
+		if matches(w) {
+			matched = append(matched, w)
+		} else {
+			texts, codes = append(texts, text), append(codes, w)
+		}
+	}
+	return texts, codes, matched
 }
 
 // shows reports whether the doubts are recent enough to be shown.
@@ -183,24 +207,23 @@ func merged(old, later validate.Notes) validate.Notes {
 // settle confirms the stored jumps that are like those which a review has confirmed.
 func (c *change) settle(review *validate.Review) {
 	for _, r := range c.allImports() {
-		var left []string
+		if len(r.Doubts) == 0 {
+			continue
+		}
+		left, codes, settled := r.splitWarnings(numberColumns(c.schema, c.shape), review.Settles)
 		notes := validate.Notes{}
-		for _, text := range r.Doubts {
-			column, ok := review.Settles(text)
-			if !ok {
-				left = append(left, text)
-				continue
-			}
-			note := r.Notes[column]
+		for _, w := range settled {
+			note := r.Notes[w.Column]
 			note.Confirmed = note.Jumped
 			if r.Open {
 				note.Since = r.Doubted
 			}
-			notes[column] = note
+			notes[w.Column] = note
 		}
 		if len(notes) > 0 {
 			r = c.ownImport(r.ID)
-			r.Doubts, r.Notes, r.Pending = left, merged(r.Notes, notes), maps.Clone(r.Pending)
+			r.Doubts, r.Codes = left, codes
+			r.Notes, r.Pending = merged(r.Notes, notes), maps.Clone(r.Pending)
 			for column := range notes {
 				delete(r.Pending, column)
 			}
@@ -212,13 +235,14 @@ func (c *change) settle(review *validate.Review) {
 func (r *reviewed) keepDoubts(src *Source, now time.Time) {
 	const most = 3 // a record is written again with each single row
 	var kept []string
+	var codes []reasons.Warning
 	pending := map[string]validate.Pending{}
 	for _, d := range src.CSV.Review.Warned {
 		if d.Kind == validate.Spelling || len(kept) == most { // those quote values
 			continue
 		}
 		d.Cure = ""
-		kept = append(kept, d.In(src.Name))
+		kept, codes = append(kept, d.In(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
 			if r.shows(now) && old.Small == p.Small { // earlier batches are still wrong
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
@@ -227,7 +251,7 @@ func (r *reviewed) keepDoubts(src *Source, now time.Time) {
 		}
 	}
 	if kept != nil {
-		r.Doubts, r.Doubted, r.Pending = kept, now.Unix(), pending
+		r.Doubts, r.Codes, r.Doubted, r.Pending = kept, codes, now.Unix(), pending
 	}
 }
 

@@ -83,13 +83,16 @@ func openError(path string, err error) error {
 	return fmt.Errorf("open store %s: %w", path, withCure(diskError(err)))
 }
 
+// errRepairAdvised marks an error to which withCure has added its advice.
+var errRepairAdvised = errors.New("a repair was advised")
+
 // withCure adds the cure to an error about damage that lacks it.
 func withCure(err error) error {
 	damaged := errors.Is(err, errDamaged) || errors.Is(err, keyindex.ErrDamaged)
-	if !damaged || strings.Contains(err.Error(), damageCure) {
+	if !damaged || errors.Is(err, errRepairAdvised) || errors.As(err, new(*rowError)) {
 		return err
 	}
-	return fmt.Errorf("%w; %s", err, damageCure)
+	return usererr.WithKind(fmt.Errorf("%w; %s", err, damageCure), errRepairAdvised)
 }
 
 // verify checks the pages of an existing store. The lock keeps other processes from writing

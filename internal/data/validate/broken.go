@@ -1,6 +1,10 @@
 package validate
 
-import "math"
+import (
+	"math"
+
+	"choir.example/internal/reasons"
+)
 
 // filling counts how many rows have a number other than 0.
 type filling struct{ rows, filled int }
@@ -52,6 +56,7 @@ func (p *Past) stray(file *scale) *Doubt {
 	}
 	odd := file.beyond(from, 1)
 	return &Doubt{Kind: Scale, Level: Likely, Line: odd.line, Pending: Pending{Rows: odd.n},
+		code: reasons.NumbersLarger,
 		What: "this number is over a million times larger than those of earlier rows, and widens " +
 			"the column's range for good",
 		Cure: "if it belongs in another column, as a barcode does, correct the row"}

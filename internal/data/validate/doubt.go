@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/usererr"
 )
 
@@ -31,8 +32,8 @@ type Doubt struct {
 
 	Pending Pending // the numbers to correct
 
-	part bool   // only some rows have jumped
-	than string // the direction of a jump, as in What
+	part bool         // only some rows have jumped
+	code reasons.Code // the direction of a jump
 }
 
 // Kind is the subject of a doubt.
@@ -60,6 +61,9 @@ const (
 	Likely                // statistical: it stops a file under a strict Review
 	Sure                  // cells are misread: it stops every file
 )
+
+// ID identifies the warning independently of its text.
+func (d Doubt) ID() reasons.Warning { return reasons.Warning{Code: d.code, Column: d.Column} }
 
 // In describes the doubt for a file of a name.
 func (d Doubt) In(file string) string {
@@ -104,15 +108,10 @@ type Review struct {
 	confirmed []Doubt // the jumps that the owner has called right
 }
 
-// Settles returns the column of a doubt that In has described, if the owner has just confirmed a
-// jump there in the same direction.
-func (r *Review) Settles(text string) (column string, ok bool) {
-	for _, d := range r.confirmed {
-		if strings.Contains(text, ": column "+d.Column+": ") && strings.Contains(text, d.than) {
-			return d.Column, true
-		}
-	}
-	return "", false
+// Settles reports whether the owner has just confirmed a jump in the column and the direction of a
+// stored warning.
+func (r *Review) Settles(w reasons.Warning) bool {
+	return slices.ContainsFunc(r.confirmed, func(d Doubt) bool { return d.ID() == w })
 }
 
 // mostNamed bounds the doubts in an error or in warnings; a table may have thousands of columns.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"choir.example/internal/reasons"
 )
 
 // A mistake of units is a factor of 60, 100 or 1,000. Seasons, sales and inflation move a column by
@@ -212,12 +214,12 @@ func jumped(level Level, line int, subject string, steps float64, others string)
 	if math.Abs(digits-math.Round(digits)) > .3 {
 		factor = 3 * math.Pow(10, math.Floor(digits))
 	}
-	than := "times larger"
+	than, code := "times larger", reasons.NumbersLarger
 	if steps < 0 {
-		than = "times smaller"
+		than, code = "times smaller", reasons.NumbersSmaller
 	}
 	return &Doubt{Kind: Scale, Level: level, Line: line, Cure: scaleCure, part: subject != allOf,
-		than: than, Pending: Pending{Small: steps < 0},
+		code: code, Pending: Pending{Small: steps < 0},
 		What: fmt.Sprintf("%s about %.0f %s than in %s", subject, factor, than, others)}
 }
 
