@@ -15,6 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -141,7 +142,7 @@ func (f *StudentFlags) hashedStudent(
 	if err != nil {
 		return nil, err
 	}
-	s, err := encoders.Hashed(teacher.Schema, public, false).WithInputs(schemas.InputsStandard)
+	s, err := vectors.HashedSchema(teacher.Schema, public, false).WithInputs(schemas.InputsStandard)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 )
@@ -131,7 +132,7 @@ func TestTheHintRepairsADamagedCache(t *testing.T) {
 }
 
 func TestARevisionKeepsItsLanguage(t *testing.T) {
-	if !IsEnglish(Supported[0]+"@refs/pr/1") || IsEnglish(Multilingual+"@v1") {
+	if !hub.IsEnglish(hub.Supported[0]+"@refs/pr/1") || hub.IsEnglish(hub.Multilingual+"@v1") {
 		t.Error("the revision hides the model")
 	}
 }
@@ -146,7 +147,7 @@ func TestRefusalListsTheSupportedModels(t *testing.T) {
 
 func TestANameWithoutItsOwnerGetsTheFullName(t *testing.T) {
 	ownCaches(t)
-	for _, full := range Supported {
+	for _, full := range hub.Supported {
 		short, out := filepath.Base(full), t.TempDir()
 		_, _, err := Resolve(t.Context(), quiet, schemaWith(SeenFrom(out, short, ".")), out)
 		hinted, is := err.(*usererr.Hinted)

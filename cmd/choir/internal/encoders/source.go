@@ -17,30 +17,6 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Supported lists the models that are checked against sentence-transformers.
-var Supported = []string{"sentence-transformers/all-MiniLM-L6-v2",
-	"sentence-transformers/all-MiniLM-L12-v2", "intfloat/e5-small-v2", Multilingual}
-
-// Multilingual is the supported model that reads other languages than English.
-const Multilingual = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
-
-// IsEnglish reports whether an encoder is known to read only English.
-func IsEnglish(name string) bool {
-	name, _, _ = strings.Cut(name, "@")
-	full := fullName(name)
-	return full != "" && full != Multilingual
-}
-
-// fullName returns the supported model with the same last name, or else nothing.
-func fullName(name string) string {
-	for _, full := range Supported {
-		if strings.EqualFold(path.Base(full), path.Base(name)) {
-			return full
-		}
-	}
-	return ""
-}
-
 // source is where an encoder comes from.
 type source struct {
 	name   string // for schemas that leave this machine
@@ -76,12 +52,12 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 		}
 	}
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
-		if full := fullName(s.name); full != "" {
+		if full := hub.FullName(s.name); full != "" {
 			return nil, usererr.WithHint(errors.New("there is no such folder, and a model's name begins "+
 				"with its owner"), usererr.DidYouMean(full))
 		}
 		return nil, usererr.WithHint(errors.New("there is no folder "+folder),
-			"name a folder of sentence-transformers, or a model such as "+Supported[0])
+			"name a folder of sentence-transformers, or a model such as "+hub.Supported[0])
 	}
 	for _, warning := range textencoder.Untested(os.DirFS(folder)) {
 		fmt.Fprintf(t.Err, "warning: encoder %s: %s; vectors may differ from the original's\n",
@@ -134,7 +110,7 @@ func hinted(err error) error {
 		return usererr.WithHint(err, "run the command again to resume; without a way to the hub, set "+
 			"HF_ENDPOINT to a mirror, or copy the model's folder here and name it as the encoder")
 	}
-	return usererr.WithHint(err, "choir supports "+strings.Join(Supported, ", ")+
+	return usererr.WithHint(err, "choir supports "+strings.Join(hub.Supported, ", ")+
 		", and folders of sentence-transformers that are built like them")
 }
 
@@ -145,7 +121,7 @@ func SeenFrom(to, name, dir string) string {
 	if name == "" || folder == "" {
 		return name
 	}
-	if fullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
+	if hub.FullName(name) != "" && name == path.Base(name) && !cli.Exists(folder) {
 		return name // a model without its owner, which read refuses with the full name
 	}
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {

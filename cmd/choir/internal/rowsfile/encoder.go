@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
 )
@@ -24,10 +25,10 @@ const notEnglish = "many letters are not ASCII"
 // encoderAdvice is the comment on a drafted text column without an encoder. --encoder sets all text
 // columns, so one that is not English decides.
 func encoderAdvice(d *data.Draft) string {
-	name := encoders.Supported[0]
+	name := hub.Supported[0]
 	for _, note := range d.Notes {
 		if strings.Contains(note, notEnglish) {
-			name = encoders.Multilingual
+			name = hub.Multilingual
 		}
 	}
 	return "hashed n-grams; a pretrained encoder learns from fewer rows: --encoder " + name

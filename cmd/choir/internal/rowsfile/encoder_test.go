@@ -8,15 +8,15 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/textencoder/hub"
 	"choir.example/model/data"
 )
 
 func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {
 	for question, want := range map[string]string{
-		"when does my café machine number %d arrive 🙏": encoders.Supported[0],
-		"hi 请问我的第%d台风扇什么时候才能送到家里":                      encoders.Multilingual,
+		"when does my café machine number %d arrive 🙏": hub.Supported[0],
+		"hi 请问我的第%d台风扇什么时候才能送到家里":                      hub.Multilingual,
 	} {
 		rows, path := "question,topic\n", filepath.Join(t.TempDir(), "north.csv")
 		for i := range 200 {
@@ -53,11 +53,11 @@ func TestShortQuestionsThatRepeatGetTheEncoder(t *testing.T) {
 	}
 	var said strings.Builder
 	c, err := DraftChain(&cli.Terminal{Err: &said}, []shopsfile.Shop{{Name: "north", File: path}},
-		SchemaSource{Flags: &Flags{}, Encoder: encoders.Multilingual})
+		SchemaSource{Flags: &Flags{}, Encoder: hub.Multilingual})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Schema.Columns[0].Encoder != encoders.Multilingual ||
+	if c.Schema.Columns[0].Encoder != hub.Multilingual ||
 		!strings.Contains(said.String(), "the encoder reads only 问题;") {
 		t.Errorf("%s\n%s", c.Text, &said)
 	}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
+	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/textencoder/vectors"
 )
 
@@ -20,7 +20,7 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 		rows = append(rows, part...)
 	}
 	// A column that keeps its texts takes the same rows, so the seed divides them alike.
-	c.Schema, c.Skipped = encoders.Hashed(c.Schema, rows, true), nil
+	c.Schema, c.Skipped = vectors.HashedSchema(c.Schema, rows, true), nil
 	if hashed, err = deal(c); err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 		return ctx.Err()
 	}
 	for column := range vectors.Columns(c.Schema) {
-		r.english = r.english || encoders.IsEnglish(column.Encoder)
+		r.english = r.english || hub.IsEnglish(column.Encoder)
 	}
 	r.Hashed, r.OverHashed = m, r.best.gain(f.judged, r.best.served, m.served)
 	return nil
@@ -62,7 +62,7 @@ func (r *Result) EncoderNote() string {
 		text += ", which may be chance; n-grams are smaller and faster."
 	}
 	if r.english && g.Value < 0 {
-		text += " It reads only English; for other languages try --encoder " + encoders.Multilingual
+		text += " It reads only English; for other languages try --encoder " + hub.Multilingual
 	}
 	return text
 }

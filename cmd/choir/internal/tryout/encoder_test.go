@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/encoders"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/textencoder/hub"
 	"choir.example/model/task"
 )
 
@@ -20,12 +20,12 @@ func TestALosingEnglishEncoderNamesTheMultilingualOne(t *testing.T) {
 		gain    float64
 		named   bool
 	}{
-		{encoders.Supported[0], -.3, true}, {encoders.Supported[0], .3, false},
-		{encoders.Multilingual, -.3, false}, {"mine", -.3, false},
+		{hub.Supported[0], -.3, true}, {hub.Supported[0], .3, false},
+		{hub.Multilingual, -.3, false}, {"mine", -.3, false},
 	} {
-		r := &Result{task: asked, english: encoders.IsEnglish(c.encoder),
+		r := &Result{task: asked, english: hub.IsEnglish(c.encoder),
 			OverHashed: &Gain{Value: c.gain}}
-		if note := r.EncoderNote(); strings.Contains(note, encoders.Multilingual) != c.named {
+		if note := r.EncoderNote(); strings.Contains(note, hub.Multilingual) != c.named {
 			t.Errorf("%+v: %s", c, note)
 		}
 	}

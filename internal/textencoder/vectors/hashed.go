@@ -1,4 +1,4 @@
-package encoders
+package vectors
 
 import (
 	"slices"
@@ -6,17 +6,16 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/internal/textencoder/vectors"
 )
 
-// Hashed returns a copy of the schema with hashed n-grams in place of its encoders. They are those
-// that a draft gives to the texts of the rows. With keep, rows have the same values in both
-// schemas.
-func Hashed(s *schemas.Schema, rows []schemas.Row, keep bool) *schemas.Schema {
+// HashedSchema returns a copy of the schema with hashed n-grams in place of its encoders, sized for
+// the texts in rows as schema inference would size them. With keep, rows have the same values in
+// both schemas.
+func HashedSchema(s *schemas.Schema, rows []schemas.Row, keep bool) *schemas.Schema {
 	const perLetter, step = 3, 32
 	hashed := *s
 	hashed.Columns = slices.Clone(s.Columns)
-	for c := range vectors.Columns(&hashed) {
+	for c := range Columns(&hashed) {
 		from, to := s.Place(c.Name)
 		letters, texts := 0, 0
 		for _, row := range rows {

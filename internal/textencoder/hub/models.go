@@ -1,0 +1,30 @@
+package hub
+
+import (
+	"path"
+	"strings"
+)
+
+// Supported lists the models that are checked against sentence-transformers.
+var Supported = []string{"sentence-transformers/all-MiniLM-L6-v2",
+	"sentence-transformers/all-MiniLM-L12-v2", "intfloat/e5-small-v2", Multilingual}
+
+// Multilingual is the supported model that reads other languages than English.
+const Multilingual = "sentence-transformers/paraphrase-multilingual-MiniLM-L12-v2"
+
+// IsEnglish reports whether an encoder is known to read only English.
+func IsEnglish(name string) bool {
+	name, _, _ = strings.Cut(name, "@")
+	full := FullName(name)
+	return full != "" && full != Multilingual
+}
+
+// FullName returns the supported model with the same base name, or "" if there is none.
+func FullName(name string) string {
+	for _, full := range Supported {
+		if strings.EqualFold(path.Base(full), path.Base(name)) {
+			return full
+		}
+	}
+	return ""
+}
