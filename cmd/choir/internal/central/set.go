@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectors"
@@ -23,7 +23,7 @@ type Set struct {
 	Validation, Test recommend.Queries   // Test may be empty
 	Schema           *schemas.Schema     // of rows; nil for all else
 	Statistics       *schemas.Statistics // of rows: they standardise features
-	Encoders         encoders.Files      // that the schema names
+	Encoders         encoderloader.Files // that the schema names
 
 	ids     bool     // inputs are ids, which need an embedding
 	names   []string // architectures that fit these ids

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
@@ -62,14 +62,14 @@ var publicSets = map[string]func(l *loader) (*Set, error){
 // Load reads the source, and prints which rows were left out.
 func (s Source) Load(ctx context.Context, t *cli.Terminal) (*Set, error) {
 	l := &loader{Source: s}
-	var files encoders.Files
+	var files encoderloader.Files
 	l.resolve = func(path string) (schema *schemas.Schema, err error) {
 		schema, files, err = modelfile.ResolveSchema(ctx, t, path)
 		return schema, err
 	}
 	l.put = func(schema *schemas.Schema, rows []schemas.Row) error {
 		cut, err := files.Put(ctx, t, schema, rows)
-		encoders.WarnOfCut(t, cut)
+		encoderloader.WarnOfCut(t, cut)
 		return explained(err)
 	}
 	set, err := l.load()

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/usererr"
@@ -93,7 +93,7 @@ func (c *Command) check() error {
 
 func (c *Command) plan(ctx context.Context, t *cli.Terminal) (*work, error) {
 	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &encoders.Files{}}
+		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &encoderloader.Files{}}
 	if c.TeacherOutputs != "" {
 		return c.fromOutputs(ctx, t, source)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
@@ -27,7 +27,7 @@ import (
 
 // withEncoders prepares the variants of a model with encoders. The rows hold texts.
 func (f *StudentFlags) withEncoders(
-	ctx context.Context, t *cli.Terminal, p *jobfile.Pushed, files encoders.Files,
+	ctx context.Context, t *cli.Terminal, p *jobfile.Pushed, files encoderloader.Files,
 	public, validation []schemas.Row,
 ) (*work, error) {
 	p.Student, p.StudentEpochs = model.Architecture{}, 0 // they are for the n-grams
@@ -107,10 +107,10 @@ func (w *work) of(variant string) *work {
 
 // encoded returns rows with vectors in place of their texts.
 func encoded(
-	ctx context.Context, t *cli.Terminal, files encoders.Files, s *schemas.Schema, rows []schemas.Row,
+	ctx context.Context, t *cli.Terminal, files encoderloader.Files, s *schemas.Schema, rows []schemas.Row,
 ) ([]schemas.Row, error) {
 	rows, cut, err := files.Encoded(ctx, t, s, rows)
-	encoders.WarnOfCut(t, cut)
+	encoderloader.WarnOfCut(t, cut)
 	return rows, err
 }
 

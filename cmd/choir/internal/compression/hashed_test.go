@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
@@ -24,7 +24,7 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var files encoders.Files
+	var files encoderloader.Files
 	_, file := encodertest.New(t, 1)
 	digest, dim, err := files.Add(file)
 	check(err)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/coordinator/state"
@@ -29,7 +29,7 @@ type work struct {
 	recorded []float32
 
 	// for a model with encoders:
-	encoders encoders.Files
+	encoders encoderloader.Files
 	texts    []schemas.Row // rows that still hold texts, to time predictions with
 	hashed   *work         // makes and measures the students; nil if there are none
 }

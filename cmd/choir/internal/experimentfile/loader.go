@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
@@ -20,21 +20,21 @@ import (
 type Loader struct {
 	dataset.Loader
 
-	mu    sync.Mutex     // guards the fields below, and lets one file at a time show its progress
-	files encoders.Files // of all schemas so far; their encoders remember
+	mu    sync.Mutex          // guards the fields below, and lets one file at a time show its progress
+	files encoderloader.Files // of all schemas so far; their encoders remember
 	last  *schemas.Schema
 }
 
 // NewLoader returns a loader that stops fetching and encoding when ctx ends.
 func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 	var told sync.Map // by path
-	l := &Loader{files: encoders.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
+	l := &Loader{files: encoderloader.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
 	l.Schema = func(path string) (*schemas.Schema, error) { return l.resolve(ctx, t, path) }
 	l.Encode = func(s *schemas.Schema, rows []schemas.Row) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		cut, err := l.files.Put(ctx, t, s, rows)
-		encoders.WarnOfCut(t, cut)
+		encoderloader.WarnOfCut(t, cut)
 		return err
 	}
 	l.Doubtful = func(path string, skipped data.Skipped) {
@@ -53,7 +53,7 @@ func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*sc
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s, files, err := encoders.Resolve(ctx, t, s, filepath.Dir(path))
+	s, files, err := encoderloader.Resolve(ctx, t, s, filepath.Dir(path))
 	for digest, e := range files.Set {
 		if l.files.Set[digest] == nil {
 			l.files.Bytes[digest], l.files.Set[digest] = files.Bytes[digest], &remembering{encoder: e}

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/config/yamlfile"
@@ -61,8 +61,8 @@ func withSectionHint(err error) error {
 // Submission is a job with what coordinators need beside it.
 type Submission struct {
 	*choirv1.SubmitJobRequest
-	Model      []byte         // file that an external model starts from; nil if there is none
-	Encoders   encoders.Files // those that its schema names
+	Model      []byte              // file that an external model starts from; nil if there is none
+	Encoders   encoderloader.Files // those that its schema names
 	SchemaFile string
 	Resolved   bool // defaults filled in the architecture or the rounds
 
@@ -141,7 +141,7 @@ func newSubmission(
 		if s.schema, err = rowsfile.ReadSchema(s.SchemaFile); err != nil {
 			return nil, fmt.Errorf("%s: schema: %w", yamlfile.Position(path, "schema"), err)
 		}
-		s.schema, s.Encoders, err = encoders.Resolve(ctx, &cli.Terminal{Err: talk}, s.schema,
+		s.schema, s.Encoders, err = encoderloader.Resolve(ctx, &cli.Terminal{Err: talk}, s.schema,
 			filepath.Dir(s.SchemaFile))
 		if err != nil {
 			return nil, err

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	"choir.example/model/compress"
@@ -24,11 +24,11 @@ func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImpo
 // Read reads what choir train, choir model pull or choir model export wrote, or another program's
 // ONNX graph. A network without a schema has a variant, too. Warnings go to talk.
 func Read(path string, talk io.Writer) (*model.Model, error) {
-	return ReadWith(path, &encoders.Files{}, talk)
+	return ReadWith(path, &encoderloader.Files{}, talk)
 }
 
 // ReadWith is Read, and adds the encoders that the file carries to files.
-func ReadWith(path string, files *encoders.Files, talk io.Writer) (*model.Model, error) {
+func ReadWith(path string, files *encoderloader.Files, talk io.Writer) (*model.Model, error) {
 	if IsImported(path) {
 		return readONNX(path, model.ONNXSource{Warn: warnTo(talk, path)})
 	}

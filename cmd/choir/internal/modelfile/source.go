@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
@@ -49,7 +49,7 @@ type Source struct {
 	Validation string // file of public rows
 	OriginalFlags
 	rowsfile.Flags
-	Encoders *encoders.Files // gets those that the model needs; not nil
+	Encoders *encoderloader.Files // gets those that the model needs; not nil
 }
 
 // Load reads a model that has a schema from an ONNX or a safetensors file, and the validation rows

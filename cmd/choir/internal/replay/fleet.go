@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/platform/pause"
@@ -28,7 +28,7 @@ type fleet struct {
 	dir     string
 	table   *table
 	job     *choirv1.SubmitJobRequest
-	files   encoders.Files
+	files   encoderloader.Files
 	nodes   []*member
 	skipped atomic.Int64  // how far the clock is ahead, in nanoseconds
 	took    chan struct{} // signals that some node has taken a release

@@ -16,7 +16,7 @@ import (
 	"log/slog"
 	"time"
 
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
@@ -30,7 +30,7 @@ const Day = 24 * time.Hour
 type Config struct {
 	Job *choirv1.SubmitJobRequest // of a job that Adapt has changed
 	// the encoders that the job names
-	Encoders encoders.Files
+	Encoders encoderloader.Files
 	// scored rows arrive as feedback on their predictions, instead of as imports
 	Feedback     bool
 	Coordinators int           // 0 means 1

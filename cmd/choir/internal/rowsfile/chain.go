@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
@@ -85,7 +85,8 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 		noteLanguages(d, format, file, all.hows[i])
 	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
-	if err := setEncoder(t, d.Schema, encoders.SeenFrom(from.Out, from.Encoder, ".")); err != nil {
+	encoder := encoderloader.SeenFrom(from.Out, from.Encoder, ".")
+	if err := setEncoder(t, d.Schema, encoder); err != nil {
 		return nil, err
 	}
 	explain(t, d)

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
@@ -137,9 +137,9 @@ func (from SchemaSource) moveEncoders(
 			continue
 		}
 		texts++
-		name := encoders.SeenFrom(to, c.Encoder, filepath.Dir(from.Schema))
+		name := encoderloader.SeenFrom(to, c.Encoder, filepath.Dir(from.Schema))
 		if from.Encoder != "" {
-			name = encoders.SeenFrom(to, from.Encoder, ".")
+			name = encoderloader.SeenFrom(to, from.Encoder, ".")
 		}
 		if name == c.Encoder {
 			continue

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
@@ -76,7 +76,7 @@ func (c *describeCommand) encoders() (all []encoderView, _ error) {
 	if !strings.HasSuffix(c.Spec, modelfile.Suffix) {
 		return nil, nil
 	}
-	var files encoders.Files
+	var files encoderloader.Files
 	m, err := modelfile.ReadWith(c.Spec, &files, io.Discard) // Run has read it before
 	if err != nil {
 		return nil, err

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/textencoder/vectors"
@@ -36,7 +36,7 @@ type exportCommand struct {
 	modelfile.OriginalFlags
 	rowsfile.Flags
 
-	encoders encoders.Files // of the model, for safetensors
+	encoders encoderloader.Files // of the model, for safetensors
 }
 
 // Help is the text of --help.
@@ -150,7 +150,7 @@ func (c *exportCommand) safetensors(
 		return nil, err
 	}
 	if c.encoders.Cover(m.Schema) != nil {
-		if _, c.encoders, err = encoders.Resolve(ctx, t, m.Schema, "."); err != nil {
+		if _, c.encoders, err = encoderloader.Resolve(ctx, t, m.Schema, "."); err != nil {
 			return nil, err
 		}
 	}

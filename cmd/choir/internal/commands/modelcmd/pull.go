@@ -9,7 +9,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
@@ -72,7 +72,7 @@ func withEncoders(
 	if unknown != nil { // a newer program may read it
 		return head, nil
 	}
-	var files encoders.Files
+	var files encoderloader.Files
 	if err := fetchEncoders(ctx, t, f, m.Schema, &files); err != nil {
 		return nil, err
 	}
@@ -81,7 +81,8 @@ func withEncoders(
 
 // fetchEncoders adds the encoders of a release's schema to files. They come from the coordinators.
 func fetchEncoders(
-	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema, files *encoders.Files,
+	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema,
+	files *encoderloader.Files,
 ) error {
 	return files.Complete(s, func(c *schemas.Column) ([]byte, error) {
 		id, err := hex.DecodeString(c.Digest)

@@ -12,7 +12,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/compression"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -44,7 +44,7 @@ type pushCommand struct {
 	compression.StudentFlags
 	rowsfile.Flags
 
-	encoders encoders.Files // that the model's file carries
+	encoders encoderloader.Files // that the model's file carries
 }
 
 // Help is the text of --help.
@@ -152,7 +152,7 @@ func (c *pushCommand) sendEncoders(
 	return f.SendEncoders(ctx, spec, func(e jobspec.Encoder) (_ []byte, err error) {
 		digest := hex.EncodeToString(e.Blob[:])
 		if c.encoders.Bytes[digest] == nil {
-			_, c.encoders, err = encoders.Resolve(ctx, t, s, ".")
+			_, c.encoders, err = encoderloader.Resolve(ctx, t, s, ".")
 		}
 		return c.encoders.Bytes[digest], err
 	}, t.Err)

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
@@ -303,7 +303,7 @@ func (o *output) warn(t *cli.Terminal) {
 	for _, note := range o.answers.Notes {
 		fmt.Fprintf(t.Err, "warning: %s\n", note)
 	}
-	encoders.WarnOfCut(t, o.cut)
+	encoderloader.WarnOfCut(t, o.cut)
 	if o.strangers > 0 {
 		fmt.Fprintf(t.Err, "warning: %s answered without a history: %s\n", rowCount(o.strangers),
 			o.scorer.strange)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/pause"
@@ -35,7 +35,7 @@ func (c *Command) question() scoring.Question {
 
 // fileScorer answers with a model file.
 func (c *Command) fileScorer() (*scorer, error) {
-	var files encoders.Files
+	var files encoderloader.Files
 	m, err := loadRelease(c, func(file []byte) (*model.Model, error) {
 		head, err := files.Detach(file)
 		if err != nil {

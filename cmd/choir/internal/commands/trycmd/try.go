@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoders"
+	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tryout"
@@ -195,14 +195,14 @@ func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
 func (c *Command) compare(
 	ctx context.Context, t *cli.Terminal, chain *rowsfile.Chain, out rowsfile.Output,
 ) (*tryout.Result, error) {
-	schema, files, err := encoders.Resolve(ctx, t, chain.Schema.WithoutKeys(), out.Path(""))
+	schema, files, err := encoderloader.Resolve(ctx, t, chain.Schema.WithoutKeys(), out.Path(""))
 	if err != nil {
 		return nil, err
 	}
 	cfg := tryout.Config{Shops: chain.Shops, Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
 	cfg.Encode = func(rows []schemas.Row) error {
 		cut, err := files.Put(ctx, t, schema, rows)
-		encoders.WarnOfCut(t, cut)
+		encoderloader.WarnOfCut(t, cut)
 		return err
 	}
 	if c.Schema != "" { // otherwise the draft has said the same

@@ -1,4 +1,4 @@
-package encoders
+package encoderloader
 
 import (
 	"context"

@@ -1,12 +1,11 @@
-// Package encoders gets the pretrained text encoders that a schema names, for the commands that a
-// person runs. It reads a folder or fetches from a model hub, converts the encoder once, and runs
-// it on rows.
+// Package encoderloader loads the pretrained text encoders that a schema names. It reads a folder
+// or downloads from a model hub, converts and caches the encoder, and applies it to rows.
 //
-//	s, files, err := encoders.Resolve(ctx, t, s, filepath.Dir(schemaFile))
+//	s, files, err := encoderloader.Resolve(ctx, t, s, filepath.Dir(schemaFile))
 //	cut, err := files.Put(ctx, t, s, rows)
 //
-// Nodes and coordinators do not use this package. They get encoders from coordinators.
-package encoders
+// Only commands use this package. Nodes get their encoders from coordinators.
+package encoderloader
 
 import (
 	"context"
