@@ -34,7 +34,7 @@ func TestVariantsOfNetworks(t *testing.T) {
 	}
 	m = written(m)
 	for _, variant := range []string{"", "float32", "int8", "pruned-int8"} {
-		as, err := modelfile.As(m, variant, 50)
+		as, err := modelfile.AsVariant(m, variant, 50)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func TestVariantsOfNetworks(t *testing.T) {
 			t.Errorf("%s was written as %s", variant, got)
 		}
 	}
-	if _, err := modelfile.As(m, "pruned-int8", 0); err == nil {
+	if _, err := modelfile.AsVariant(m, "pruned-int8", 0); err == nil {
 		t.Error("nothing was pruned")
 	}
 }

@@ -24,10 +24,10 @@ type Ranking struct {
 	Scores []float32
 }
 
-// mostRanked is how many items are kept of a row that scores all.
-const mostRanked = 100
+// maxRanked is how many items are kept of a row that scores all.
+const maxRanked = 100
 
-const itemsCure = "write a row's k best items and then their k scores, without an index: " +
+const itemsHint = "write a row's k best items and then their k scores, without an index: " +
 	`scores, items = logits.topk(50); numpy.save(path, torch.cat([items, scores], 1).numpy())`
 
 // ReadItems reads a recommender's answers to so many rows, from a CSV or .npy file. A line has k
@@ -42,7 +42,7 @@ func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) 
 	if hinted := (*usererr.Hinted)(nil); errors.As(err, &hinted) {
 		return nil, usererr.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
 	} else if err != nil {
-		return nil, usererr.WithHint(fmt.Errorf("%s: %w", path, err), itemsCure)
+		return nil, usererr.WithHint(fmt.Errorf("%s: %w", path, err), itemsHint)
 	}
 	return all, nil
 }
@@ -66,14 +66,14 @@ func parseItems(file []byte, label *schemas.Column, rows int) ([]Ranking, error)
 			"the file, and skip none: not even a customer's first, whose history is empty")
 	}
 	c := newCatalogue(label)
-	read, err := c.layout(lines, first)
+	read, err := c.detectLayout(lines, first)
 	if err != nil {
 		return nil, err
 	}
 	all := make([]Ranking, rows)
 	for i := range all {
 		if all[i], err = read(lines.at(first + i)); err != nil {
-			return nil, usererr.WithHint(fmt.Errorf("row %d: %v", i+1, err), c.cure(err))
+			return nil, usererr.WithHint(fmt.Errorf("row %d: %v", i+1, err), c.hint(err))
 		}
 	}
 	return all, nil
@@ -85,7 +85,7 @@ type cell struct {
 	number float64 // NaN if it is none
 }
 
-func (c cell) whole() bool { return c.number == math.Trunc(c.number) && !math.IsInf(c.number, 0) }
+func (c cell) isInteger() bool { return c.number == math.Trunc(c.number) && !math.IsInf(c.number, 0) }
 
 func (c cell) String() string {
 	if c.text != "" {
@@ -155,8 +155,8 @@ func cellOf(text string) cell {
 
 // isHeader reports whether a first line has no number. If it is one too many, it may also count the
 // columns from 0, as pandas does, or each half of them.
-func isHeader(line []cell, spare bool) bool {
-	words, counts := true, spare
+func isHeader(line []cell, extraLine bool) bool {
+	words, counts := true, extraLine
 	for i, c := range line {
 		words = words && c.text != "" && math.IsNaN(c.number)
 		counts = counts && (c.text == strconv.Itoa(i) || c.text == strconv.Itoa(i-len(line)/2))
@@ -178,26 +178,26 @@ func newCatalogue(label *schemas.Column) catalogue {
 	return c
 }
 
-// layout returns the reader that the first lines call for.
-func (c catalogue) layout(all lines, first int) (func([]cell) (Ranking, error), error) {
-	const looked = 100
+// detectLayout returns the reader that the first lines call for.
+func (c catalogue) detectLayout(all lines, first int) (func([]cell) (Ranking, error), error) {
+	const sampleLines = 100
 	width := len(all.at(first))
 	k, dense := width/2, width == int(c.Max)+1
 	front, back := width%2 == 0, width%2 == 0 // whether that half may have the items
-	for i := first; i < min(all.n, first+looked); i++ {
+	for i := first; i < min(all.n, first+sampleLines); i++ {
 		line := all.at(i)
 		front = front && c.mayBeItems(line[:k], dense)
 		back = back && c.mayBeItems(line[k:], dense)
 	}
 	switch {
-	case (front || back) && c.onlyItems(all, first, min(all.n, first+looked)):
+	case (front || back) && c.onlyItems(all, first, min(all.n, first+sampleLines)):
 		return nil, errors.New("the rows seem to have only items, and no scores")
 	case front:
-		return func(line []cell) (Ranking, error) { return c.best(line[:k], line[k:]) }, nil
+		return func(line []cell) (Ranking, error) { return c.parseTopK(line[:k], line[k:]) }, nil
 	case back:
-		return func(line []cell) (Ranking, error) { return c.best(line[k:], line[:k]) }, nil
+		return func(line []cell) (Ranking, error) { return c.parseTopK(line[k:], line[:k]) }, nil
 	case dense:
-		return c.bestOfAll, nil
+		return c.parseDense, nil
 	}
 	return nil, fmt.Errorf("%s in a row, which are neither k items and k scores, nor a score for "+
 		"each id from 0 to %d", format.Count(width, "value"), int(c.Max))
@@ -235,7 +235,7 @@ func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	for _, x := range cells {
 		name := x.text != "" && (math.IsNaN(x.number) || c.ids[x.text] > 0)
 		empty := x.text == "" && math.IsInf(x.number, -1) && !orScores
-		if !name && !empty && !x.whole() || orScores && seen[x] {
+		if !name && !empty && !x.isInteger() || orScores && seen[x] {
 			return false
 		}
 		seen[x] = true
@@ -243,28 +243,28 @@ func (c catalogue) mayBeItems(cells []cell, orScores bool) bool {
 	return true
 }
 
-// best reads items with their scores.
-func (c catalogue) best(items, scores []cell) (Ranking, error) {
+// parseTopK reads items with their scores.
+func (c catalogue) parseTopK(items, scores []cell) (Ranking, error) {
 	ids := make([]int32, len(items))
 	for i, item := range items {
 		if math.IsInf(scores[i].number, -1) {
 			continue
 		}
 		if ids[i] = c.id(item); ids[i] < 0 {
-			return Ranking{}, fmt.Errorf("%w %.40q", errUnknown, item)
+			return Ranking{}, fmt.Errorf("%w %.40q", errUnknownItem, item)
 		}
 	}
-	r, err := ranked(ids, scores, len(ids))
+	r, err := topN(ids, scores, len(ids))
 	sorted := slices.Sorted(slices.Values(r.Items))
 	if len(slices.Compact(sorted)) < len(r.Items) {
-		return r, errTwice
+		return r, errDuplicate
 	}
 	return r, err
 }
 
 var (
-	errUnknown = errors.New("the schema has no item")
-	errTwice   = errors.New("an item comes twice")
+	errUnknownItem = errors.New("the schema has no item")
+	errDuplicate   = errors.New("an item comes twice")
 )
 
 // exactFloat32 is the first whole number that a float32 may have rounded.
@@ -275,7 +275,7 @@ func (c catalogue) id(item cell) int32 {
 	switch id, listed := c.ids[item.text]; {
 	case listed:
 		return id
-	case !item.whole() || item.text == "" && item.number >= exactFloat32:
+	case !item.isInteger() || item.text == "" && item.number >= exactFloat32:
 		return -1
 	case len(c.ids) > 0:
 		return cmp.Or(c.ids[strconv.FormatFloat(item.number, 'f', 0, 64)], -1)
@@ -285,18 +285,18 @@ func (c catalogue) id(item cell) int32 {
 	return int32(item.number)
 }
 
-// bestOfAll reads a score for each id.
-func (c catalogue) bestOfAll(scores []cell) (Ranking, error) {
+// parseDense reads a score for each id.
+func (c catalogue) parseDense(scores []cell) (Ranking, error) {
 	scores = scores[int(c.Min):]
 	ids := make([]int32, len(scores))
 	for i := range ids {
 		ids[i] = int32(c.Min) + int32(i)
 	}
-	return ranked(ids, scores, mostRanked)
+	return topN(ids, scores, maxRanked)
 }
 
-// ranked returns up to n of the ids.
-func ranked(ids []int32, scores []cell, n int) (r Ranking, _ error) {
+// topN returns up to n of the ids.
+func topN(ids []int32, scores []cell, n int) (r Ranking, _ error) {
 	r = Ranking{make([]int32, 0, n+1), make([]float32, 0, n+1)}
 	for i, c := range scores {
 		z, at := float32(c.number), len(r.Scores)
@@ -319,12 +319,12 @@ func ranked(ids []int32, scores []cell, n int) (r Ranking, _ error) {
 	return r, nil
 }
 
-// cure says how to mend an error in a row.
-func (c catalogue) cure(err error) string {
+// hint says how to mend an error in a row.
+func (c catalogue) hint(err error) string {
 	switch {
-	case errors.Is(err, errTwice):
+	case errors.Is(err, errDuplicate):
 		return "write each item once; fill a shorter list with the score -inf"
-	case !errors.Is(err, errUnknown):
+	case !errors.Is(err, errUnknownItem):
 		return "give each row at least one finite score, and -inf to items that it leaves out"
 	case len(c.ids) > 0:
 		return fmt.Sprintf("write CSV with the names that label %s lists, such as %.40q, and not "+

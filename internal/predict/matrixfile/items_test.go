@@ -18,7 +18,7 @@ func oneRowOfNumPy(values ...float32) string {
 	return string(file)
 }
 
-func TestItemsAreReadOrRefusedWithACure(t *testing.T) {
+func TestItemsAreReadOrRefusedWithAHint(t *testing.T) {
 	numbered := &schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 9}
 	three := &schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 3}
 	named := &schemas.Column{Name: "item", Kind: schemas.ID, Min: 1, Max: 4,

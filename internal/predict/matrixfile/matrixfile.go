@@ -26,8 +26,8 @@ type Matrix struct {
 	Rows   [][]float32
 }
 
-// mostBytes bounds a file of outputs.
-const mostBytes = 1 << 30
+// maxBytes bounds a file of outputs.
+const maxBytes = 1 << 30
 
 // Read reads a CSV or .npy file.
 func Read(path string) (*Matrix, error) {
@@ -56,10 +56,10 @@ func readFile(path string) (file []byte, err error) {
 		return nil, err
 	case info.IsDir():
 		return nil, fmt.Errorf("%s is a directory", path)
-	case info.Size() <= mostBytes:
-		file, err = io.ReadAll(io.LimitReader(f, mostBytes+1))
+	case info.Size() <= maxBytes:
+		file, err = io.ReadAll(io.LimitReader(f, maxBytes+1))
 	}
-	if info.Size() > mostBytes || len(file) > mostBytes {
+	if info.Size() > maxBytes || len(file) > maxBytes {
 		err = errors.New("more than 1 GiB; answer fewer rows")
 	}
 	if err != nil {
@@ -102,7 +102,7 @@ func parseCSV(file []byte) (*Matrix, error) {
 		if line == 1 {
 			m.first = fields
 		}
-		row, bad := numbers(fields)
+		row, bad := parseNumbers(fields)
 		switch {
 		case line == 1 && len(bad) == len(fields):
 			m.Header = fields
@@ -127,9 +127,9 @@ func (m *Matrix) TakeHeader(classes []string) {
 	}
 }
 
-// Order brings the columns into the order of the classes, if the header names them. Other headers,
+// ReorderColumns brings the columns into the order of the classes, if the header names them. Other headers,
 // such as p0,p1, say nothing.
-func (m *Matrix) Order(classes []string) error {
+func (m *Matrix) ReorderColumns(classes []string) error {
 	var from []int
 	for _, class := range classes {
 		if i := slices.Index(m.Header, class); i >= 0 {
@@ -152,8 +152,8 @@ func (m *Matrix) Order(classes []string) error {
 	return nil
 }
 
-// numbers reads the fields, and returns those that are no numbers too.
-func numbers(fields []string) (row []float32, bad []string) {
+// parseNumbers reads the fields, and returns those that are no numbers too.
+func parseNumbers(fields []string) (row []float32, bad []string) {
 	for _, text := range fields {
 		v, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
 		row = append(row, float32(v))

@@ -23,7 +23,7 @@ func Clipped(m *model.Model, rows []schemas.Row) (n int) {
 	for _, row := range rows {
 		m.Statistics.Features(row, x)
 		predictor.Predict(x, outputs)
-		if outputs[0] < ends[0]-relativeNoise || outputs[0] > ends[1]+relativeNoise {
+		if outputs[0] < ends[0]-relTolerance || outputs[0] > ends[1]+relTolerance {
 			n++
 		}
 	}

@@ -40,7 +40,7 @@ type comparison struct {
 	scorer    scoring.Scorer
 	label     *schemas.Column
 	want, got [][]float64
-	slack     float64 // by which any answer may differ
+	tolerance float64 // by which any answer may differ
 }
 
 // Compare returns an error if the model answers some row otherwise. The error names rows, and its
@@ -51,7 +51,7 @@ func Compare(m *model.Model, a Answered) error {
 	if err != nil || len(differing) == 0 {
 		return err
 	}
-	return usererr.WithHint(c.report(differing), c.cause(differing))
+	return usererr.WithHint(c.report(differing), c.diagnose(differing))
 }
 
 // Differing counts the rows that the model answers otherwise; all if it cannot be compared.
@@ -70,22 +70,22 @@ func compared(m *model.Model, a Answered) (c *comparison, differing []int, _ err
 		return nil, nil, err
 	}
 	c.scorer = scoring.Scorer{Model: m, Release: release}
-	if err := c.readWanted(); err != nil {
+	if err := c.loadReference(); err != nil {
 		return nil, nil, err
 	}
-	if c.got, err = c.serve(a.Rows); err != nil {
+	if c.got, err = c.predict(a.Rows); err != nil {
 		return nil, nil, err
 	}
 	for i := range a.Rows {
-		if !c.same(c.got[i], c.want[i]) {
+		if !c.agree(c.got[i], c.want[i]) {
 			differing = append(differing, i)
 		}
 	}
 	return c, differing, nil
 }
 
-// serve returns the model's answers.
-func (c *comparison) serve(rows []schemas.Row) (all [][]float64, _ error) {
+// predict returns the model's answers.
+func (c *comparison) predict(rows []schemas.Row) (all [][]float64, _ error) {
 	answers, err := c.scorer.Score(scoring.Question{Items: 1}, rows, nil)
 	if err != nil {
 		return nil, err
@@ -110,13 +110,13 @@ func secondOfTwo(row []float64) []float64 {
 
 // Float32 sums in another order give such differences: absolute ones, and ones relative to a
 // probability, or to the spread of numbers.
-const noise, relativeNoise = 1e-5, 1e-3
+const absTolerance, relTolerance = 1e-5, 1e-3
 
-func (c *comparison) same(got, want []float64) bool {
+func (c *comparison) agree(got, want []float64) bool {
 	for k, x := range want {
-		most := c.slack + noise*math.Abs(x)
+		most := c.tolerance + absTolerance*math.Abs(x)
 		if c.label.Kind != schemas.Numeric {
-			most = c.slack + noise + relativeNoise*min(x, 1-x)
+			most = c.tolerance + absTolerance + relTolerance*min(x, 1-x)
 		}
 		if !(math.Abs(got[k]-x) <= most) {
 			return false

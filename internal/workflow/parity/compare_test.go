@@ -74,7 +74,7 @@ var (
 	classes = schemas.Column{Kind: schemas.Category, Categories: []string{"0", "1", "2"}}
 )
 
-func TestTheOriginalsAnswersPass(t *testing.T) {
+func TestMatchingPredictionsPass(t *testing.T) {
 	same := func(_ schemas.Row, p []float32) []float32 { return p }
 	for name, c := range map[string]struct {
 		graph  string
@@ -118,7 +118,7 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 			})
 		}
 	}
-	for want, spoil := range map[string]func(*sample){
+	for want, corrupt := range map[string]func(*sample){
 		"column x1: the rows differ where it is missing": where(
 			func(row schemas.Row) bool { return math.IsNaN(row[1]) }),
 		"the likely cause is column x3: unless": where(func(row schemas.Row) bool { return row[3] > 0 }),
@@ -139,7 +139,7 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 	} {
 		s := load(t, "xgboost-two", boolean)
 		m := s.model(t)
-		spoil(s)
+		corrupt(s)
 		hinted, ok := errors.AsType[*usererr.Hinted](Compare(m, s.Answered))
 		if !ok || !strings.Contains(hinted.Error()+hinted.Hint, want) {
 			t.Errorf("%+v, want %q", hinted, want)
@@ -147,27 +147,27 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 	}
 }
 
-func TestCodesThatAreNoPlacesAreDoubted(t *testing.T) {
-	for names, doubted := range map[string]bool{
+func TestWarnsOfCodesThatDifferFromIndices(t *testing.T) {
+	for names, warned := range map[string]bool{
 		"101 205 310 422": true, "1 0 2 3": true, "0 1 2 3": false, "1 2 3 many": false,
 	} {
 		s := load(t, "xgboost-two", boolean)
 		s.schema.Columns[3].Categories = strings.Fields(names)
-		all := Doubts(s.model(t), s.Rows, Reading{ByPlace: []string{"x3"}})
+		all := Doubts(s.model(t), s.Rows, InputMapping{ByIndex: []string{"x3"}})
 		isOfCodes := func(text string) bool { return strings.HasPrefix(text, "column x3: unless") }
-		if slices.ContainsFunc(all, isOfCodes) != doubted || len(all) > 1 {
+		if slices.ContainsFunc(all, isOfCodes) != warned || len(all) > 1 {
 			t.Errorf("%s: %q", names, all)
 		}
 	}
 }
 
-func TestAListOfIDsHasItsOwnCure(t *testing.T) {
+func TestAListOfIDsHasItsOwnHint(t *testing.T) {
 	id := input{Column: &schemas.Column{Kind: schemas.ID, Categories: []string{"7", "9"}}}
-	if how := id.misread(); !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
+	if how := id.encodingMismatch(); !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
 		t.Errorf("ids 7 and 9: %q", how)
 	}
 	id.Categories = []string{"1", "2"}
-	if how := id.misread(); how != "" {
+	if how := id.encodingMismatch(); how != "" {
 		t.Errorf("ids that are their places: %q", how)
 	}
 }

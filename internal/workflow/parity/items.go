@@ -28,7 +28,7 @@ type Ranked struct {
 // would offer another item before one of them. The original may have left out what the owner has,
 // or not. Its scores are logits, a softmax over any items, or each item's sigmoid.
 func CompareItems(m *model.Model, r Ranked) error {
-	judge, err := task.OfModel(m)
+	objective, err := task.OfModel(m)
 	if err != nil {
 		return err
 	}
@@ -38,49 +38,49 @@ func CompareItems(m *model.Model, r Ranked) error {
 			scores = append(scores, float64(z))
 		}
 	}
-	c := itemComparison{m.Schema.LabelColumn(), rounding(scores)}
-	readings := []reading{asLogits}
+	c := itemComparison{m.Schema.LabelColumn(), roundingError(scores)}
+	transforms := []scoreTransform{asLogits}
 	if slices.Min(scores) >= 0 && slices.Max(scores) <= 1 {
-		readings = []reading{asSoftmax, asSigmoids, asLogits}
+		transforms = []scoreTransform{asSoftmax, asSigmoids, asLogits}
 	}
-	faults := make([][]string, len(readings))
-	p, owned := m.Predictor(), task.RuledOut(judge, r.Owned)
+	mismatches := make([][]string, len(transforms))
+	p, owned := m.Predictor(), task.RuledOut(objective, r.Owned)
 	x, logits := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
 	offered := slices.Clone(logits)
 	for i, row := range r.Rows {
 		m.Statistics.Features(row, x)
 		p.Predict(x, logits)
-		task.Outputs(judge, given(logits)).Predict(x, offered)
+		task.Outputs(objective, fixedPredictor(logits)).Predict(x, offered)
 		if len(owned) > 0 {
 			task.LeaveOut(offered, owned[i:i+1])
 		}
-		for k, read := range readings {
-			if fault := c.fault(r.Best[i], logits, offered, read); fault != "" {
-				faults[k] = append(faults[k], fmt.Sprintf("line %d %s", r.Lines[i], fault))
+		for k, transform := range transforms {
+			if mismatch := c.mismatch(r.Best[i], logits, offered, transform); mismatch != "" {
+				mismatches[k] = append(mismatches[k], fmt.Sprintf("line %d %s", r.Lines[i], mismatch))
 			}
 		}
 	}
-	fewest := slices.MinFunc(faults, func(a, b []string) int { return len(a) - len(b) })
-	if len(fewest) == 0 {
+	minRows := slices.MinFunc(mismatches, func(a, b []string) int { return len(a) - len(b) })
+	if len(minRows) == 0 {
 		return nil
 	}
 	return usererr.WithHint(fmt.Errorf("%s: the model answers %d of %s otherwise than the original: %s",
-		r.File, len(fewest), format.Count(len(r.Rows), "row"),
-		strings.Join(fewest[:min(len(fewest), 3)], "; ")),
+		r.File, len(minRows), format.Count(len(r.Rows), "row"),
+		strings.Join(minRows[:min(len(minRows), 3)], "; ")),
 		"check that the answers are in the order of the rows, and leave out no items but the owner's; "+
 			"and that the original read each history as choir gives it: the items before the row's "+
 			"own, the newest last, and zeros in front")
 }
 
-// given is a predictor whose outputs are known.
-type given []float32
+// fixedPredictor is a predictor whose outputs are known.
+type fixedPredictor []float32
 
-func (g given) Predict(_, outputs []float32) { copy(outputs, g) }
+func (g fixedPredictor) Predict(_, outputs []float32) { copy(outputs, g) }
 
-// A reading turns an item's logit into the original's kind of score. It is told the logit and the
+// A scoreTransform turns an item's logit into the original's kind of score. It is told the logit and the
 // score of the best item, because a constant in all logits changes no answer. It also returns how
 // much the score moves with the logit.
-type reading func(logit, topLogit, topScore float64) (score, slope float64)
+type scoreTransform func(logit, topLogit, topScore float64) (score, slope float64)
 
 func asLogits(logit, topLogit, topScore float64) (float64, float64) {
 	return topScore + logit - topLogit, 1
@@ -97,33 +97,33 @@ func asSigmoids(logit, _, _ float64) (float64, float64) {
 }
 
 type itemComparison struct {
-	label *schemas.Column
-	slack float64 // by which the file has rounded a score
+	label     *schemas.Column
+	tolerance float64 // by which the file has rounded a score
 }
 
-// fault says how a row's logits contradict the original's best items; empty if they do not. In
+// mismatch says how a row's logits contradict the original's best items; empty if they do not. In
 // offered, the items that no node would offer are -Inf.
-func (c itemComparison) fault(
-	best matrixfile.Ranking, logits, offered []float32, read reading,
+func (c itemComparison) mismatch(
+	best matrixfile.Ranking, logits, offered []float32, transform scoreTransform,
 ) string {
-	const leastNoise = 2e-7 // of a float32 near 1
+	const float32Epsilon = 2e-7 // of a float32 near 1
 	topLogit, topScore := float64(logits[best.Items[0]]), float64(best.Scores[0])
-	near := relativeNoise + noise*math.Abs(topLogit)
+	near := relTolerance + absTolerance*math.Abs(topLogit)
 	for k, id := range best.Items {
-		got, slope := read(float64(logits[id]), topLogit, topScore)
+		got, slope := transform(float64(logits[id]), topLogit, topScore)
 		want := float64(best.Scores[k])
-		if !(math.Abs(got-want) <= 2*c.slack+leastNoise+near*slope) {
+		if !(math.Abs(got-want) <= 2*c.tolerance+float32Epsilon+near*slope) {
 			return fmt.Sprintf("gets %.4g for %.4g (item %s)", got, want, c.name(int(id)))
 		}
 	}
 	last := len(best.Items) - 1
-	bar := float64(logits[best.Items[last]]) + near
+	cutoff := float64(logits[best.Items[last]]) + near
 	for id, z := range offered {
-		if !(float64(z) > bar) || slices.Contains(best.Items, int32(id)) {
+		if !(float64(z) > cutoff) || slices.Contains(best.Items, int32(id)) {
 			continue
 		}
 		// Scores that a float32 has made equal, such as sigmoids of 1, come in any order.
-		got, _ := read(float64(z), topLogit, topScore)
+		got, _ := transform(float64(z), topLogit, topScore)
 		if float32(got) != best.Scores[last] {
 			return fmt.Sprintf("gets item %s before item %s", c.name(id), c.name(int(best.Items[last])))
 		}

@@ -11,9 +11,9 @@ import (
 // OutputDoubt says that a classifier's logits look like probabilities, or is empty. The import
 // recognises most graphs that end in probabilities, but not, for instance, (cosine + 1) / 2.
 func OutputDoubt(m *model.Model, rows []schemas.Row) string {
-	const fewest, most = 20, 200
+	const minRows, most = 20, 200
 	kind := m.Schema.LabelColumn().Kind
-	if len(rows) < fewest || kind != schemas.Boolean && kind != schemas.Category {
+	if len(rows) < minRows || kind != schemas.Boolean && kind != schemas.Category {
 		return ""
 	}
 	predictor, logits := m.Predictor(), make([]float32, m.Network.Outputs())

@@ -22,10 +22,10 @@ func TestOutputsThatLookLikeProbabilities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for weight, doubted := range map[float32]bool{.8: true, 1.2: false, -.2: false} {
+	for weight, warned := range map[float32]bool{.8: true, 1.2: false, -.2: false} {
 		m := &model.Model{Schema: s, Statistics: stats, Network: network, Params: []float32{weight, .1}}
-		if doubt := OutputDoubt(m, rows); (doubt != "") != doubted {
-			t.Errorf("the outputs .1 and %v give the doubt %q", weight+.1, doubt)
+		if warning := OutputDoubt(m, rows); (warning != "") != warned {
+			t.Errorf("the outputs .1 and %v give the doubt %q", weight+.1, warning)
 		}
 	}
 }

@@ -13,7 +13,7 @@ const sparseAdvice = "XGBoost took zeros as missing values. Train it on a dense 
 
 // isZero reports whether the model gets 0 for this column of a row.
 func (in input) isZero(row schemas.Row) bool {
-	value := row[in.at]
+	value := row[in.index]
 	if !in.coded || math.IsNaN(value) || int(value) >= len(in.Categories) {
 		return value == 0
 	}
@@ -21,8 +21,8 @@ func (in input) isZero(row schemas.Row) bool {
 	return err == nil && code == 0
 }
 
-// sparse finds a model that gives the original's predictions once zeros are missing values.
-func (c *comparison) sparse(differing []int) string {
+// zerosAsMissing finds a model that gives the original's predictions once zeros are missing values.
+func (c *comparison) zerosAsMissing(differing []int) string {
 	const maxRows = 50
 	differing = differing[:min(len(differing), maxRows)]
 	inputs := inputsOf(c.scorer.Model.Schema, c.Codes)
@@ -31,15 +31,15 @@ func (c *comparison) sparse(differing []int) string {
 		row := slices.Clone(c.Rows[at])
 		for _, in := range inputs {
 			if in.Kind != schemas.ID && in.isZero(row) {
-				row[in.at] = math.NaN()
+				row[in.index] = math.NaN()
 			}
 		}
 		rows = append(rows, row)
 	}
-	got, _ := c.serve(rows) // if the model refuses these rows, zeros are not the cause
+	got, _ := c.predict(rows) // if the model refuses these rows, zeros are not the cause
 	fixed := 0
 	for i := range got {
-		if c.same(got[i], c.want[differing[i]]) {
+		if c.agree(got[i], c.want[differing[i]]) {
 			fixed++
 		}
 	}

@@ -12,43 +12,43 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// bench measures models on rows that no student has learnt from. The first model is the teacher,
+// evaluator measures models on rows that no student has learnt from. The first model is the teacher,
 // with which it compares the others.
-type bench struct {
-	rows     []schemas.Row
-	labelled bool          // otherwise their labels are stand-ins, and no gate applies
-	further  []schemas.Row // labelled rows that the teacher has not answered; may be nil
-	owned    [][]int32     // the items of each row's owner, if more rows tell them than these
+type evaluator struct {
+	rows       []schemas.Row
+	labelled   bool          // otherwise their labels are stand-ins, and no gate applies
+	metricRows []schemas.Row // labelled rows that the teacher has not answered; may be nil
+	owned      [][]int32     // the items of each row's owner, if more rows tell them than these
 
-	teacher *answers
+	teacher *evaluation
 }
 
-// answers is what a model said to the rows.
-type answers struct {
-	judge task.Task
-	sums  model.Evaluation
-	heard *gate.Listener
-	best  []int // for each row, see listener
+// evaluation is what a model said to the rows.
+type evaluation struct {
+	task     task.Task
+	sums     model.Evaluation
+	recorder *gate.Listener
+	argmax   []int // for each row, see listener
 }
 
-// listener is a predictor that notes the place of each row's highest output.
-type listener struct {
+// argmaxRecorder is a predictor that notes the place of each row's highest output.
+type argmaxRecorder struct {
 	task.Predictor
 	outputs int
-	best    []int
+	argmax  []int
 }
 
-func (l *listener) Predict(x, outputs []float32) {
+func (l *argmaxRecorder) Predict(x, outputs []float32) {
 	l.Predictor.Predict(x, outputs)
 	for row := range slices.Chunk(outputs, l.outputs) {
-		l.best = append(l.best, slices.Index(row, slices.Max(row)))
+		l.argmax = append(l.argmax, slices.Index(row, slices.Max(row)))
 	}
 }
 
-// answerOf returns the class or the number that a row of outputs stands for.
-func answerOf(s *schemas.Schema, outputs []float32) float32 {
+// predictedLabel returns the class or the number that a row of outputs stands for.
+func predictedLabel(s *schemas.Schema, outputs []float32) float32 {
 	switch {
-	case numeric(s):
+	case isRegression(s):
 		return outputs[0]
 	case len(outputs) > 1:
 		return float32(max(slices.Index(outputs, slices.Max(outputs)), 0))
@@ -58,64 +58,66 @@ func answerOf(s *schemas.Schema, outputs []float32) float32 {
 	return 0
 }
 
-func numeric(s *schemas.Schema) bool { return s.LabelColumn().Kind == schemas.Numeric }
+func isRegression(s *schemas.Schema) bool { return s.LabelColumn().Kind == schemas.Numeric }
 
-// replay is a predictor that gives recorded outputs, in their order.
-type replay struct{ outputs []float32 }
+// recordedPredictor is a predictor that gives recorded outputs, in their order.
+type recordedPredictor struct{ outputs []float32 }
 
-func (r *replay) Predict(_, outputs []float32) { r.outputs = r.outputs[copy(outputs, r.outputs):] }
+func (r *recordedPredictor) Predict(_, outputs []float32) {
+	r.outputs = r.outputs[copy(outputs, r.outputs):]
+}
 
-// ask evaluates a predictor of a model on the rows, as coordinators do on validation rows.
-func (b *bench) ask(m *model.Model, p task.Predictor) (*answers, error) {
-	judge, err := task.OfModel(m)
+// evaluate evaluates a predictor of a model on the rows, as coordinators do on validation rows.
+func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, error) {
+	objective, err := task.OfModel(m)
 	if err != nil {
 		return nil, err
 	}
-	heard := gate.Listen(m, p)
-	l := &listener{Predictor: heard, outputs: m.Network.Outputs()}
+	recorder := gate.Listen(m, p)
+	l := &argmaxRecorder{Predictor: recorder, outputs: m.Network.Outputs()}
 	if b.owned == nil {
 		b.owned = schemas.NewHoldings(m.Schema, b.rows).Before(b.rows)
 	}
-	sums := task.EvaluateByBatch(judge, l, m.Network.Outputs(), m.Statistics, b.rows, b.owned...)
-	return &answers{judge, sums, heard, l.best}, nil
+	sums := task.EvaluateByBatch(objective, l, m.Network.Outputs(), m.Statistics, b.rows, b.owned...)
+	return &evaluation{objective, sums, recorder, l.argmax}, nil
 }
 
 // measureRecorded takes outputs for the rows as the teacher's. like has the shape of a teacher.
-func (b *bench) measureRecorded(like *model.Model, outputs []float32) (v variant, err error) {
-	v = variant{Name: "teacher", Agreement: 1}
-	b.teacher, err = b.ask(like, &replay{outputs})
-	if err == nil && b.labelled && b.further == nil {
-		v.Metrics = qualityOf(b.teacher.judge, &b.teacher.sums)
+func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Variant, err error) {
+	v = Variant{Name: "teacher", Agreement: 1}
+	b.teacher, err = b.evaluate(like, &recordedPredictor{outputs})
+	if err == nil && b.labelled && b.metricRows == nil {
+		v.Metrics = qualityOf(b.teacher.task, &b.teacher.sums)
 	}
 	return v, err
 }
 
 // measure measures a variant that may lose so many millionths against the teacher.
-func (b *bench) measure(m *model.Model, ppm int64) (v variant, err error) {
-	a, err := b.ask(m, m.Predictor())
+func (b *evaluator) measure(m *model.Model, ppm int64) (v Variant, err error) {
+	a, err := b.evaluate(m, m.Predictor())
 	if err != nil {
 		return v, err
 	}
 	if b.teacher == nil {
 		b.teacher = a
 	}
-	v = variant{Name: m.Variant, Parameters: m.Network.Size(), Gate: float64(ppm) / 1e6,
+	v = Variant{Name: m.Variant, Parameters: m.Network.Size(), Gate: float64(ppm) / 1e6,
 		Agreement: a.agreement(m.Schema, b.teacher)}
 	if b.labelled {
-		v.Metrics, v.Reason = qualityOf(a.judge, &a.sums), a.miss(m.Variant, b.teacher, ppm)
+		v.Metrics, v.Reason = qualityOf(a.task, &a.sums), a.gateFailure(m.Variant, b.teacher, ppm)
 		v.Passes = new(v.Reason == "")
 	}
-	if b.further != nil {
-		sums, err := task.EvaluateRows(m, b.further, schemas.NewHoldings(m.Schema, b.further))
-		v.Metrics = qualityOf(a.judge, &sums)
+	if b.metricRows != nil {
+		sums, err := task.EvaluateRows(m, b.metricRows, schemas.NewHoldings(m.Schema, b.metricRows))
+		v.Metrics = qualityOf(a.task, &sums)
 		return v, err
 	}
 	return v, nil
 }
 
-func qualityOf(judge task.Task, sums *model.Evaluation) metricfmt.Quality {
-	q, figures := metricfmt.Quality{Examples: float64(sums.Examples)}, judge.Figures()
-	for i, value := range task.Values(judge, sums) {
+func qualityOf(objective task.Task, sums *model.Evaluation) metricfmt.Quality {
+	q, figures := metricfmt.Quality{Examples: float64(sums.Examples)}, objective.Figures()
+	for i, value := range task.Values(objective, sums) {
 		f := figures[i]
 		if value != task.Unknown {
 			q.Figures = append(q.Figures,
@@ -127,27 +129,27 @@ func qualityOf(judge task.Task, sums *model.Evaluation) metricfmt.Quality {
 
 // agreement is R² of the answers, as the gates have it. For a recommender it is the share of rows
 // with the same best item.
-func (a *answers) agreement(s *schemas.Schema, teacher *answers) float64 {
+func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 	if gate.Compares(s) {
-		return 1 - gate.Between(teacher.heard, a.heard).Share()
+		return 1 - gate.Between(teacher.recorder, a.recorder).Share()
 	}
 	equal := 0.0
-	for i, item := range teacher.best {
-		if a.best[i] == item {
+	for i, item := range teacher.argmax {
+		if a.argmax[i] == item {
 			equal++
 		}
 	}
-	return equal / float64(len(teacher.best))
+	return equal / float64(len(teacher.argmax))
 }
 
-// miss says which figure is outside a gate of so many millionths, or returns "".
-func (a *answers) miss(name string, teacher *answers, ppm int64) string {
-	if a.judge.Within(&teacher.sums, &a.sums, ppm) {
-		distance := gate.Between(teacher.heard, a.heard).Millionths()
-		return gate.Miss(a.judge, name, &teacher.sums, &a.sums, distance, ppm)
+// gateFailure says which figure is outside a gate of so many millionths, or returns "".
+func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) string {
+	if a.task.Within(&teacher.sums, &a.sums, ppm) {
+		distance := gate.Between(teacher.recorder, a.recorder).Millionths()
+		return gate.Miss(a.task, name, &teacher.sums, &a.sums, distance, ppm)
 	}
-	own, before := qualityOf(a.judge, &a.sums).First(), qualityOf(a.judge, &teacher.sums).First()
-	if first := a.judge.Figures()[0]; own.GetKey() != first.Key {
+	own, before := qualityOf(a.task, &a.sums).First(), qualityOf(a.task, &teacher.sums).First()
+	if first := a.task.Figures()[0]; own.GetKey() != first.Key {
 		return fmt.Sprintf("the rows give no %s", first.Title)
 	}
 	return fmt.Sprintf("%s %s against %s; the gate is %v", own.Title, metricfmt.Text(own),

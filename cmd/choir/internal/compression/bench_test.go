@@ -17,7 +17,7 @@ func TestGatesSeeProbabilities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, rng := bench{labelled: true}, rand.New(rand.NewPCG(1, 2))
+	b, rng := evaluator{labelled: true}, rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
 		x := rng.Float64()
 		y := math.Floor(rng.Float64() + model.Probability(float32(4*x-5)))
@@ -30,12 +30,12 @@ func TestGatesSeeProbabilities(t *testing.T) {
 	if m.Network, err = model.MLP(1).Compile(); err != nil {
 		t.Fatal(err)
 	}
-	ask := func(slope float64) *answers {
+	ask := func(slope float64) *evaluation {
 		var outputs []float32
 		for _, row := range b.rows {
 			outputs = append(outputs, float32(slope*row[0]-5))
 		}
-		a, err := b.ask(m, &replay{outputs})
+		a, err := b.evaluate(m, &recordedPredictor{outputs})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +47,7 @@ func TestGatesSeeProbabilities(t *testing.T) {
 		want               string
 	}{{4.01, .999, .99999, ""}, {3.6, .5, .9, "agreement 0."}, {0, 0, 0, "AUC 0.5000 against"}} {
 		a := ask(c.slope)
-		agreement, why := a.agreement(s, full), a.miss(model.VariantPrunedInt8, full, 5000)
+		agreement, why := a.agreement(s, full), a.gateFailure(model.VariantPrunedInt8, full, 5000)
 		if agreement < c.least || agreement > c.most || !strings.HasPrefix(why, c.want) ||
 			c.want == "" && why != "" {
 			t.Errorf("slope %v: agreement %v, %q", c.slope, agreement, why)

@@ -26,7 +26,7 @@ type Command struct {
 	Prune      cli.Percent `help:"Share of the weights that pruned-int8 lacks; 0% for no such variant." default:"50%"`
 	Out        string      `help:"Write each variant to DIR/VARIANT.safetensors, whether or not it passes its gate." placeholder:"DIR" type:"path"`
 	Force      bool        `help:"Overwrite existing files."`
-	modelfile.OriginalFlags
+	modelfile.ParityFlags
 	StudentFlags
 	rowsfile.Flags
 }
@@ -91,9 +91,9 @@ func (c *Command) check() error {
 	return c.StudentFlags.Check(c.File)
 }
 
-func (c *Command) plan(ctx context.Context, t *cli.Terminal) (*work, error) {
+func (c *Command) plan(ctx context.Context, t *cli.Terminal) (*Plan, error) {
 	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &encoderloader.Files{}}
+		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &encoderloader.Files{}}
 	if c.TeacherOutputs != "" {
 		return c.fromOutputs(ctx, t, source)
 	}

@@ -114,7 +114,7 @@ func stripes(n int, seed uint64) (rows, outputs []string) {
 	for i := range n {
 		row, at := []string{"across", "down"}[i%2], rng.IntN(6)
 		for k := range 36 {
-			row += fmt.Sprint(",", rng.IntN(50)+200*int(is([]int{k / 6, k % 6}[i%2] == at)))
+			row += fmt.Sprint(",", rng.IntN(50)+200*int(indicator([]int{k / 6, k % 6}[i%2] == at)))
 		}
 		rows, outputs = append(rows, row), append(outputs, []string{"0.99,0.01", "0.01,0.99"}[i%2])
 	}

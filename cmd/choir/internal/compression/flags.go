@@ -30,8 +30,8 @@ const none = "none"
 // DefaultPrune is the share of an imported model's weights that pruned-int8 lacks.
 const DefaultPrune cli.Percent = 50
 
-// mostEpochs is the bound of a job's key student_epochs.
-const mostEpochs = 1000
+// maxEpochs is the bound of a job's key student_epochs.
+const maxEpochs = 1000
 
 // Check refuses flags that do not go with each other, or with the model file, which may be empty.
 func (f *StudentFlags) Check(file string) error {
@@ -45,9 +45,9 @@ func (f *StudentFlags) Check(file string) error {
 		return usererr.Usage("--student is none, and --public and --teacher-outputs are for a student", "")
 	case f.TeacherGives != "" && f.TeacherOutputs == "":
 		return usererr.Usage("--teacher-gives is for --teacher-outputs", "")
-	case f.StudentEpochs > mostEpochs:
+	case f.StudentEpochs > maxEpochs:
 		return usererr.Usage(fmt.Sprintf("--student-epochs is %d, want at most %d", f.StudentEpochs,
-			mostEpochs), "")
+			maxEpochs), "")
 	}
 	return nil
 }

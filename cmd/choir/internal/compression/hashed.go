@@ -29,20 +29,20 @@ import (
 func (f *StudentFlags) withEncoders(
 	ctx context.Context, t *cli.Terminal, p *jobfile.Pushed, files encoderloader.Files,
 	public, validation []schemas.Row,
-) (*work, error) {
+) (*Plan, error) {
 	p.Student, p.StudentEpochs = model.Architecture{}, 0 // they are for the n-grams
 	s := p.Model.Schema
 	all, err := encoded(ctx, t, files, s, slices.Concat(public, validation))
 	if err != nil {
 		return nil, err
 	}
-	w, err := newWork(p, all[:len(public)])
+	w, err := newPlan(p, all[:len(public)])
 	if err != nil {
 		return nil, err
 	}
 	w.names = slices.DeleteFunc(w.names, isStudent)
 	w.encoders, w.texts = files, validation
-	w.bench = bench{rows: all[len(public):], labelled: true}
+	w.eval = evaluator{rows: all[len(public):], labelled: true}
 	if len(public) == 0 {
 		return w, nil
 	}
@@ -96,12 +96,12 @@ func (f *StudentFlags) publicTexts(
 
 func isStudent(variant string) bool { return strings.HasPrefix(variant, model.VariantStudent) }
 
-// of returns the work that makes and measures a variant.
-func (w *work) of(variant string) *work {
+// planFor returns the work that makes and measures a variant.
+func (w *Plan) planFor(variant string) *Plan {
 	if w.hashed == nil || !isStudent(variant) {
 		return w
 	}
-	w.hashed.maker.Progress, w.hashed.bench.teacher = w.maker.Progress, w.bench.teacher
+	w.hashed.maker.Progress, w.hashed.eval.teacher = w.maker.Progress, w.eval.teacher
 	return w.hashed
 }
 
@@ -114,12 +114,12 @@ func encoded(
 	return rows, err
 }
 
-// answersOf returns a model's outputs for each row: logits, or the label's number.
-func answersOf(m *model.Model, rows []schemas.Row) ([][]float32, error) {
+// predictOutputs returns a model's outputs for each row: logits, or the label's number.
+func predictOutputs(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 	width := m.Network.Outputs()
 	outputs := make([]float32, len(rows)*width)
 	m.Predictor().Predict(features(m, rows), outputs)
-	if !numeric(m.Schema) {
+	if !isRegression(m.Schema) {
 		return slices.Collect(slices.Chunk(outputs, width)), nil
 	}
 	asked, err := task.OfModel(m)
@@ -137,8 +137,8 @@ func answersOf(m *model.Model, rows []schemas.Row) ([][]float32, error) {
 // measured on the validation rows. Both hold texts; encoded are the public rows with vectors.
 func (f *StudentFlags) hashedStudent(
 	teacher *model.Model, public, encoded, validation []schemas.Row,
-) (*work, error) {
-	outputs, err := answersOf(teacher, encoded)
+) (*Plan, error) {
+	outputs, err := predictOutputs(teacher, encoded)
 	if err != nil {
 		return nil, err
 	}
@@ -149,21 +149,21 @@ func (f *StudentFlags) hashedStudent(
 	rows := hashedRows(teacher.Schema, s, public)
 	for i, row := range rows {
 		if label := &row[s.LabelPlace()]; math.IsNaN(*label) {
-			*label = clamped(s, answerOf(s, outputs[i]))
+			*label = clampLabel(s, predictedLabel(s, outputs[i]))
 		}
 	}
-	w, err := f.studentWork(s, rows, min(max(minExamplesSeen/len(rows), 15), mostUsualEpochs), false)
+	w, err := f.studentWork(s, rows, min(max(minExamplesSeen/len(rows), 15), maxDefaultEpochs), false)
 	if err != nil {
 		return nil, err
 	}
 	student := w.maker.Float
-	if numeric(s) {
+	if isRegression(s) {
 		standardise(student.Statistics, rows, outputs)
 	}
 	student.Name = cmp.Or(teacher.Name, student.Name)
 	student.Unseen, student.Thresholds = teacher.Unseen, teacher.Thresholds
 	w.maker.Answers = slices.Concat(outputs...)
-	w.bench = bench{rows: hashedRows(teacher.Schema, s, validation), labelled: true}
+	w.eval = evaluator{rows: hashedRows(teacher.Schema, s, validation), labelled: true}
 	return w, nil
 }
 

@@ -56,9 +56,9 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 	check(err)
 	student, err := w.hashed.maker.Make(t.Context(), model.VariantStudent)
 	check(err)
-	want, err := answersOf(teacher, w.bench.rows)
+	want, err := predictOutputs(teacher, w.eval.rows)
 	check(err)
-	got, err := answersOf(student, w.hashed.bench.rows)
+	got, err := predictOutputs(student, w.hashed.eval.rows)
 	check(err)
 	var errors, spread float64
 	for i := range want {

@@ -13,10 +13,10 @@ import (
 	"choir.example/model/predict"
 )
 
-// Latency is timed on up to timedRows rows, but after the fewest for no longer than timing.
+// Latency is timed on up to maxTimedRows rows, but after the fewest for no longer than timing.
 const (
-	timedRows, fewestTimed = 201, 5
-	timing                 = time.Second
+	maxTimedRows, minTimedRows = 201, 5
+	timeBudget                 = time.Second
 )
 
 // latency returns the median time of a whole prediction for one row: from its values, through the
@@ -28,7 +28,7 @@ func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration,
 	}
 	var times []time.Duration
 	first := time.Now()
-	for i := 0; i < fewestTimed || i < timedRows && time.Since(first) < timing; i++ {
+	for i := 0; i < minTimedRows || i < maxTimedRows && time.Since(first) < timeBudget; i++ {
 		values := request(s, rows[i%len(rows)])
 		begun := time.Now()
 		if _, err := release.Predict(values, predict.Options{}); err == nil {
@@ -50,13 +50,13 @@ func request(s *schemas.Schema, row schemas.Row) map[string]any {
 		c := &s.Columns[i]
 		from, to := s.Place(c.Name)
 		if c.Name != s.Label && c.Part == "" && c.Kind != schemas.Key && !math.IsNaN(row[from]) {
-			values[c.Name] = valueOf(s, c, row[from:to])
+			values[c.Name] = requestValue(s, c, row[from:to])
 		}
 	}
 	return values
 }
 
-func valueOf(s *schemas.Schema, c *schemas.Column, own []float64) any {
+func requestValue(s *schemas.Schema, c *schemas.Column, own []float64) any {
 	x := own[0]
 	switch c.Kind {
 	case schemas.Boolean:
@@ -73,7 +73,7 @@ func valueOf(s *schemas.Schema, c *schemas.Column, own []float64) any {
 		if text := textvalue.TextOf(own); text != "" {
 			return text
 		}
-		return textOf(c, len(usedIDs(own)))
+		return syntheticText(c, len(usedIDs(own)))
 	case schemas.Sequence:
 		at := slices.IndexFunc(s.Columns, func(o schemas.Column) bool { return o.Name == c.Of })
 		if at < 0 || !s.Columns[at].Hashed && s.Columns[at].Categories == nil {
@@ -99,8 +99,8 @@ func idOf(c *schemas.Column, id float64) string {
 	return strconv.Itoa(int(id))
 }
 
-// textOf returns a text that gives about so many ids.
-func textOf(c *schemas.Column, ids int) string {
+// syntheticText returns a text that gives about so many ids.
+func syntheticText(c *schemas.Column, ids int) string {
 	const letters = 4 // of a word
 	each := c.Words
 	for n := 3; n <= c.Characters; n++ {

@@ -75,7 +75,7 @@ func TestEachKindOfColumnIsTimed(t *testing.T) {
 		if from, to := s.Place("h"); to > from {
 			last[0][to-1] = 1 // as if it had been gathered
 		}
-		m, err := untrained(s, last, false)
+		m, err := initialStudent(s, last, false)
 		if err != nil {
 			t.Fatal(err)
 		}

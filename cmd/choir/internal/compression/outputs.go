@@ -26,7 +26,7 @@ func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][
 			fmt.Errorf("%s has outputs for %d rows, want %d", path, len(m.Rows), len(rows)),
 			"write one line for each public row, in the same order, and skip none")
 	}
-	outputs, err := matrix{m}.outputs(gives, s)
+	outputs, err := outputMatrix{m}.outputs(gives, s)
 	if err == nil {
 		err = checkAligned(s, rows, outputs)
 	}
@@ -36,11 +36,11 @@ func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][
 	return outputs, err
 }
 
-// matrix has a teacher's outputs.
-type matrix struct{ *matrixfile.Matrix }
+// outputMatrix has a teacher's outputs.
+type outputMatrix struct{ *matrixfile.Matrix }
 
-func (m matrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
-	if numeric(s) {
+func (m outputMatrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
+	if isRegression(s) {
 		return m.Rows, m.checkNumbers(gives, s.LabelColumn())
 	}
 	classes := s.LabelColumn().Categories
@@ -52,7 +52,7 @@ func (m matrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
 			s.Label, len(classes)), "write a column for each class, in the schema's order, and no "+
 			"other; if the teacher only names a class, write 1 for it and 0 for the others")
 	}
-	if err := m.Order(classes); err != nil {
+	if err := m.ReorderColumns(classes); err != nil {
 		return nil, err
 	}
 	probabilities, err := m.areProbabilities(gives)
@@ -66,7 +66,7 @@ func (m matrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
 }
 
 // checkNumbers refuses what is not one number in the label's unit for each row.
-func (m matrix) checkNumbers(gives string, label *schemas.Column) error {
+func (m outputMatrix) checkNumbers(gives string, label *schemas.Column) error {
 	outside := 0
 	for _, row := range m.Rows {
 		if v := float64(row[0]); v < label.Min || v > label.Max {
@@ -88,7 +88,7 @@ func (m matrix) checkNumbers(gives string, label *schemas.Column) error {
 }
 
 // areProbabilities tells probabilities from logits, or checks what gives says.
-func (m matrix) areProbabilities(gives string) (bool, error) {
+func (m outputMatrix) areProbabilities(gives string) (bool, error) {
 	outside := slices.IndexFunc(m.Rows,
 		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })
 	uneven := slices.IndexFunc(m.Rows, func(row []float32) bool {
@@ -112,8 +112,8 @@ func (m matrix) areProbabilities(gives string) (bool, error) {
 	return outside < 0, nil
 }
 
-// leastProbability stands in for 0, which has no logarithm.
-const leastProbability = 1e-6
+// minProbability stands in for 0, which has no logarithm.
+const minProbability = 1e-6
 
 // logits returns a row of outputs as so many logits. A single output is that of the second class.
 func logits(row []float32, probabilities bool, width int) []float32 {
@@ -124,7 +124,7 @@ func logits(row []float32, probabilities bool, width int) []float32 {
 	}
 	if probabilities {
 		for k, p := range row {
-			row[k] = float32(math.Log(max(float64(p), leastProbability)))
+			row[k] = float32(math.Log(max(float64(p), minProbability)))
 		}
 	}
 	if width == 1 {
@@ -136,7 +136,7 @@ func logits(row []float32, probabilities bool, width int) []float32 {
 // checkAligned refuses outputs that have nothing to do with the labels of their rows: their
 // correlation is within three standard errors of 0, or below. Few labels show nothing.
 func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) error {
-	const fewest = 100
+	const minLabels = 100
 	width, n := len(outputs[0]), 0.0
 	sums := make([]struct{ a, b, ab, aa, bb float64 }, width)
 	for i, row := range rows {
@@ -145,11 +145,11 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 			continue
 		}
 		n++
-		answer := answerOf(s, outputs[i])
+		answer := predictedLabel(s, outputs[i])
 		for k := range sums {
 			a, b, t := label, float64(outputs[i][0]), &sums[k]
 			if width > 1 {
-				a, b = is(label == float64(k)), float64(outputs[i][k]-outputs[i][int(answer)])
+				a, b = indicator(label == float64(k)), float64(outputs[i][k]-outputs[i][int(answer)])
 				b = math.Exp(b)
 			}
 			t.a, t.b, t.ab, t.aa, t.bb = t.a+a, t.b+b, t.ab+a*b, t.aa+a*a, t.bb+b*b
@@ -159,7 +159,7 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 	for _, t := range sums {
 		ab, aa, bb = ab+t.ab-t.a*t.b/n, aa+t.aa-t.a*t.a/n, bb+t.bb-t.b*t.b/n
 	}
-	if n < fewest || !(aa > 0) || ab*math.Sqrt(n) > 3*math.Sqrt(aa*bb) {
+	if n < minLabels || !(aa > 0) || ab*math.Sqrt(n) > 3*math.Sqrt(aa*bb) {
 		return nil
 	}
 	return usererr.WithHint(errors.New("the outputs fit the rows' labels no better than chance"),
@@ -167,7 +167,7 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 			"to teach them anyway, leave the labels out")
 }
 
-func is(b bool) float64 {
+func indicator(b bool) float64 {
 	if b {
 		return 1
 	}

@@ -10,16 +10,16 @@ import (
 	"choir.example/internal/present/metricfmt"
 )
 
-// report is what choir model compress shows. The first variant is the teacher.
-type report struct {
+// Result is what choir model compress shows. The first variant is the teacher.
+type Result struct {
 	Rows int `json:"rows"` // on which agreement and gates are measured
 	// on which the metrics are measured, if these are other rows
 	MetricRows int       `json:"metric_rows,omitempty"`
-	Variants   []variant `json:"variants"`
+	Variants   []Variant `json:"variants"`
 }
 
-// variant is what was measured of one. A teacher without a model has no size and no latency.
-type variant struct {
+// Variant is what was measured of one. A teacher without a model has no size and no latency.
+type Variant struct {
 	Name       string            `json:"name"`
 	Bytes      int               `json:"bytes,omitempty"`
 	Parameters int               `json:"parameters,omitempty"`
@@ -29,11 +29,11 @@ type variant struct {
 	Gate       float64           `json:"gate"`             // how much of the first metric it may lose
 	Passes     *bool             `json:"passes"`           // null if the teacher's rows have no labels
 	Reason     string            `json:"reason,omitempty"` // the figure that has missed the gate
-	Cure       string            `json:"cure,omitempty"`
+	Hint       string            `json:"cure,omitempty"`
 	File       string            `json:"file,omitempty"`
 }
 
-func (r *report) print(w io.Writer) error {
+func (r *Result) print(w io.Writer) error {
 	metric := "METRIC"
 	if f := r.Variants[len(r.Variants)-1].Metrics.First(); f != nil {
 		metric = strings.ToUpper(f.Title)
@@ -50,7 +50,7 @@ func (r *report) print(w io.Writer) error {
 			latency = fmt.Sprintf("%.1f µs", v.Latency*1e6)
 		}
 		if i > 0 {
-			gate = v.verdict()
+			gate = v.gateStatus()
 		}
 		tab.Add(v.Name, size, ratio(float64(teacher.Bytes), float64(v.Bytes)),
 			metricfmt.Text(v.Metrics.First()), fmt.Sprintf("%.4f", v.Agreement), latency,
@@ -66,14 +66,14 @@ func (r *report) print(w io.Writer) error {
 			"answered\n", format.Count(r.MetricRows, "validation row"))
 	}
 	for _, v := range r.Variants[1:] {
-		if v.Cure != "" && err == nil {
-			_, err = fmt.Fprintf(w, "%s fails: %s\n  %s\n", v.Name, v.Reason, v.Cure)
+		if v.Hint != "" && err == nil {
+			_, err = fmt.Fprintf(w, "%s fails: %s\n  %s\n", v.Name, v.Reason, v.Hint)
 		}
 	}
 	return err
 }
 
-func (v variant) verdict() string {
+func (v Variant) gateStatus() string {
 	switch {
 	case v.Passes == nil:
 		return "none: no labels"

@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	fewestAnswered = 20      // rows that a teacher must have answered
-	mostHeldOut    = 5000    // rows that compare student and teacher
-	mostRecorded   = 1 << 26 // the teacher's outputs for these: 256 MiB
+	minRecordedRows   = 20      // rows that a teacher must have answered
+	maxHeldOutRows    = 5000    // rows that compare student and teacher
+	maxHeldOutOutputs = 1 << 26 // the teacher's outputs for these: 256 MiB
 	// With few rows a student trains for more epochs, until it has seen this many examples.
-	minExamplesSeen = 64_000
-	mostUsualEpochs = 200
+	minExamplesSeen  = 64_000
+	maxDefaultEpochs = 200
 )
 
 // Distil returns the student of --teacher-outputs, and tells how it compares with its teacher.
@@ -62,7 +62,7 @@ func (f *StudentFlags) Distil(
 // fromOutputs prepares the students of a teacher of which only outputs are known.
 func (f *StudentFlags) fromOutputs(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source,
-) (*work, error) {
+) (*Plan, error) {
 	if source.Given() {
 		return nil, usererr.Usage("--teacher-outputs replaces the model file",
 			"leave --answers and --codes out")
@@ -80,7 +80,7 @@ func (f *StudentFlags) fromOutputs(
 	if _, err := task.Of(schema); err != nil {
 		return nil, err
 	}
-	rows, err := source.AnsweredRows(t, path, schema)
+	rows, err := source.RowsInFileOrder(t, path, schema)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (f *StudentFlags) fromOutputs(
 	if rows, err = encoded(ctx, t, files, schema, rows); err != nil {
 		return nil, err
 	}
-	var w *work
+	var w *Plan
 	if schema.LabelColumn().Kind == schemas.ID {
 		w, err = f.teachItems(t.Err, schema, rows)
 	} else {
@@ -109,38 +109,38 @@ func (f *StudentFlags) fromOutputs(
 		return nil, err
 	}
 	jobfile.WarnOfOverlap(t.Err, schema, texts, further)
-	w.bench.further, err = encoded(ctx, t, files, schema, further)
+	w.eval.metricRows, err = encoded(ctx, t, files, schema, further)
 	return w, err
 }
 
 // teach divides the answered rows between student and bench. It fills in missing labels.
-func (f *StudentFlags) teach(s *schemas.Schema, rows []schemas.Row) (*work, error) {
+func (f *StudentFlags) teach(s *schemas.Schema, rows []schemas.Row) (*Plan, error) {
 	outputs, err := readOutputs(f.TeacherOutputs, f.TeacherGives, s, rows)
 	if err != nil {
 		return nil, err
 	}
-	held, taught, labelled, err := holdOut(s, rows)
+	held, train, labelled, err := holdOut(s, rows)
 	if err != nil {
 		return nil, err
 	}
 	for i, row := range rows {
 		if label := &row[s.LabelPlace()]; math.IsNaN(*label) {
-			*label = clamped(s, answerOf(s, outputs[i]))
+			*label = clampLabel(s, predictedLabel(s, outputs[i]))
 		}
 	}
 	epochs := 0
 	if s.Image == nil {
-		epochs = min(max(minExamplesSeen/len(taught), 15), mostUsualEpochs)
+		epochs = min(max(minExamplesSeen/len(train), 15), maxDefaultEpochs)
 	}
-	w, err := f.studentWork(s, pick(rows, taught), epochs, false)
+	w, err := f.studentWork(s, pick(rows, train), epochs, false)
 	if err != nil {
 		return nil, err
 	}
-	if numeric(s) {
+	if isRegression(s) {
 		standardise(w.maker.Float.Statistics, rows, outputs)
 	}
-	w.bench = bench{rows: pick(rows, held), labelled: labelled}
-	w.maker.Answers, w.recorded = slices.Concat(pick(outputs, taught)...),
+	w.eval = evaluator{rows: pick(rows, held), labelled: labelled}
+	w.maker.Answers, w.recorded = slices.Concat(pick(outputs, train)...),
 		slices.Concat(pick(outputs, held)...)
 	return w, nil
 }
@@ -149,17 +149,17 @@ func (f *StudentFlags) teach(s *schemas.Schema, rows []schemas.Row) (*work, erro
 // otherwise; 0 is a job's usual number.
 func (f *StudentFlags) studentWork(
 	s *schemas.Schema, rows []schemas.Row, epochs int, repeats bool,
-) (*work, error) {
+) (*Plan, error) {
 	p := &jobfile.Pushed{}
 	err := f.into(p)
 	if err != nil {
 		return nil, err
 	}
 	p.StudentEpochs = cmp.Or(p.StudentEpochs, uint32(epochs))
-	if p.Model, err = untrained(s, rows, repeats); err != nil {
+	if p.Model, err = initialStudent(s, rows, repeats); err != nil {
 		return nil, err
 	}
-	w, err := newWork(p, rows)
+	w, err := newPlan(p, rows)
 	if err != nil {
 		return nil, err
 	}
@@ -168,28 +168,28 @@ func (f *StudentFlags) studentWork(
 }
 
 // holdOut draws a fifth of the rows. If enough rows have labels, it draws only from these.
-func holdOut(s *schemas.Schema, rows []schemas.Row) (held, taught []int, labelled bool, _ error) {
-	if len(rows) < fewestAnswered {
+func holdOut(s *schemas.Schema, rows []schemas.Row) (held, train []int, labelled bool, _ error) {
+	if len(rows) < minRecordedRows {
 		return nil, nil, false, fmt.Errorf("the teacher answered %d rows, want at least %d, and "+
-			"better thousands", len(rows), fewestAnswered)
+			"better thousands", len(rows), minRecordedRows)
 	}
-	n := min(len(rows)/5, mostHeldOut, mostRecorded/max(s.Classes(), 1))
+	n := min(len(rows)/5, maxHeldOutRows, maxHeldOutOutputs/max(s.Classes(), 1))
 	order := rand.New(rand.NewPCG(1, 1)).Perm(len(rows))
 	for _, i := range order {
 		if len(held) < n && !math.IsNaN(rows[i][s.LabelPlace()]) {
 			held = append(held, i)
 		} else {
-			taught = append(taught, i)
+			train = append(train, i)
 		}
 	}
 	if len(held) < min(n, 100) {
 		return order[:n], order[n:], false, nil
 	}
-	return held, taught, true, nil
+	return held, train, true, nil
 }
 
-// untrained returns the default student for a schema, with its initial weights.
-func untrained(s *schemas.Schema, rows []schemas.Row, repeats bool) (m *model.Model, err error) {
+// initialStudent returns the default student for a schema, with its initial weights.
+func initialStudent(s *schemas.Schema, rows []schemas.Row, repeats bool) (m *model.Model, err error) {
 	m = &model.Model{Name: s.Name, Variant: model.VariantFloat32, Schema: s}
 	if m.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, rows)); err != nil {
 		return nil, err
@@ -206,10 +206,10 @@ func untrained(s *schemas.Schema, rows []schemas.Row, repeats bool) (m *model.Mo
 	return m, nil
 }
 
-// clamped returns an answer as a label that the schema allows.
-func clamped(s *schemas.Schema, answer float32) float64 {
+// clampLabel returns an answer as a label that the schema allows.
+func clampLabel(s *schemas.Schema, answer float32) float64 {
 	label := s.LabelColumn()
-	if numeric(s) {
+	if isRegression(s) {
 		return min(max(float64(answer), label.Min), label.Max)
 	}
 	return float64(answer)
@@ -219,7 +219,7 @@ func clamped(s *schemas.Schema, answer float32) float64 {
 func standardise(stats *schemas.Statistics, rows []schemas.Row, outputs [][]float32) {
 	s, row := stats.Schema(), slices.Clone(rows[0])
 	for _, out := range outputs {
-		row[s.LabelPlace()] = clamped(s, out[0])
+		row[s.LabelPlace()] = clampLabel(s, out[0])
 		stats.RowLabels([]schemas.Row{row}, out)
 	}
 }

@@ -12,24 +12,24 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A recommender's student sees about so many examples, in at least fewestItemEpochs.
-const itemExamplesSeen, fewestItemEpochs = 1_000_000, 3
+// A recommender's student sees about so many examples, in at least minItemEpochs.
+const itemExamplesSeen, minItemEpochs = 1_000_000, 3
 
 // teachItems is teach for a recommender, of which the best items for each row are known.
-func (f *StudentFlags) teachItems(talk io.Writer, s *schemas.Schema, rows []schemas.Row) (*work, error) {
+func (f *StudentFlags) teachItems(talk io.Writer, s *schemas.Schema, rows []schemas.Row) (*Plan, error) {
 	best, err := readBest(f.TeacherOutputs, f.TeacherGives, s.LabelColumn(), len(rows))
 	if err != nil {
 		return nil, err
 	}
-	held, taught, labelled, err := holdOut(s, rows)
+	held, train, labelled, err := holdOut(s, rows)
 	if err != nil {
 		return nil, err
 	}
-	e := events{label: s.LabelPlace(), rows: rows, owned: ownedItems(s, rows), best: best}
+	e := interactions{label: s.LabelPlace(), rows: rows, owned: ownedItems(s, rows), best: best}
 	if err := e.check(f.TeacherOutputs, s); err != nil {
 		return nil, err
 	}
-	repeats := e.repeat()
+	repeats := e.allowsRepeats()
 	if repeats {
 		fmt.Fprintln(talk, "note: many rows repeat an item and the teacher offers such items, so the "+
 			"student does too; if it should not, give them the score -inf")
@@ -39,14 +39,14 @@ func (f *StudentFlags) teachItems(talk io.Writer, s *schemas.Schema, rows []sche
 			row[e.label] = float64(best[i].Items[0])
 		}
 	}
-	epochs := max(min(itemExamplesSeen/len(taught), 15), fewestItemEpochs,
-		min(minExamplesSeen/len(taught), mostUsualEpochs))
-	w, err := f.studentWork(s, pick(rows, taught), epochs, repeats)
+	epochs := max(min(itemExamplesSeen/len(train), 15), minItemEpochs,
+		min(minExamplesSeen/len(train), maxDefaultEpochs))
+	w, err := f.studentWork(s, pick(rows, train), epochs, repeats)
 	if err != nil {
 		return nil, err
 	}
-	w.bench = bench{rows: pick(rows, held), labelled: labelled, owned: pick(e.owned, held)}
-	w.maker.Best, w.recorded = pick(best, taught), logitsOfAll(pick(best, held), s.Classes())
+	w.eval = evaluator{rows: pick(rows, held), labelled: labelled, owned: pick(e.owned, held)}
+	w.maker.Best, w.recorded = pick(best, train), denseLogits(pick(best, held), s.Classes())
 	return w, nil
 }
 
@@ -71,14 +71,14 @@ func readBest(path, gives string, label *schemas.Column, rows int) ([]variants.B
 	}
 	best := make([]variants.Best, rows)
 	for i, r := range all {
-		toShares(r.Scores, gives == "logits" || outside >= 0)
+		normaliseScores(r.Scores, gives == "logits" || outside >= 0)
 		best[i] = variants.Best{Items: r.Items, Shares: r.Scores}
 	}
 	return best, nil
 }
 
-// toShares makes falling scores add up to 1.
-func toShares(scores []float32, logits bool) {
+// normaliseScores makes falling scores add up to 1.
+func normaliseScores(scores []float32, logits bool) {
 	top := scores[0]
 	for k, z := range scores {
 		if logits {
@@ -100,12 +100,12 @@ func sum(all []float32) (total float32) {
 	return total
 }
 
-// logitsOfAll returns a logit for each row and id. The ids that a row lacks come last.
-func logitsOfAll(best []variants.Best, ids int) []float32 {
-	logits := slices.Repeat([]float32{float32(math.Log(leastProbability))}, len(best)*ids)
+// denseLogits returns a logit for each row and id. The ids that a row lacks come last.
+func denseLogits(best []variants.Best, ids int) []float32 {
+	logits := slices.Repeat([]float32{float32(math.Log(minProbability))}, len(best)*ids)
 	for i, b := range best {
 		for k, id := range b.Items {
-			logits[i*ids+int(id)] = float32(math.Log(float64(b.Shares[k]) + 2*leastProbability))
+			logits[i*ids+int(id)] = float32(math.Log(float64(b.Shares[k]) + 2*minProbability))
 		}
 	}
 	return logits
@@ -131,8 +131,8 @@ func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
 	return owned
 }
 
-// events are rows with their owners' earlier items, and the teacher's answers.
-type events struct {
+// interactions are rows with their owners' earlier items, and the teacher's answers.
+type interactions struct {
 	label int // its place in a row, where it may be NaN
 	rows  []schemas.Row
 	owned [][]int32
@@ -140,7 +140,7 @@ type events struct {
 }
 
 // check refuses rows and answers from which a student would learn nothing.
-func (e events) check(path string, s *schemas.Schema) error {
+func (e interactions) check(path string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
 		return usererr.WithHint(fmt.Errorf("no row that %s answers has a history", path),
@@ -157,8 +157,8 @@ func (e events) check(path string, s *schemas.Schema) error {
 // aligned reports whether the teacher gives the rows' own labels more probability than it would
 // give those of other rows, by three standard errors. Few labels show nothing, and neither does a
 // teacher whose answers all begin alike.
-func (e events) aligned(ids int) bool {
-	const fewest = 500
+func (e interactions) aligned(ids int) bool {
+	const minLabels = 500
 	counts, n, varies := make([]float64, ids), 0.0, false
 	for _, row := range e.rows {
 		if !math.IsNaN(row[e.label]) {
@@ -175,17 +175,17 @@ func (e events) aligned(ids int) bool {
 		for k, id := range e.best[i].Items {
 			p := float64(e.best[i].Shares[k])
 			mean, square = mean+p*counts[id]/n, square+p*p*counts[id]/n
-			excess += p * is(float64(id) == row[e.label])
+			excess += p * indicator(float64(id) == row[e.label])
 		}
 		excess, variance = excess-mean, variance+square-mean*mean
 		varies = varies || e.best[i].Items[0] != e.best[0].Items[0]
 	}
-	return n < fewest || !varies || excess > 3*math.Sqrt(max(variance, 0))
+	return n < minLabels || !varies || excess > 3*math.Sqrt(max(variance, 0))
 }
 
-// repeat reports whether more than a tenth of the labels are items that the owner had already, and
+// allowsRepeats reports whether more than a tenth of the labels are items that the owner had already, and
 // the teacher offers some of these.
-func (e events) repeat() bool {
+func (e interactions) allowsRepeats() bool {
 	labels, repeated, offered := 0, 0, false
 	for i, row := range e.rows {
 		if math.IsNaN(row[e.label]) {
@@ -194,7 +194,7 @@ func (e events) repeat() bool {
 		labels++
 		if id := int32(row[e.label]); slices.Contains(e.owned[i], id) {
 			at := slices.Index(e.best[i].Items, id)
-			repeated, offered = repeated+1, offered || at >= 0 && e.best[i].Shares[at] > leastProbability
+			repeated, offered = repeated+1, offered || at >= 0 && e.best[i].Shares[at] > minProbability
 		}
 	}
 	return 10*repeated > labels && offered

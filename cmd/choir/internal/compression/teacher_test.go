@@ -101,7 +101,7 @@ func TestOutputsFollowTheFileForAnyLabel(t *testing.T) {
 	var outputs []string
 	for i := range rows[1:] {
 		yes := strings.HasSuffix(rows[i+1], "1")
-		rows[i+1], outputs = fmt.Sprint(rows[i+1], ",", yes), append(outputs, fmt.Sprint(is(yes)))
+		rows[i+1], outputs = fmt.Sprint(rows[i+1], ",", yes), append(outputs, fmt.Sprint(indicator(yes)))
 	}
 	r, _, err := run(t, teaching(t, itemSchema(t, "y", gathering+itemColumn+", {name: y, kind: "+
 		"boolean}, {name: hour, kind: category, part: hour, of: at}"), rows, outputs))

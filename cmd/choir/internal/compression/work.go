@@ -19,11 +19,11 @@ import (
 	"choir.example/model"
 )
 
-// work is a teacher, the variants to make of it, and the rows to measure them on.
-type work struct {
+// Plan is a teacher, the variants to make of it, and the rows to measure them on.
+type Plan struct {
 	maker variants.Maker
 	names []string
-	bench bench
+	eval  evaluator
 	// outputs of a teacher without a model for the bench's rows; nil if the first variant is the
 	// teacher
 	recorded []float32
@@ -31,18 +31,18 @@ type work struct {
 	// for a model with encoders:
 	encoders encoderloader.Files
 	texts    []schemas.Row // rows that still hold texts, to time predictions with
-	hashed   *work         // makes and measures the students; nil if there are none
+	hashed   *Plan         // makes and measures the students; nil if there are none
 }
 
-// newWork prepares the job that a push of the model would run. The student learns from public,
+// newPlan prepares the job that a push of the model would run. The student learns from public,
 // which may be empty.
-func newWork(p *jobfile.Pushed, public []schemas.Row) (*work, error) {
+func newPlan(p *jobfile.Pushed, public []schemas.Row) (*Plan, error) {
 	p.Name = "compress"
 	req, _, err := p.Job()
 	if err != nil {
 		return nil, err
 	}
-	w := &work{maker: variants.Maker{Spec: req.Spec, Float: p.Model}}
+	w := &Plan{maker: variants.Maker{Spec: req.Spec, Float: p.Model}}
 	if len(public) > 0 {
 		req.Spec.Public = []byte("given") // in place of the id that a coordinator gives the rows
 		w.maker.Public = features(p.Model, public)
@@ -59,7 +59,7 @@ func newWork(p *jobfile.Pushed, public []schemas.Row) (*work, error) {
 // fromModel prepares the variants of a model file.
 func (f *StudentFlags) fromModel(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string, prune cli.Percent,
-) (*work, error) {
+) (*Plan, error) {
 	m, rows, err := source.Load(ctx, t, path)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (f *StudentFlags) fromModel(
 	if vectors.Needed(m.Schema) {
 		return f.withEncoders(ctx, t, p, *source.Encoders, public, rows)
 	}
-	w, err := newWork(p, public)
+	w, err := newPlan(p, public)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (f *StudentFlags) fromModel(
 	if i := slices.Index(w.names, model.VariantStudent); i >= 0 && f.Student == none {
 		w.names = w.names[:i]
 	}
-	w.bench = bench{rows: rows, labelled: true}
+	w.eval = evaluator{rows: rows, labelled: true}
 	return w, nil
 }
 
@@ -134,13 +134,13 @@ func (f *StudentFlags) studentRows(
 }
 
 // run makes and measures the variants. keep gets each with its file, and says where it is kept.
-func (w *work) run(
+func (w *Plan) run(
 	ctx context.Context, stages *cli.Stages, keep func(*model.Model, []byte) (string, error),
-) (*report, error) {
+) (*Result, error) {
 	w.maker.Progress = stages
-	r := &report{Rows: len(w.bench.rows), MetricRows: len(w.bench.further)}
+	r := &Result{Rows: len(w.eval.rows), MetricRows: len(w.eval.metricRows)}
 	if w.recorded != nil {
-		teacher, err := w.bench.measureRecorded(w.maker.Float, w.recorded)
+		teacher, err := w.eval.measureRecorded(w.maker.Float, w.recorded)
 		if err != nil {
 			return nil, err
 		}
@@ -148,18 +148,18 @@ func (w *work) run(
 	}
 	for _, name := range w.names {
 		stages.Begin("making " + name)
-		own := w.of(name)
+		own := w.planFor(name)
 		m, err := own.maker.Make(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		stages.Begin("measuring " + name)
-		v, err := own.describe(m, keep)
+		v, err := own.measure(m, keep)
 		if err != nil {
 			return nil, err
 		}
 		if v.Reason != "" && name != model.VariantFloat32 {
-			if v.Cure, err = w.cure(ctx, name); err != nil {
+			if v.Hint, err = w.hint(ctx, name); err != nil {
 				return nil, err
 			}
 		}
@@ -168,13 +168,13 @@ func (w *work) run(
 	return r, ctx.Err()
 }
 
-// cure says what to do about a variant that has missed its gate. For a pruned one it tries half the
+// hint says what to do about a variant that has missed its gate. For a pruned one it tries half the
 // share, until one passes.
-func (w *work) cure(ctx context.Context, name string) (string, error) {
-	if full := w.bench.teacher; !full.judge.Within(&full.sums, &full.sums, 0) {
+func (w *Plan) hint(ctx context.Context, name string) (string, error) {
+	if full := w.eval.teacher; !full.task.Within(&full.sums, &full.sums, 0) {
 		return "give validation rows of both classes", nil
 	}
-	if w.of(name) != w {
+	if w.planFor(name) != w {
 		return "n-grams know only the words that they have seen; give more texts with --public, " +
 			"which need no labels", nil
 	}
@@ -193,20 +193,20 @@ func (w *work) cure(ctx context.Context, name string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		a, err := w.bench.ask(m, m.Predictor())
+		a, err := w.eval.evaluate(m, m.Predictor())
 		if err != nil {
 			return "", err
 		}
-		if a.miss(name, w.bench.teacher, spec.GatePrunedPpm) == "" {
+		if a.gateFailure(name, w.eval.teacher, spec.GatePrunedPpm) == "" {
 			return fmt.Sprintf("it passes with --prune %d%%", spec.PrunePercent), nil
 		}
 	}
 	return "no smaller share passes; leave it out with --prune 0%", nil
 }
 
-func (w *work) describe(
+func (w *Plan) measure(
 	m *model.Model, keep func(*model.Model, []byte) (string, error),
-) (v variant, err error) {
+) (v Variant, err error) {
 	ppm, err := state.Gate(w.maker.Spec, m.Variant)
 	if err != nil {
 		return v, err
@@ -218,10 +218,10 @@ func (w *work) describe(
 	if err != nil {
 		return v, err
 	}
-	if v, err = w.bench.measure(m, ppm); err != nil {
+	if v, err = w.eval.measure(m, ppm); err != nil {
 		return v, err
 	}
-	asked := w.bench.rows
+	asked := w.eval.rows
 	if w.texts != nil {
 		asked = w.texts
 	}

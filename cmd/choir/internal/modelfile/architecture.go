@@ -21,7 +21,7 @@ type ArchitectureFlags struct {
 }
 
 // Read reads the architecture that the flags name. Warnings go to talk.
-func (f ArchitectureFlags) Read(talk io.Writer) (model.Spec, error) {
+func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 	_, err := os.Stat(f.Spec)
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {
 		if f.Input != nil || f.Outputs != 0 {
@@ -29,7 +29,7 @@ func (f ArchitectureFlags) Read(talk io.Writer) (model.Spec, error) {
 				usererr.Usage("--input and --outputs need the name of an architecture; a file has its own", "")
 		}
 		if IsFile(f.Spec) {
-			m, err := Read(f.Spec, talk)
+			m, err := Read(f.Spec, warnings)
 			if err != nil {
 				return model.Spec{}, err
 			}

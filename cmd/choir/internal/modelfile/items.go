@@ -15,7 +15,7 @@ import (
 
 // compareItems compares a recommender's best items, and returns on how many rows.
 func (s Source) compareItems(m *model.Model, rows table) (int, error) {
-	if s.answerColumns() != nil {
+	if s.referenceColumns() != nil {
 		return 0, usererr.Usage(fmt.Sprintf("--answers names no file %s, and a recommender's answers "+
 			"cannot be columns", s.Answers), "write each row's best items and scores to a file")
 	}
@@ -28,8 +28,8 @@ func (s Source) compareItems(m *model.Model, rows table) (int, error) {
 		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Owned: spread(owned, n)})
 }
 
-// AnsweredRows reads rows that may lack labels, in the order in which a file of answers has them.
-func (s Source) AnsweredRows(
+// RowsInFileOrder reads rows that may lack labels, in the order in which a file of answers has them.
+func (s Source) RowsInFileOrder(
 	t *cli.Terminal, path string, schema *schemas.Schema,
 ) ([]schemas.Row, error) {
 	all, err := s.read(t, path, schema, true)

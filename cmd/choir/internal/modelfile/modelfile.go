@@ -23,14 +23,14 @@ func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImpo
 
 // Read reads what choir train, choir model pull or choir model export wrote, or another program's
 // ONNX graph. A network without a schema has a variant, too. Warnings go to talk.
-func Read(path string, talk io.Writer) (*model.Model, error) {
-	return ReadWith(path, &encoderloader.Files{}, talk)
+func Read(path string, warnings io.Writer) (*model.Model, error) {
+	return ReadWith(path, &encoderloader.Files{}, warnings)
 }
 
 // ReadWith is Read, and adds the encoders that the file carries to files.
-func ReadWith(path string, files *encoderloader.Files, talk io.Writer) (*model.Model, error) {
+func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*model.Model, error) {
 	if IsImported(path) {
-		return readONNX(path, model.ONNXSource{Warn: warnTo(talk, path)})
+		return readONNX(path, model.ONNXSource{Warn: warnTo(warnings, path)})
 	}
 	body, err := os.ReadFile(path)
 	if err != nil {
@@ -56,9 +56,9 @@ func ReadWith(path string, files *encoderloader.Files, talk io.Writer) (*model.M
 	return m, nil
 }
 
-// As returns the model as another variant: the same one, or an int8 variant of float weights. prune
+// AsVariant returns the model as another variant: the same one, or an int8 variant of float weights. prune
 // is the share of weights that pruned-int8 lacks.
-func As(m *model.Model, variant string, prune cli.Percent) (*model.Model, error) {
+func AsVariant(m *model.Model, variant string, prune cli.Percent) (*model.Model, error) {
 	possible := map[string][]string{model.VariantFloat32: {model.VariantInt8, model.VariantPrunedInt8},
 		model.VariantStudent: {model.VariantStudentInt8}}[m.Variant]
 	switch {

@@ -19,8 +19,8 @@ const probedBytes = 256 << 20
 // reading finds out what a file takes by position. It imports the file again with other names in
 // the schema: if the model stays the same, the names did not count. What is too costly to try, or
 // cannot be tried, counts as taken by position.
-func reading(path string, from model.ONNXSource, m *model.Model) parity.Reading {
-	r := parity.Reading{Codes: from.Codes, Converted: IsONNX(path),
+func reading(path string, from model.ONNXSource, m *model.Model) parity.InputMapping {
+	r := parity.InputMapping{Codes: from.Codes, Converted: IsONNX(path),
 		XGBoost: boosterKind(path) == modelimport.XGBoost}
 	if m.Schema.Image != nil {
 		return r
@@ -38,7 +38,7 @@ func reading(path string, from model.ONNXSource, m *model.Model) parity.Reading 
 		again, err := readONNX(path, other)
 		return err == nil && slices.Equal(again.Params, m.Params)
 	}
-	r.InOrder = ignores(renamed(from.Schema, from.Codes))
+	r.ByPosition = ignores(renamed(from.Schema, from.Codes))
 	for i, c := range from.Schema.Columns {
 		if len(c.Categories) < 2 || c.Name == from.Schema.Label || c.Part != "" {
 			continue
@@ -46,7 +46,7 @@ func reading(path string, from model.ONNXSource, m *model.Model) parity.Reading 
 		columns := slices.Clone(from.Schema.Columns)
 		columns[i].Categories = slices.Concat(c.Categories[1:], c.Categories[:1])
 		if ignores(columns, from.Codes) {
-			r.ByPlace = append(r.ByPlace, c.Name)
+			r.ByIndex = append(r.ByIndex, c.Name)
 		}
 	}
 	return r
@@ -93,6 +93,6 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 	if numbers != nil {
 		fmt.Fprintf(w, "warning: %s: a scaler before trees rounds otherwise in ONNX, so a value right "+
-			"at a threshold may go the other way; trees need no scaler\n", parity.Columns(numbers))
+			"at a threshold may go the other way; trees need no scaler\n", parity.FormatColumns(numbers))
 	}
 }

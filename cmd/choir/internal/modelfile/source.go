@@ -47,7 +47,7 @@ func boosterKind(name string) modelimport.Kind {
 type Source struct {
 	Schema     string // file of the schema, for an ONNX file that does not hold one
 	Validation string // file of public rows
-	OriginalFlags
+	ParityFlags
 	rowsfile.Flags
 	Encoders *encoderloader.Files // gets those that the model needs; not nil
 }
@@ -66,9 +66,9 @@ func (s Source) Load(
 	}
 	var rows table
 	if s.Schema != "" {
-		m, rows, err = s.imported(t, path)
+		m, rows, err = s.loadWithSchemaFile(t, path)
 	} else {
-		m, rows, err = s.complete(t, path)
+		m, rows, err = s.loadWithOwnSchema(t, path)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -98,13 +98,13 @@ type table struct {
 	rows  []schemas.Row
 	lines []int // of each row
 	// how an imported model reads them; with answers, only its codes
-	reading parity.Reading
+	mapping parity.InputMapping
 	// the categories that only the model has, or only the schema
 	unmatched []modelimport.UnmatchedCategories
 }
 
-// imported reads a graph for the schema that the flags name.
-func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, error) {
+// loadWithSchemaFile reads a graph for the schema that the flags name.
+func (s Source) loadWithSchemaFile(t *cli.Terminal, path string) (*model.Model, table, error) {
 	switch {
 	case !IsImported(path) && cli.Exists(path):
 		return nil, table{}, usererr.Usage("--schema is for a file whose name ends in .onnx",
@@ -122,7 +122,7 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 			fmt.Errorf("column %s names an encoder, whose vectors no imported model reads", c.Name),
 			"teach a model on that encoder the answers of yours, with --teacher-outputs")
 	}
-	rows, err := s.validation(t, schema)
+	rows, err := s.readValidation(t, schema)
 	if err != nil {
 		return nil, table{}, err
 	}
@@ -130,25 +130,25 @@ func (s Source) imported(t *cli.Terminal, path string) (*model.Model, table, err
 	first := from // later imports of the file do not repeat its warnings
 	first.Warn = warnTo(t.Err, path)
 	m, found, err := readAndMatch(path, first)
-	rows.reading.Codes, rows.unmatched = s.Codes, found
+	rows.mapping.Codes, rows.unmatched = s.Codes, found
 	if err == nil && s.Answers != "" && s.Codes == nil {
-		m, rows.reading.Codes = s.withCodes(t, path, from, m, rows)
+		m, rows.mapping.Codes = s.withCodes(t, path, from, m, rows)
 	}
 	if err == nil && s.Answers == "" {
-		rows.reading = reading(path, from, m)
+		rows.mapping = reading(path, from, m)
 	}
 	if err == nil {
 		warnOfScaling(t.Err, path, m.Schema)
 	}
 	if err == nil && !IsONNX(path) {
-		s.warnOfClasses(t.Err, schema.LabelColumn())
+		s.warnOfClassOrder(t.Err, schema.LabelColumn())
 	}
 	return m, rows, err
 }
 
-// warnOfClasses warns if the schema may have the classes in another order than a file of XGBoost or
+// warnOfClassOrder warns if the schema may have the classes in another order than a file of XGBoost or
 // LightGBM, which does not name them. Answers without names have the same order, and cannot tell.
-func (s Source) warnOfClasses(w io.Writer, label *schemas.Column) {
+func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
 	const unnamed = "warning: the file does not name its classes, and scikit-learn sorts them; "
 	byNumber := func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) }
 	digits := strings.Trim(strings.Join(label.Categories, ""), "0123456789") == ""
@@ -163,8 +163,8 @@ func (s Source) warnOfClasses(w io.Writer, label *schemas.Column) {
 	}
 }
 
-// complete reads a file that holds its own schema.
-func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, error) {
+// loadWithOwnSchema reads a file that holds its own schema.
+func (s Source) loadWithOwnSchema(t *cli.Terminal, path string) (*model.Model, table, error) {
 	m, err := ReadWith(path, s.Encoders, t.Err)
 	if err == nil {
 		err = s.Encoders.Cover(m.Schema)
@@ -179,7 +179,7 @@ func (s Source) complete(t *cli.Terminal, path string) (*model.Model, table, err
 	case err != nil || s.Validation == "":
 		return m, table{}, err
 	}
-	rows, err := s.validation(t, m.Schema)
+	rows, err := s.readValidation(t, m.Schema)
 	return m, rows, err
 }
 
@@ -211,8 +211,8 @@ func (s Source) read(
 		}
 		return nil
 	})
-	if cure := rowsfile.Hint(err); cure != "" {
-		return all, usererr.WithHint(err, cure)
+	if hint := rowsfile.Hint(err); hint != "" {
+		return all, usererr.WithHint(err, hint)
 	}
 	if err == nil && len(all.rows) == 0 {
 		err = fmt.Errorf("%s has no rows", path)
@@ -222,9 +222,9 @@ func (s Source) read(
 }
 
 // warnTo returns a function that prints the warnings of a file's import.
-func warnTo(talk io.Writer, path string) func(string) {
+func warnTo(warnings io.Writer, path string) func(string) {
 	return func(warning string) {
-		fmt.Fprintf(talk, "warning: %s: %s; predictions may differ from the original's\n", path,
+		fmt.Fprintf(warnings, "warning: %s: %s; predictions may differ from the original's\n", path,
 			warning)
 	}
 }

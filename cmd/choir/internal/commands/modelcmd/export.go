@@ -33,7 +33,7 @@ type exportCommand struct {
 
 	Schema     string `help:"For an imported model: the schema of the rows that it reads. Needs --validation." placeholder:"FILE" type:"path"`
 	Validation string `help:"With --schema: public rows, which give the model's statistics." placeholder:"FILE" type:"path"`
-	modelfile.OriginalFlags
+	modelfile.ParityFlags
 	rowsfile.Flags
 
 	encoders encoderloader.Files // of the model, for safetensors
@@ -172,7 +172,7 @@ func (c *exportCommand) model(ctx context.Context, t *cli.Terminal) (*model.Mode
 	}
 	m, err := c.file(ctx, t)
 	if err == nil {
-		m, err = modelfile.As(m, c.Variant, c.Prune)
+		m, err = modelfile.AsVariant(m, c.Variant, c.Prune)
 	}
 	return m, 0, err
 }
@@ -182,7 +182,7 @@ func (c *exportCommand) file(ctx context.Context, t *cli.Terminal) (*model.Model
 		return modelfile.ReadWith(c.Name, &c.encoders, t.Err)
 	}
 	m, _, err := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &c.encoders}.Load(ctx, t, c.Name)
+		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}.Load(ctx, t, c.Name)
 	return m, err
 }
 

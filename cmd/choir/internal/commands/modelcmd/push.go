@@ -40,7 +40,7 @@ type pushCommand struct {
 	Alert      *float64     `help:"Probability from which an answer is an alert; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release; 50% for a first .onnx file." placeholder:"SHARE"`
-	modelfile.OriginalFlags
+	modelfile.ParityFlags
 	compression.StudentFlags
 	rowsfile.Flags
 

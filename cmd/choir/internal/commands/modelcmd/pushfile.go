@@ -14,7 +14,7 @@ import (
 
 func (c *pushCommand) source() modelfile.Source {
 	return modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		OriginalFlags: c.OriginalFlags, Flags: c.Flags, Encoders: &c.encoders}
+		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
 // imported reads an ONNX file, or any file that is to be compared with its original.

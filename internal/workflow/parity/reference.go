@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// readWanted converts the original's answers, and finds how exact they are.
-func (c *comparison) readWanted() error {
+// loadReference converts the original's answers, and finds how exact they are.
+func (c *comparison) loadReference() error {
 	width, classes := len(c.Answers[0]), max(len(c.label.Categories), 2)
 	switch {
 	case c.label.Kind == schemas.Numeric && width != 1:
@@ -24,13 +24,13 @@ func (c *comparison) readWanted() error {
 	for _, x := range slices.Concat(c.Answers...) {
 		all = append(all, float64(x))
 	}
-	c.slack = rounding(all)
+	c.tolerance = roundingError(all)
 	switch {
 	case c.label.Kind == schemas.Numeric:
 		for i, x := range all { // no answer leaves the label's range
 			all[i] = min(max(x, c.label.Min), c.label.Max)
 		}
-		c.slack += relativeNoise * deviation(all)
+		c.tolerance += relTolerance * stdDev(all)
 	case slices.Min(all) < 0 || slices.Max(all) > 1:
 		for row := range slices.Chunk(all, width) {
 			toProbabilities(row)
@@ -42,7 +42,7 @@ func (c *comparison) readWanted() error {
 	return nil
 }
 
-func deviation(all []float64) float64 {
+func stdDev(all []float64) float64 {
 	var mean, variance float64
 	for _, x := range all {
 		mean += x / float64(len(all))
@@ -53,10 +53,10 @@ func deviation(all []float64) float64 {
 	return math.Sqrt(variance)
 }
 
-// rounding returns the error of numbers that were written with few decimals. With fewer than three
+// roundingError returns the error of numbers that were written with few decimals. With fewer than three
 // they may well be exact, as the shares of a forest's votes are.
-func rounding(all []float64) float64 {
-	for step := 1e-3; step > noise/2; step /= 10 {
+func roundingError(all []float64) float64 {
+	for step := 1e-3; step > absTolerance/2; step /= 10 {
 		between := func(x float64) bool {
 			return math.Abs(x-step*math.Round(x/step)) > 1e-7*math.Abs(x) // they are float32
 		}

@@ -9,28 +9,28 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// cause guesses why some rows differ, and gives the cure. The surest guesses come first.
-func (c *comparison) cause(differing []int) string {
-	return cmp.Or(c.otherOutputs(), c.otherRows(), c.otherOrder(differing), c.sparse(differing),
-		c.oneColumn(differing), c.spelling(""), c.codes(),
+// diagnose guesses why some rows differ, and gives the cure. The surest guesses come first.
+func (c *comparison) diagnose(differing []int) string {
+	return cmp.Or(c.wrongOutputKind(), c.wrongRowOrder(), c.swappedColumns(differing), c.zerosAsMissing(differing),
+		c.suspectColumn(differing), c.unmatchedCategories(""), c.misreadCodes(),
 		"check that the answers are unrounded, and in the order of the rows and the schema's "+
 			"classes; that the graph has all of the model's preprocessing; and that the schema has its "+
 			"columns and categories in the model's order. If onnxruntime differs too, the converter "+
 			"is at fault")
 }
 
-// otherOutputs finds answers that are of another kind than the model's.
-func (c *comparison) otherOutputs() string {
+// wrongOutputKind finds answers that are of another kind than the model's.
+func (c *comparison) wrongOutputKind() string {
 	if c.label.Kind == schemas.Numeric {
-		return c.lostLink()
+		return c.missingLinkFunction()
 	}
-	unsure := func(p float64) bool { return p > 0 && p < 1 }
-	if !slices.ContainsFunc(slices.Concat(c.want...), unsure) {
+	fractional := func(p float64) bool { return p > 0 && p < 1 }
+	if !slices.ContainsFunc(slices.Concat(c.want...), fractional) {
 		return "the answers are all 0 or 1; write the probabilities, as predict_proba gives them"
 	}
 	allBecome := func(change func(float64) float64) bool {
 		for i, want := range c.want {
-			if len(want) > 1 || !c.same(c.got[i], []float64{change(want[0])}) {
+			if len(want) > 1 || !c.agree(c.got[i], []float64{change(want[0])}) {
 				return false
 			}
 		}
@@ -47,16 +47,16 @@ func (c *comparison) otherOutputs() string {
 	return ""
 }
 
-// otherRows finds the right answers in a wrong order. Few rows may have them by chance.
-func (c *comparison) otherRows() string {
-	const fewest = 10
-	if len(c.Rows) < fewest {
+// wrongRowOrder finds the right answers in a wrong order. Few rows may have them by chance.
+func (c *comparison) wrongRowOrder() string {
+	const minRows = 10
+	if len(c.Rows) < minRows {
 		return ""
 	}
 	for k := range c.want[0] {
 		got, want := sortedColumn(c.got, k), sortedColumn(c.want, k)
 		for i := range got {
-			if !c.same(got[i:i+1], want[i:i+1]) {
+			if !c.agree(got[i:i+1], want[i:i+1]) {
 				return ""
 			}
 		}
@@ -73,9 +73,9 @@ func sortedColumn(rows [][]float64, k int) (column []float64) {
 	return column
 }
 
-// spelling names a column's categories that the model knows and the schema lacks. Without a column,
+// unmatchedCategories names a column's categories that the model knows and the schema lacks. Without a column,
 // it takes the first that has any.
-func (c *comparison) spelling(column string) string {
+func (c *comparison) unmatchedCategories(column string) string {
 	for _, u := range c.Unmatched {
 		if u.Model != nil && (column == "" || column == u.Column) {
 			return fmt.Sprintf("the likely cause is column %s: %v", u.Column, u)
@@ -84,14 +84,14 @@ func (c *comparison) spelling(column string) string {
 	return ""
 }
 
-// lostLink finds a model that answers about the logarithm of the original's numbers.
-func (c *comparison) lostLink() string {
-	var asItIs, asPower float64
+// missingLinkFunction finds a model that answers about the logarithm of the original's numbers.
+func (c *comparison) missingLinkFunction() string {
+	var linearError, expError float64
 	for i, want := range c.want {
-		asItIs += math.Abs(c.got[i][0] - want[0])
-		asPower += math.Abs(math.Exp(c.got[i][0]) - want[0])
+		linearError += math.Abs(c.got[i][0] - want[0])
+		expError += math.Abs(math.Exp(c.got[i][0]) - want[0])
 	}
-	if !(asPower < asItIs/4) {
+	if !(expError < linearError/4) {
 		return ""
 	}
 	return "the graph gives the logarithm of the answers, as skl2onnx does for a Poisson loss; " +
@@ -101,7 +101,7 @@ func (c *comparison) lostLink() string {
 // input is a column that the model reads as one value.
 type input struct {
 	*schemas.Column
-	at    int  // its place in a row
+	index int  // its place in a row
 	coded bool // whether the graph gets the numbers that its categories spell
 }
 
@@ -116,12 +116,12 @@ func inputsOf(s *schemas.Schema, codes []string) (all []input) {
 	return all
 }
 
-// otherOrder finds two columns of numbers whose exchange gives the original's answers.
-func (c *comparison) otherOrder(differing []int) string {
-	const triedRows, mostColumns = 8, 60
+// swappedColumns finds two columns of numbers whose exchange gives the original's answers.
+func (c *comparison) swappedColumns(differing []int) string {
+	const triedRows, maxColumns = 8, 60
 	numbers := slices.DeleteFunc(inputsOf(c.scorer.Model.Schema, c.Codes),
 		func(in input) bool { return in.Kind != schemas.Numeric })
-	if len(differing) < triedRows || len(numbers) > mostColumns {
+	if len(differing) < triedRows || len(numbers) > maxColumns {
 		return ""
 	}
 	for i, a := range numbers {
@@ -129,17 +129,17 @@ func (c *comparison) otherOrder(differing []int) string {
 			var rows []schemas.Row
 			for _, at := range differing[:triedRows] {
 				row := slices.Clone(c.Rows[at])
-				row[a.at], row[b.at] = row[b.at], row[a.at]
+				row[a.index], row[b.index] = row[b.index], row[a.index]
 				rows = append(rows, row)
 			}
-			got, _ := c.serve(rows) // an exchange that the model refuses is not the cure
-			cured := 0
+			got, _ := c.predict(rows) // an exchange that the model refuses is not the cure
+			fixed := 0
 			for k := range got {
-				if c.same(got[k], c.want[differing[k]]) {
-					cured++
+				if c.agree(got[k], c.want[differing[k]]) {
+					fixed++
 				}
 			}
-			if 4*cured >= 3*triedRows {
+			if 4*fixed >= 3*triedRows {
 				return fmt.Sprintf("the model has the columns %s and %s in the other order; exchange "+
 					"them in the schema", b.Name, a.Name)
 			}
@@ -148,27 +148,27 @@ func (c *comparison) otherOrder(differing []int) string {
 	return ""
 }
 
-// tally counts rows, and those of them that differ.
-type tally struct{ rows, differing float64 }
+// groupCount counts rows, and those of them that differ.
+type groupCount struct{ rows, differing float64 }
 
-// unexplained is the squared error of predicting which rows differ by their share.
-func (t tally) unexplained() float64 { return t.differing * (1 - t.differing/t.rows) }
+// squaredError is the squared error of predicting which rows differ by their share.
+func (t groupCount) squaredError() float64 { return t.differing * (1 - t.differing/t.rows) }
 
-// missing stands for NaN among the values of a column.
-const missing = -1
+// missingValue stands for NaN among the values of a column.
+const missingValue = -1
 
-// oneColumn finds the column whose values tell best which rows differ.
-func (c *comparison) oneColumn(differing []int) (cure string) {
+// suspectColumn finds the column whose values tell best which rows differ.
+func (c *comparison) suspectColumn(differing []int) (hint string) {
 	// The share of the variance that a column must explain, beyond what as many groups do by chance.
 	best := .25
-	all := tally{float64(len(c.Rows)), float64(len(differing))}
+	all := groupCount{float64(len(c.Rows)), float64(len(differing))}
 	for _, in := range inputsOf(c.scorer.Model.Schema, c.Codes) {
-		groups := map[float64]tally{}
+		groups := map[float64]groupCount{}
 		for i, row := range c.Rows {
-			value := row[in.at]
+			value := row[in.index]
 			switch {
 			case math.IsNaN(value):
-				value = missing
+				value = missingValue
 			case in.Kind == schemas.Numeric:
 				value = 0
 			}
@@ -181,33 +181,33 @@ func (c *comparison) oneColumn(differing []int) (cure string) {
 		}
 		left := 0.0
 		for _, t := range groups {
-			left += t.unexplained()
+			left += t.squaredError()
 		}
-		explained := 1 - left/(all.rows-float64(len(groups)))/(all.unexplained()/(all.rows-1))
+		explained := 1 - left/(all.rows-float64(len(groups)))/(all.squaredError()/(all.rows-1))
 		if explained > best {
-			best, cure = explained, in.cure(groups[missing].differing >= .9*all.differing)
-			cure = cmp.Or(c.spelling(in.Name), cure)
+			best, hint = explained, in.hint(groups[missingValue].differing >= .9*all.differing)
+			hint = cmp.Or(c.unmatchedCategories(in.Name), hint)
 		}
 	}
-	return cure
+	return hint
 }
 
-func (in input) cure(whereMissing bool) string {
+func (in input) hint(whereMissing bool) string {
 	text := "the likely cause is column " + in.Name + ": "
 	switch {
 	case whereMissing || in.Kind == schemas.Numeric:
 		return text + "the rows differ where it is missing. Fill it in before the model and in the " +
 			"rows, as a category of its own; or distil a student with --teacher-outputs"
-	case in.misread() != "":
-		return text + in.misread()
+	case in.encodingMismatch() != "":
+		return text + in.encodingMismatch()
 	}
 	return text + "list its values in the model's order, and spell them as the model does"
 }
 
-// codes names a column that the graph may know by other numbers. It can make all rows differ.
-func (c *comparison) codes() string {
+// misreadCodes names a column that the graph may know by other numbers. It can make all rows differ.
+func (c *comparison) misreadCodes() string {
 	for _, in := range inputsOf(c.scorer.Model.Schema, c.Codes) {
-		if how := in.misread(); how != "" {
+		if how := in.encodingMismatch(); how != "" {
 			return "a likely cause is column " + in.Name + ": " + how
 		}
 	}

@@ -17,14 +17,14 @@ import (
 	"choir.example/model"
 )
 
-// OriginalFlags say how an imported model answered at home, and what it read.
-type OriginalFlags struct {
+// ParityFlags say how an imported model answered at home, and what it read.
+type ParityFlags struct {
 	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them; for a recommender, its best items and their scores. Other answers are refused." placeholder:"FILE|COLUMN"`
 	Codes   []string `help:"Categories that the model knows by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
 }
 
 // Given reports whether any of the flags is.
-func (f OriginalFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
+func (f ParityFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 
 // comparedFLOPs bounds the work of the comparison. Only large networks of images reach it.
 const comparedFLOPs = 10 * chanceFLOPs
@@ -51,7 +51,7 @@ func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
 		}
 		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
 			"the validation rows with --answers")
-		for _, doubt := range parity.Doubts(m, rows.rows, rows.reading) {
+		for _, doubt := range parity.Doubts(m, rows.rows, rows.mapping) {
 			fmt.Fprintln(t.Err, "warning:", doubt)
 		}
 		if doubt := parity.OutputDoubt(m, rows.rows); doubt != "" {
@@ -91,9 +91,9 @@ func compared(m *model.Model, rows int) int {
 
 // answered returns the rows to compare on, with the original's answers.
 func (s Source) answered(m *model.Model, rows table) (parity.Answered, error) {
-	answers, err := s.answers(m.Schema, rows)
+	answers, err := s.referencePredictions(m.Schema, rows)
 	n := compared(m, len(answers))
-	return parity.Answered{File: s.Validation, Codes: rows.reading.Codes, Unmatched: rows.unmatched,
+	return parity.Answered{File: s.Validation, Codes: rows.mapping.Codes, Unmatched: rows.unmatched,
 		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
 }
 
@@ -138,8 +138,8 @@ func (s Source) withCodes(
 	return m, codes
 }
 
-// answerColumns returns the columns that --answers names; none if it names a file.
-func (s Source) answerColumns() []string {
+// referenceColumns returns the columns that --answers names; none if it names a file.
+func (s Source) referenceColumns() []string {
 	extension := strings.ToLower(filepath.Ext(s.Answers))
 	if s.Answers == "" || cli.Exists(s.Answers) || extension == ".csv" || extension == ".npy" {
 		return nil
@@ -147,10 +147,10 @@ func (s Source) answerColumns() []string {
 	return strings.Split(s.Answers, ",")
 }
 
-// validation reads the validation rows, without any columns of answers.
-func (s Source) validation(t *cli.Terminal, schema *schemas.Schema) (table, error) {
+// readValidation reads the validation rows, without any columns of answers.
+func (s Source) readValidation(t *cli.Terminal, schema *schemas.Schema) (table, error) {
 	without := *schema
-	for _, name := range s.answerColumns() {
+	for _, name := range s.referenceColumns() {
 		if slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Name == name }) {
 			return table{}, usererr.Usage("--answers names column "+name+", which the schema has",
 				"if it has the original's answers, take it out of the schema")
@@ -166,10 +166,10 @@ func (s Source) validation(t *cli.Terminal, schema *schemas.Schema) (table, erro
 	return rows.inFileOrder(s.Validation, schema)
 }
 
-// answers returns the original's answers for each row, with classes in the schema's order.
-func (s Source) answers(schema *schemas.Schema, rows table) ([][]float32, error) {
-	if s.answerColumns() != nil {
-		return s.answersInColumns(schema, rows)
+// referencePredictions returns the original's answers for each row, with classes in the schema's order.
+func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]float32, error) {
+	if s.referenceColumns() != nil {
+		return s.referenceFromColumns(schema, rows)
 	}
 	m, err := matrixfile.Read(s.Answers)
 	if err != nil {
@@ -189,17 +189,17 @@ func (s Source) answers(schema *schemas.Schema, rows table) ([][]float32, error)
 				"into a column, and name that")
 	}
 	if len(classes) > 1 {
-		err = m.Order(classes)
+		err = m.ReorderColumns(classes)
 	}
 	return m.Rows, err
 }
 
-// answersInColumns reads the validation file again, for its columns of answers.
-func (s Source) answersInColumns(schema *schemas.Schema, rows table) ([][]float32, error) {
+// referenceFromColumns reads the validation file again, for its columns of answers.
+func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]float32, error) {
 	only := &schemas.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
-	for _, name := range s.answerColumns() {
+	for _, name := range s.referenceColumns() {
 		only.Columns = append(only.Columns, schemas.Column{Name: name, Kind: schemas.Numeric,
-			Min: -mostAnswer, Max: mostAnswer, Required: true})
+			Min: -maxReference, Max: maxReference, Required: true})
 	}
 	only.Columns = append(only.Columns, *schema.LabelColumn())
 	s.AsIs = true // the first reading has judged the file
@@ -224,5 +224,5 @@ func (s Source) answersInColumns(schema *schemas.Schema, rows table) ([][]float3
 	return answers, nil
 }
 
-// mostAnswer bounds the numbers in a column of answers.
-const mostAnswer = math.MaxInt64
+// maxReference bounds the numbers in a column of answers.
+const maxReference = math.MaxInt64
