@@ -26,8 +26,8 @@ type calendar struct {
 }
 
 const (
-	usualPeriods = 400     // with more, the default length grows
-	farthest     = 1 << 30 // highest number of a period
+	maxDefaultPeriods = 400     // with more, the default length grows
+	maxPeriodIndex    = 1 << 30 // highest number of a period
 )
 
 var namedMonths = map[string]int{"month": 1, "year": 12}
@@ -35,14 +35,14 @@ var namedMonths = map[string]int{"month": 1, "year": 12}
 // newCalendar returns the periods of a length for times from oldest to newest.
 func newCalendar(every string, dates bool, zone string, oldest, newest float64) (*calendar, error) {
 	if every == "" {
-		every = usualLength(dates, oldest, newest)
+		every = defaultLength(dates, oldest, newest)
 	}
 	c := &calendar{every: every, months: namedMonths[every]}
 	if length, err := strconv.ParseFloat(every, 64); err == nil || !dates {
 		if err != nil || !(length > 0) || math.IsInf(length, 0) || dates && isDate(newest) {
-			return nil, wrongLength(every, dates)
+			return nil, lengthError(every, dates)
 		}
-		if (newest-oldest)/length >= farthest {
+		if (newest-oldest)/length >= maxPeriodIndex {
 			return nil, usererr.Usage(fmt.Sprintf("--every is %s, too short for values from %v to %v",
 				every, oldest, newest), "")
 		}
@@ -60,7 +60,7 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 	}
 	length, err := setting.ParseDuration(every)
 	if err != nil || length < time.Minute {
-		return nil, wrongLength(every, dates)
+		return nil, lengthError(every, dates)
 	}
 	c.length = length.Seconds()
 	unit := min(c.length, Day.Seconds())
@@ -71,7 +71,7 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 // isDate tells a date from a counter in a time column.
 func isDate(x float64) bool { return data.TimeOf(x).Year() >= 1980 }
 
-func wrongLength(every string, dates bool) error {
+func lengthError(every string, dates bool) error {
 	want := "the column has plain numbers; want a number above 0, such as 1"
 	if dates {
 		want = "the column has dates; want a length such as 6h, 1d or 7d, or month or year"
@@ -79,16 +79,16 @@ func wrongLength(every string, dates bool) error {
 	return usererr.Usage(fmt.Sprintf("--every is %q, but %s", every, want), "")
 }
 
-// usualLength returns the shortest round length that gives no more than usualPeriods.
-func usualLength(dates bool, oldest, newest float64) string {
+// defaultLength returns the shortest round length that gives no more than maxDefaultPeriods.
+func defaultLength(dates bool, oldest, newest float64) string {
 	if !dates {
-		length := math.Pow(10, math.Ceil(math.Log10(max((newest-oldest)/usualPeriods, 1))))
+		length := math.Pow(10, math.Ceil(math.Log10(max((newest-oldest)/maxDefaultPeriods, 1))))
 		return strconv.FormatFloat(length, 'f', -1, 64)
 	}
 	switch span := data.TimeOf(newest).Sub(data.TimeOf(oldest)); {
-	case span <= usualPeriods*Day:
+	case span <= maxDefaultPeriods*Day:
 		return "1d"
-	case span <= usualPeriods*7*Day:
+	case span <= maxDefaultPeriods*7*Day:
 		return "7d"
 	}
 	return "month"
@@ -110,7 +110,7 @@ func (c *calendar) position(x float64) float64 {
 // index returns the number of a time's period.
 func (c *calendar) index(x float64) int {
 	const rounding = 1e-9 // 0.3 / 0.1 is just below 3
-	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), farthest), -1))
+	return int(max(min(math.Floor((c.position(x)-c.start)/c.length+rounding), maxPeriodIndex), -1))
 }
 
 // name returns the beginning of a period, as --from would say it.
@@ -132,8 +132,8 @@ func (c *calendar) name(index int) string {
 
 const minuteLayout = "2006-01-02T15:04"
 
-// place returns where a period stands on a chart's axis.
-func (c *calendar) place(index int) float64 {
+// chartX returns where a period stands on a chart's axis.
+func (c *calendar) chartX(index int) float64 {
 	switch {
 	case c.zone == nil:
 		return c.start + float64(index)*c.length
@@ -143,8 +143,8 @@ func (c *calendar) place(index int) float64 {
 	return float64(index) * c.length / Day.Seconds()
 }
 
-// axis names the unit of place for a column.
-func (c *calendar) axis(column string) string {
+// axisLabel names the unit of place for a column.
+func (c *calendar) axisLabel(column string) string {
 	switch {
 	case c.zone == nil:
 		return column

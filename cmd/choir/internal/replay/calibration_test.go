@@ -17,22 +17,22 @@ import (
 
 func TestMeanRatioByHand(t *testing.T) {
 	for _, c := range []struct {
-		kind    schemas.Kind
-		labels  []string
-		answers [2]float64
-		want    float64 // 0: there is none
-		warns   bool
+		kind        schemas.Kind
+		labels      []string
+		predictions [2]float64
+		want        float64 // 0: there is none
+		warns       bool
 	}{
 		{schemas.Boolean, []string{"TRUE", "FALSE"}, [2]float64{.2, .05}, .25, true},
 		{schemas.Boolean, []string{"FALSE", "FALSE"}, [2]float64{.2, .05}, 0, false},
 		{schemas.Numeric, []string{"1", "9"}, [2]float64{4, 7}, 1.1, false},
 	} {
 		s, r := &scorer{kind: c.kind, calibration: true}, Result{Periods: []*Period{{}}}
-		answers := []answer{{numbers: c.answers[:1]}, {numbers: c.answers[1:]}}
-		s.learn(c.labels)
-		r.add(s, make([]question, 2), c.labels, answers, answers)
+		predictions := []prediction{{values: c.predictions[:1]}, {values: c.predictions[1:]}}
+		s.observe(c.labels)
+		r.add(s, make([]query, 2), c.labels, predictions, predictions)
 		r.summarise(s)
-		r.figures = s.shown()
+		r.metrics = s.reported()
 		got, known := r.Served["mean_ratio"]
 		if known != (c.want > 0) || math.Abs(got-c.want) > 1e-9 {
 			t.Errorf("%v: %v, want %v", c.labels, r.Served, c.want)
@@ -49,7 +49,7 @@ func tableAndPage(t *testing.T, r *Result) []string {
 	t.Helper()
 	var table, page strings.Builder
 	must(t, r.Print(&table))
-	must(t, r.WritePage(&page))
+	must(t, r.WriteHTML(&page))
 	return []string{table.String(), page.String()}
 }
 
@@ -84,7 +84,7 @@ func TestAPrivateJobShowsItsCalibration(t *testing.T) {
 			}
 			for _, shown := range tableAndPage(t, r) {
 				if strings.Contains(strings.ToLower(shown), "mean answer over mean label") != want ||
-					want && !strings.Contains(shown, r.Served.text("mean_ratio")) {
+					want && !strings.Contains(shown, r.Served.format("mean_ratio")) {
 					t.Errorf("private %v: %s", want, shown)
 				}
 			}

@@ -20,7 +20,7 @@ import (
 
 const (
 	DefaultNodes = 4   // if no column names them
-	MostNodes    = 100 // in a replay
+	MaxNodes     = 100 // in a replay
 )
 
 // Source describes a file, and how to divide it.
@@ -48,16 +48,16 @@ type File struct {
 	table    *table
 	calendar *calendar
 	nodes    []string
-	periods  []period // those with rows, the oldest first
-	first    int      // index of the first that is scored
+	periods  []Batch // those with rows, the oldest first
+	first    int     // index of the first that is scored
 }
 
-// Scored returns the number of periods that a replay scores.
-func (f *File) Scored() int { return len(f.periods) - f.first }
+// ScoredPeriods returns the number of periods that a replay scores.
+func (f *File) ScoredPeriods() int { return len(f.periods) - f.first }
 
-// dated is a row with its time, and what says which node holds it.
-type dated struct {
-	row
+// timedRow is a row with its time, and what says which node holds it.
+type timedRow struct {
+	Row
 	time  float64
 	group string
 }
@@ -77,17 +77,17 @@ func Read(s Source) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(rows, func(a, b dated) int { return cmp.Compare(a.time, b.time) })
+	slices.SortStableFunc(rows, func(a, b timedRow) int { return cmp.Compare(a.time, b.time) })
 	oldest, newest := rows[0].time, rows[len(rows)-1].time
 	f.calendar, err = newCalendar(s.Every, dates, s.Schema.Zone(), oldest, newest)
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := f.deal(rows)
+	nodes, err := f.assignNodes(rows)
 	if err != nil {
 		return nil, err
 	}
-	return f, f.divide(rows, nodes)
+	return f, f.splitPeriods(rows, nodes)
 }
 
 // timeColumn returns the name of a schema's time column; empty if it has none.
@@ -101,15 +101,15 @@ func timeColumn(s *schemas.Schema) string {
 }
 
 // read reads the rows as an import would. dates says whether their times are dates.
-func (f *File) read() (rows []dated, dates bool, err error) {
+func (f *File) read() (rows []timedRow, dates bool, err error) {
 	s, wide := f.source, *f.source.Schema
-	when, err := include(&wide, s.Time, "--time")
+	when, err := includeColumn(&wide, s.Time, "--time")
 	if err != nil {
 		return nil, false, err
 	}
 	by := -1
 	if name := cmp.Or(s.NodesBy, ownerColumn(s.Schema)); name != "" {
-		if by, err = include(&wide, name, "--nodes-by"); err != nil {
+		if by, err = includeColumn(&wide, name, "--nodes-by"); err != nil {
 			return nil, false, err
 		}
 	}
@@ -127,7 +127,7 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 			f.Undated++
 			continue
 		}
-		d := dated{row: r[:len(f.table.columns)]}
+		d := timedRow{Row: r[:len(f.table.columns)]}
 		if d.time, err = times.read(r[when]); err != nil {
 			return nil, false, usererr.WithHint(fmt.Errorf("%s: column %s: %w", s.Name, s.Time, err),
 				"--time wants the schema's time column, or one of plain numbers or dates like 2026-03-14")
@@ -144,9 +144,9 @@ func (f *File) read() (rows []dated, dates bool, err error) {
 	return rows, times.dates, nil
 }
 
-// include makes a schema read the texts of a column that it ignores. It returns the column's index
+// includeColumn makes a schema read the texts of a column that it ignores. It returns the column's index
 // among those of a file.
-func include(s *schemas.Schema, name, flag string) (int, error) {
+func includeColumn(s *schemas.Schema, name, flag string) (int, error) {
 	same := func(other string) bool { return strings.EqualFold(other, name) }
 	columns := newTable(s).columns
 	switch at, ignored := slices.IndexFunc(columns, same), slices.IndexFunc(s.Ignore, same); {
@@ -176,7 +176,7 @@ func ownerColumn(s *schemas.Schema) string {
 }
 
 // readTexts returns the values of a schema's columns, in any format of the file.
-func (f *File) readTexts(s *schemas.Schema) (rows []row, err error) {
+func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 	format, how, err := f.source.Read.How()
 	if err != nil {
 		return nil, err
@@ -199,7 +199,7 @@ func (f *File) readTexts(s *schemas.Schema) (rows []row, err error) {
 		if err := objects.Decode(&object); err != nil {
 			return nil, err
 		}
-		r := make(row, len(columns))
+		r := make(Row, len(columns))
 		for i, name := range columns {
 			r[i] = object[name]
 		}
@@ -208,9 +208,9 @@ func (f *File) readTexts(s *schemas.Schema) (rows []row, err error) {
 	return rows, nil
 }
 
-// deal names the nodes, and returns the node of each row: by the column that the user names, or
+// assignNodes names the nodes, and returns the node of each row: by the column that the user names, or
 // else at random. The rows of one owner, such as a customer, stay together.
-func (f *File) deal(rows []dated) ([]int, error) {
+func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	s, nodes := f.source, make([]int, len(rows))
 	n, groups := cmp.Or(s.Nodes, DefaultNodes), map[string]int{}
 	for i, r := range rows {
@@ -224,9 +224,9 @@ func (f *File) deal(rows []dated) ([]int, error) {
 		return nil, usererr.WithHint(
 			fmt.Errorf("column %s has one value, and a federation needs two nodes", s.NodesBy),
 			"leave out --nodes-by")
-	case s.NodesBy != "" && s.Nodes == 0 && len(groups) > MostNodes:
+	case s.NodesBy != "" && s.Nodes == 0 && len(groups) > MaxNodes:
 		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, and a replay has at most %d nodes",
-			s.NodesBy, len(groups), MostNodes),
+			s.NodesBy, len(groups), MaxNodes),
 			"name another with --nodes-by, or let values share a node with --nodes 4")
 	case s.NodesBy != "" && s.Nodes > len(groups):
 		return nil, usererr.WithHint(fmt.Errorf("column %s has %d values, too few for %d nodes", s.NodesBy,
@@ -248,11 +248,11 @@ func (f *File) deal(rows []dated) ([]int, error) {
 	return nodes, nil
 }
 
-// mostPeriods keeps a replay within the life of the coordinator's certificate.
-const mostPeriods = 1500
+// maxPeriods keeps a replay within the life of the coordinator's certificate.
+const maxPeriods = 1500
 
-// divide sorts rows into periods, and finds the first that is scored.
-func (f *File) divide(rows []dated, nodes []int) error {
+// splitPeriods sorts rows into periods, and finds the first that is scored.
+func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 	from := f.calendar.index(rows[len(rows)/5].time) + 1
 	if f.source.From != "" {
 		at, err := f.calendar.parse(f.source.From)
@@ -264,30 +264,30 @@ func (f *File) divide(rows []dated, nodes []int) error {
 	last := 0
 	for i, r := range rows {
 		if index := f.calendar.index(r.time); i == 0 || index != last {
-			if len(f.periods) == 100*mostPeriods {
+			if len(f.periods) == 100*maxPeriods {
 				return errTooManyPeriods
 			}
-			f.periods = append(f.periods, period{name: f.calendar.name(index),
-				at: f.calendar.place(index), rows: make([][]row, len(f.nodes))})
+			f.periods = append(f.periods, Batch{Name: f.calendar.name(index),
+				x: f.calendar.chartX(index), Rows: make([][]Row, len(f.nodes))})
 			last = index
 			if index < from {
 				f.first++
 			}
 		}
-		own := &f.periods[len(f.periods)-1].rows[nodes[i]]
-		*own = append(*own, r.row)
+		own := &f.periods[len(f.periods)-1].Rows[nodes[i]]
+		*own = append(*own, r.Row)
 	}
 	if f.source.From == "" {
 		f.first = min(f.first, len(f.periods)-1)
 	}
 	switch {
 	case len(f.periods) < 2:
-		return usererr.WithHint(fmt.Errorf("all rows lie in one period, %s", f.periods[0].name),
+		return usererr.WithHint(fmt.Errorf("all rows lie in one period, %s", f.periods[0].Name),
 			"choose shorter periods with --every, or another column with --time")
-	case f.first == 0 || f.Scored() == 0:
+	case f.first == 0 || f.ScoredPeriods() == 0:
 		return usererr.Usage("--from must leave rows before it, and after it",
-			fmt.Sprintf("choose one from %s to %s", f.periods[1].name, f.periods[len(f.periods)-1].name))
-	case f.Scored() > mostPeriods:
+			fmt.Sprintf("choose one from %s to %s", f.periods[1].Name, f.periods[len(f.periods)-1].Name))
+	case f.ScoredPeriods() > maxPeriods:
 		return errTooManyPeriods
 	}
 	return nil

@@ -25,8 +25,8 @@ func periodsOf(f *File) (text string) {
 		if i == f.first {
 			text += "| "
 		}
-		text += p.name + "="
-		for _, rows := range p.rows {
+		text += p.Name + "="
+		for _, rows := range p.Rows {
 			for _, r := range rows {
 				text += r[1]
 			}
@@ -82,7 +82,7 @@ func TestAFileIsDividedIntoPeriods(t *testing.T) {
 func TestTooManyValuesShareNodesOnlyIfAsked(t *testing.T) {
 	schema, _ := readJob(t, datedSchema, "")
 	rows := datedRows
-	for i := range MostNodes {
+	for i := range MaxNodes {
 		rows += fmt.Sprintf("2026-05-02 12:00,4,no,s%d,2001\n", i)
 	}
 	for nodes, want := range map[int]string{0: "column shop has 103 values", 4: "<nil>"} {

@@ -21,38 +21,38 @@ import (
 	"choir.example/simulate/federation"
 )
 
-// fleet is a federation with one recurring job, whose clock can jump.
-type fleet struct {
+// Fleet is a federation with one recurring job, whose clock can jump.
+type Fleet struct {
 	*federation.Federation
-	network *federation.Network
-	dir     string
-	table   *table
-	job     *choirv1.SubmitJobRequest
-	files   encoderloader.Files
-	nodes   []*member
-	skipped atomic.Int64  // how far the clock is ahead, in nanoseconds
-	took    chan struct{} // signals that some node has taken a release
+	Network     *federation.Network
+	dir         string
+	table       *table
+	job         *choirv1.SubmitJobRequest
+	encoders    encoderloader.Files
+	Members     []*Member
+	clockOffset atomic.Int64  // how far the clock is ahead, in nanoseconds
+	released    chan struct{} // signals that some node has taken a release
 
-	release uint64               // the job's newest
-	counted *choirv1.RoundStatus // the job's last attempt at a round; nil before the first
+	release     uint64               // the job's newest
+	lastAttempt *choirv1.RoundStatus // the job's last attempt at a round; nil before the first
 }
 
-// member is a node of a fleet.
-type member struct {
-	name   string
-	off    bool
-	serves atomic.Uint64 // version of the release
+// Member is a node of a fleet.
+type Member struct {
+	Name    string
+	off     bool
+	version atomic.Uint64 // version of the release
 
 	customers customers // of a recommender
 }
 
-func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fleet, err error) {
-	f := &fleet{network: federation.NewMemoryNetwork(), table: t, job: c.Job, files: c.Encoders,
-		took: make(chan struct{}, 1)}
-	byName := map[string]*member{}
+func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *Fleet, err error) {
+	f := &Fleet{Network: federation.NewMemoryNetwork(), table: t, job: c.Job, encoders: c.Encoders,
+		released: make(chan struct{}, 1)}
+	byName := map[string]*Member{}
 	for _, name := range names {
-		byName[name] = &member{name: name, customers: customers{}}
-		f.nodes = append(f.nodes, byName[name])
+		byName[name] = &Member{Name: name, customers: customers{}}
+		f.Members = append(f.Members, byName[name])
 	}
 	if f.dir, err = scratchDir(); err != nil {
 		return nil, err
@@ -66,32 +66,32 @@ func startFleet(ctx context.Context, t *table, names []string, c Config) (_ *fle
 	}
 	f.Federation, err = federation.Start(ctx, federation.FederationConfig{
 		Dir: f.dir, Cluster: "replay", Coordinators: coordinators, Names: names, Deployed: true,
-		Network: f.network, Now: f.now, NoiseSeed: &c.Job.Spec.Seed, BatchUpdates: 64,
+		Network: f.Network, Now: f.Now, NoiseSeed: &c.Job.Spec.Seed, BatchUpdates: 64,
 		Heartbeat: heartbeat, Log: c.Log,
 		Node: func(name string) node.Observer {
-			return f.observer(byName[name], c.sending)
+			return f.observer(byName[name], c.OnUpload)
 		}})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(f.dir))
 	}
 	for _, name := range names {
 		if err := f.Node(name).Store().SetSchema(t.schema); err != nil {
-			return nil, errors.Join(err, f.close())
+			return nil, errors.Join(err, f.Close())
 		}
 	}
 	return f, nil
 }
 
-func (f *fleet) observer(m *member, sending func(node string)) (o node.Observer) {
+func (f *Fleet) observer(m *Member, sending func(node string)) (o node.Observer) {
 	o.Released = func(_ string, version uint64, _ string) {
-		m.serves.Store(version)
+		m.version.Store(version)
 		select {
-		case f.took <- struct{}{}:
+		case f.released <- struct{}{}:
 		default:
 		}
 	}
 	if sending != nil {
-		o.Sending = func(string, uint64, uint32, []byte) { sending(m.name) }
+		o.Sending = func(string, uint64, uint32, []byte) { sending(m.Name) }
 	}
 	return o
 }
@@ -107,13 +107,13 @@ func scratchDir() (string, error) {
 	return os.MkdirTemp("", "choir-replay-")
 }
 
-func (f *fleet) close() error { return errors.Join(f.Close(), os.RemoveAll(f.dir)) }
+func (f *Fleet) Close() error { return errors.Join(f.Federation.Close(), os.RemoveAll(f.dir)) }
 
-// now is the clock of all nodes and coordinators. They jump together, so none distrusts its own.
-func (f *fleet) now() time.Time { return time.Now().Add(time.Duration(f.skipped.Load())) }
+// Now is the clock of all nodes and coordinators. They jump together, so none distrusts its own.
+func (f *Fleet) Now() time.Time { return time.Now().Add(time.Duration(f.clockOffset.Load())) }
 
-// Night says what the job did after a period.
-type Night struct {
+// Activity says what the job did after a period.
+type Activity struct {
 	Runs   int `json:"runs"`   // trials included
 	Trials int `json:"trials"` // runs that followed another one at once
 	Rounds int `json:"rounds"` // attempts at rounds of all kinds
@@ -124,13 +124,13 @@ type Night struct {
 	Reason  string   `json:"reason,omitempty"`  // what the job said at the end
 	Refused []string `json:"refused,omitempty"` // nodes that refuse the newest release
 
-	status *choirv1.JobStatus // at the end
+	Status *choirv1.JobStatus `json:"-"` // at the end
 }
 
-// submit submits the job, and waits until it rests.
-func (f *fleet) submit(ctx context.Context) (Night, error) {
+// Submit submits the job, and waits until it rests.
+func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
 	err := f.Retry(ctx, func(ctx context.Context) error {
-		for _, file := range f.files.Bytes {
+		for _, file := range f.encoders.Bytes {
 			if _, err := rpc.PutEncoder(ctx, f.Encoders(), blob.ID(file), file, nil); err != nil {
 				return err
 			}
@@ -139,27 +139,27 @@ func (f *fleet) submit(ctx context.Context) (Night, error) {
 		return err
 	})
 	if err != nil {
-		return Night{}, fmt.Errorf("submit the job: %w", err)
+		return Activity{}, fmt.Errorf("submit the job: %w", err)
 	}
-	return f.follow(ctx)
+	return f.Wait(ctx)
 }
 
-// night moves the clock on by a day, and waits until the job rests again.
-func (f *fleet) night(ctx context.Context) (Night, error) {
-	f.skipped.Add(int64(Day))
+// NextDay moves the clock on by a day, and waits until the job rests again.
+func (f *Fleet) NextDay(ctx context.Context) (Activity, error) {
+	f.clockOffset.Add(int64(Day))
 	f.ClockChanged()
-	return f.follow(ctx)
+	return f.Wait(ctx)
 }
 
-// follow waits until the job has nothing more to do today, and the nodes have its release.
-func (f *fleet) follow(ctx context.Context) (Night, error) {
+// Wait waits until the job has nothing more to do today, and the nodes have its release.
+func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(f.Healthy(), func() { cancel(context.Cause(f.Healthy())) })()
 	n, err := f.watch(ctx)
 	if err == nil {
-		if n.status.Release > f.release {
-			f.release, n.Release = n.status.Release, n.status.Release
+		if n.Status.Release > f.release {
+			f.release, n.Release = n.Status.Release, n.Status.Release
 		}
 		n.Refused, err = f.awaitNodes(ctx)
 	}
@@ -167,41 +167,41 @@ func (f *fleet) follow(ctx context.Context) (Night, error) {
 		err = f.awaitPersonal(ctx)
 	}
 	// Nodes note arrivals in seconds, so rows of the second in which a run began would not be new.
-	f.skipped.Add(int64(time.Second))
+	f.clockOffset.Add(int64(time.Second))
 	if ctx.Err() != nil {
 		return n, context.Cause(ctx)
 	}
 	return n, err
 }
 
-// patience is how long a job may wait for nodes before the day ends without its run, and how long a
+// waitTimeout is how long a job may wait for nodes before the day ends without its run, and how long a
 // node may take to decide on a release.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
-var errWaits = errors.New("the job waits")
+var errJobStalled = errors.New("the job waits")
 
 // watch follows the job until it rests with no run due, or waits in vain.
-func (f *fleet) watch(ctx context.Context) (n Night, err error) {
+func (f *Fleet) watch(ctx context.Context) (n Activity, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	waiting := time.AfterFunc(patience, func() { cancel(errWaits) })
+	waiting := time.AfterFunc(waitTimeout, func() { cancel(errJobStalled) })
 	defer waiting.Stop()
 	next := f.WatchJob(ctx, f.job.Spec.Name)
 	var plan string
 	for {
 		s, err := next()
-		if errors.Is(context.Cause(ctx), errWaits) && n.status != nil {
+		if errors.Is(context.Cause(ctx), errJobStalled) && n.Status != nil {
 			n.Failed = true
 			break
 		} else if err != nil {
 			return n, fmt.Errorf("follow the job: %w", err)
 		}
-		n.status, n.Reason, n.Rounds = s, s.Reason, n.Rounds+f.countNew(s.Rounds)
+		n.Status, n.Reason, n.Rounds = s, s.Reason, n.Rounds+f.countNewAttempts(s.Rounds)
 		if n.Rounds > 0 && (n.Runs == 0 || s.Plan.String() != plan) {
-			n.count(s.Plan)
+			n.addRun(s.Plan)
 			plan = s.Plan.String()
 		}
-		if s.State == "resting" && s.NextRunMs > f.now().UnixMilli() {
+		if s.State == "resting" && s.NextRunMs > f.Now().UnixMilli() {
 			n.Failed = s.FailedRuns > 0
 			break
 		}
@@ -210,26 +210,26 @@ func (f *fleet) watch(ctx context.Context) (n Night, err error) {
 		}
 		waiting.Stop()
 		if s.Reason != "" && len(s.Slow) == 0 {
-			waiting.Reset(patience)
+			waiting.Reset(waitTimeout)
 		}
 	}
 	return n, nil
 }
 
-// countNew returns how many attempts it has not counted before. Their positions do not tell,
+// countNewAttempts returns how many attempts it has not counted before. Their positions do not tell,
 // because the job drops old ones.
-func (f *fleet) countNew(attempts []*choirv1.RoundStatus) (n int) {
+func (f *Fleet) countNewAttempts(attempts []*choirv1.RoundStatus) (n int) {
 	for _, r := range attempts {
-		last := f.counted
+		last := f.lastAttempt
 		if last == nil || r.Round > last.Round || r.Round == last.Round && r.Attempt > last.Attempt {
-			f.counted, n = r, n+1
+			f.lastAttempt, n = r, n+1
 		}
 	}
 	return n
 }
 
-// count counts a run.
-func (n *Night) count(plan *choirv1.RunPlan) {
+// addRun counts a run.
+func (n *Activity) addRun(plan *choirv1.RunPlan) {
 	n.Runs++
 	if plan.GetTrial() {
 		n.Trials++
@@ -239,21 +239,21 @@ func (n *Night) count(plan *choirv1.RunPlan) {
 
 // awaitNodes waits until each node that is on serves the newest release or has refused it. It
 // returns those that have refused.
-func (f *fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
-	late := time.NewTimer(patience)
+func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
+	late := time.NewTimer(waitTimeout)
 	defer late.Stop()
 	again := time.NewTicker(20 * time.Millisecond) // no observer hears of a refusal
 	defer again.Stop()
-	for _, m := range f.nodes {
-		for settled := m.off; !settled && m.serves.Load() < f.release; {
+	for _, m := range f.Members {
+		for settled := m.off; !settled && m.version.Load() < f.release; {
 			select {
-			case <-f.took:
+			case <-f.released:
 			case <-again.C:
-				if settled = f.hasRefused(m.name); settled {
-					refused = append(refused, m.name)
+				if settled = f.hasRefused(m.Name); settled {
+					refused = append(refused, m.Name)
 				}
 			case <-late.C:
-				return nil, fmt.Errorf("%s does not take release %d", m.name, f.release)
+				return nil, fmt.Errorf("%s does not take release %d", m.Name, f.release)
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
@@ -262,7 +262,7 @@ func (f *fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
 	return refused, nil
 }
 
-func (f *fleet) hasRefused(name string) bool {
+func (f *Fleet) hasRefused(name string) bool {
 	s, _ := f.Node(name).Status() // its error is about the spool
 	for _, w := range s.Worth {
 		if w.Refused != nil && w.Refused.Release >= f.release {
@@ -274,11 +274,11 @@ func (f *fleet) hasRefused(name string) bool {
 
 // awaitPersonal waits until each node that is on has adapted its release to its rows, if it does
 // so.
-func (f *fleet) awaitPersonal(ctx context.Context) error {
+func (f *Fleet) awaitPersonal(ctx context.Context) error {
 	isDue := func(p node.PersonalModel) bool { return p.Due }
-	for _, m := range f.nodes {
+	for _, m := range f.Members {
 		for f.job.Spec.Personalise && !m.off {
-			s, _ := f.Node(m.name).Status() // its error is about the spool
+			s, _ := f.Node(m.Name).Status() // its error is about the spool
 			if !slices.ContainsFunc(s.Personal, isDue) {
 				break
 			}

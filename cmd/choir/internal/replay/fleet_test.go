@@ -23,33 +23,33 @@ func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
 		f, err := Read(Source{File: strings.NewReader(visits(3, "yes", "no")), Schema: schema,
 			Time: "day", Nodes: 2})
 		must(t, err)
-		var p *player
+		var p *Player
 		var doomed atomic.Pointer[string]
-		p, err = newPlayer(ctx, f.table, f.nodes, Config{Job: job, Coordinators: coordinators,
-			sending: func(string) {
+		p, err = NewPlayer(ctx, f.table, f.nodes, Config{Job: job, Coordinators: coordinators,
+			OnUpload: func(string) {
 				if name := doomed.Swap(nil); name != nil {
 					p.Kill(*name)
 				}
 			}})
 		must(t, err)
 		defer time.Sleep(time.Minute) // in virtual time, for the last probes of gossip
-		defer func() { must(t, p.close()) }()
-		must(t, p.begin(ctx, f.periods[:1]))
+		defer func() { must(t, p.Close()) }()
+		must(t, p.Begin(ctx, f.periods[:1]))
 		for i, one := range f.periods[1:] {
-			scored, err := p.play(ctx, one, false)
+			scored, err := p.Play(ctx, one, false)
 			must(t, err)
 			victim := []string{p.Leader(ctx), "c1"}[i]
 			if coordinators > 1 {
 				doomed.Store(&victim)
 			}
-			night, err := p.night(ctx)
+			night, err := p.NextDay(ctx)
 			must(t, err)
 			if coordinators > 1 {
 				must(t, p.Restart(victim)) // an error if it was not killed
 			}
 			periods = append(periods, Period{
-				Scores: Scores{Served: scored.Served, First: scored.First},
-				Night:  Night{Runs: night.Runs, Release: night.Release, Failed: night.Failed}})
+				Scores:   Scores{Served: scored.Served, First: scored.First},
+				Activity: Activity{Runs: night.Runs, Release: night.Release, Failed: night.Failed}})
 		}
 		return periods
 	}

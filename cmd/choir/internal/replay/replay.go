@@ -37,26 +37,26 @@ type Config struct {
 	Log          *slog.Logger  // of nodes and coordinators
 	Progress     func(*Period) // called after each scored period; may be nil
 
-	sending func(node string) // lets tests hold up a node's updates; may be nil
+	OnUpload func(node string) // lets tests hold up a node's updates; may be nil
 }
 
 // Run plays a file. It keeps nothing: the nodes' directories are gone when it returns.
 func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
-	p, err := newPlayer(ctx, f.table, f.nodes, c)
+	p, err := NewPlayer(ctx, f.table, f.nodes, c)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, p.close()) }()
-	if err := p.begin(ctx, f.periods[:f.first]); err != nil {
+	defer func() { err = errors.Join(err, p.Close()) }()
+	if err := p.Begin(ctx, f.periods[:f.first]); err != nil {
 		return nil, err
 	}
 	for i := f.first; i < len(f.periods); i++ {
-		scored, err := p.play(ctx, f.periods[i], c.Feedback)
+		scored, err := p.Play(ctx, f.periods[i], c.Feedback)
 		if err == nil && i+1 < len(f.periods) { // no rows would score the last run
-			scored.Night, err = p.night(ctx)
+			scored.Activity, err = p.NextDay(ctx)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("period %s: %w", f.periods[i].name, err)
+			return nil, fmt.Errorf("period %s: %w", f.periods[i].Name, err)
 		}
 		if c.Progress != nil {
 			c.Progress(scored)
@@ -65,85 +65,85 @@ func Run(ctx context.Context, f *File, c Config) (_ *Result, err error) {
 	return p.result(f, c), nil
 }
 
-// period has the rows of one period.
-type period struct {
-	name string
-	at   float64 // its place on the chart's axis
-	rows [][]row // by node, the oldest first
+// Batch has the rows of one period.
+type Batch struct {
+	Name string
+	x    float64 // its place on the chart's axis
+	Rows [][]Row // by node, the oldest first
 }
 
-// player plays periods, and keeps their scores.
-type player struct {
-	*fleet
-	scorer  *scorer
-	first   *firstModel
-	opening Night // the job's first run
-	periods []*Period
+// Player plays periods, and keeps their scores.
+type Player struct {
+	*Fleet
+	scorer   *scorer
+	first    *firstModel
+	firstRun Activity // the job's first run
+	periods  []*Period
 }
 
-func newPlayer(ctx context.Context, t *table, nodes []string, c Config) (*player, error) {
+func NewPlayer(ctx context.Context, t *table, nodes []string, c Config) (*Player, error) {
 	s, err := newScorer(t.schema)
 	if err != nil {
 		return nil, err
 	}
 	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && meanratio.Covers(t.schema)
 	f, err := startFleet(ctx, t, nodes, c)
-	return &player{fleet: f, scorer: s}, err
+	return &Player{Fleet: f, scorer: s}, err
 }
 
 // ErrNoRelease says that the rows before the first scored period gave no model.
 var ErrNoRelease = errors.New("the first run released no model")
 
-// begin imports the periods that are not scored, and trains the first model on them.
-func (p *player) begin(ctx context.Context, periods []period) (err error) {
+// Begin imports the periods that are not scored, and trains the first model on them.
+func (p *Player) Begin(ctx context.Context, periods []Batch) (err error) {
 	for _, one := range periods {
-		for node, rows := range one.rows {
-			if err := p.importRows(ctx, node, one.name, rows); err != nil {
+		for node, rows := range one.Rows {
+			if err := p.Import(ctx, node, one.Name, rows); err != nil {
 				return err
 			}
-			p.scorer.learn(p.table.labels(rows))
-			p.nodes[node].customers.questions(p.table, rows)
+			p.scorer.observe(p.table.labels(rows))
+			p.Members[node].customers.queries(p.table, rows)
 		}
 	}
-	if p.opening, err = p.submit(ctx); err != nil {
+	if p.firstRun, err = p.Submit(ctx); err != nil {
 		return err
 	}
-	if p.opening.Release == 0 {
-		return fmt.Errorf("%w: %s", ErrNoRelease, p.opening.Reason)
+	if p.firstRun.Release == 0 {
+		return fmt.Errorf("%w: %s", ErrNoRelease, p.firstRun.Reason)
 	}
-	if p.first, err = p.loadFirst(ctx, p.opening.Release); err != nil {
+	if p.first, err = p.loadFirstModel(ctx, p.firstRun.Release); err != nil {
 		return err
 	}
 	p.scorer.repeats = p.first.repeats
 	return nil
 }
 
-// play scores a period, and then gives the nodes its rows.
-func (p *player) play(ctx context.Context, one period, feedback bool) (*Period, error) {
-	scored := &Period{Name: one.name, at: one.at}
+// Play scores a period, and then gives the nodes its rows.
+func (p *Player) Play(ctx context.Context, one Batch, feedback bool) (*Period, error) {
+	scored := &Period{Name: one.Name, x: one.x}
 	var arrived []string
-	for node, rows := range one.rows {
-		labels, questions := p.table.labels(rows), p.nodes[node].customers.questions(p.table, rows)
-		served, predictions, err := p.ask(ctx, node, questions, p.first.repeats)
+	for node, rows := range one.Rows {
+		labels, queries := p.table.labels(rows), p.Members[node].customers.queries(p.table, rows)
+		served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
 		if err != nil {
 			return nil, err
 		}
-		first, err := p.first.answer(p.table, questions)
+		first, err := p.first.predict(p.table, queries)
 		if err != nil {
 			return nil, err
 		}
-		scored.add(p.scorer, questions, labels, served, first)
+		scored.add(p.scorer, queries, labels, served, first)
 		if feedback {
-			err = p.giveFeedback(ctx, node, predictions)
+			err = p.sendFeedback(ctx, node, pending)
 		} else {
-			err = p.importRows(ctx, node, one.name, rows)
+			err = p.Import(ctx, node, one.Name, rows)
 		}
 		if err != nil {
 			return nil, err
 		}
 		arrived = append(arrived, labels...)
 	}
-	p.scorer.learn(arrived)
+	p.scorer.observe(arrived)
 	scored.summarise(p.scorer)
 	p.periods = append(p.periods, scored)
 	return scored, nil
@@ -159,14 +159,14 @@ type table struct {
 	owner   int             // index in columns of the customer, if there is a history
 }
 
-// row has a text for each column of a table, written so that it needs no flags. A missing value is
+// Row has a text for each column of a table, written so that it needs no flags. A missing value is
 // empty.
-type row []string
+type Row []string
 
 func newTable(s *schemas.Schema) *table {
 	t := &table{schema: s}
 	if s.LabelColumn().Kind == schemas.ID {
-		t.history = historyOf(s)
+		t.history = historyColumn(s)
 	}
 	for _, c := range s.Columns {
 		if c.Name == s.Label {
@@ -182,7 +182,7 @@ func newTable(s *schemas.Schema) *table {
 	return t
 }
 
-func (t *table) labels(rows []row) []string {
+func (t *table) labels(rows []Row) []string {
 	labels := make([]string, len(rows))
 	for i, r := range rows {
 		labels[i] = r[t.label]

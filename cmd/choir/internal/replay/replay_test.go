@@ -60,16 +60,16 @@ func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 				"rounds: 2\nlocal: {epochs: 20, learning_rate: 0.1}", c.feedback)
 			if r.FirstRows != 240 || r.Rows != 240 || len(r.Periods) != 2 || r.Runs-r.Trials != 2 ||
 				r.Rounds < 7 {
-				t.Fatalf("%s: %s; %s", c.label, r.Setting(), r.Work())
+				t.Fatalf("%s: %s; %s", c.label, r.Summary(), r.JobSummary())
 			}
 			before, after, key := r.Periods[0], r.Periods[1], r.Metric
 			if math.Abs(before.Served[key]-before.First[key]) > 1e-5 ||
-				!(before.Served[key] < .7*before.Trivial[key]) ||
-				!(after.Served[key] > 1.5*after.Trivial[key]) {
-				t.Errorf("%s: %v on day 2, and %v on day 3", c.label, before.Losses(key), after.Losses(key))
+				!(before.Served[key] < .7*before.Baseline[key]) ||
+				!(after.Served[key] > 1.5*after.Baseline[key]) {
+				t.Errorf("%s: %v on day 2, and %v on day 3", c.label, before.Formatted(key), after.Formatted(key))
 			}
 			var page strings.Builder
-			must(t, r.WritePage(&page))
+			must(t, r.WriteHTML(&page))
 			if !strings.Contains(page.String(), `<line class="tick"`) {
 				t.Errorf("%s: the page marks no release", c.label)
 			}
@@ -99,15 +99,15 @@ func TestInterruptedReplayLeavesNothing(t *testing.T) {
 		ctx, cancel := context.WithCancel(testseed.Context(t))
 		defer cancel()
 		schema, job := readJob(t, visitsSchema("kind: boolean"), "rounds: 1")
-		p, err := newPlayer(ctx, newTable(schema), []string{"a", "b"},
-			Config{Job: job, sending: func(string) { cancel() }})
+		p, err := NewPlayer(ctx, newTable(schema), []string{"a", "b"},
+			Config{Job: job, OnUpload: func(string) { cancel() }})
 		must(t, err)
-		rows := []row{{"0.2", "TRUE"}, {"0.7", "FALSE"}, {"0.1", "TRUE"}, {"0.9", "FALSE"}}
-		err = p.begin(ctx, []period{{rows: [][]row{rows, rows}}})
+		rows := []Row{{"0.2", "TRUE"}, {"0.7", "FALSE"}, {"0.1", "TRUE"}, {"0.9", "FALSE"}}
+		err = p.Begin(ctx, []Batch{{Rows: [][]Row{rows, rows}}})
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("the replay ends with %v", err)
 		}
-		must(t, p.close())
+		must(t, p.Close())
 		if _, err := os.Stat(p.dir); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s is left: %v", p.dir, err)
 		}

@@ -14,9 +14,9 @@ type Result struct {
 	Seed         uint64 `json:"seed"`
 	Metric       string `json:"metric"` // key of the main figure, such as log_loss
 
-	FirstRows int   `json:"first_rows"` // before the first scored period
-	FirstRun  Night `json:"first_run"`  // which learnt from them
-	Scores          // of all periods together
+	FirstRows int      `json:"first_rows"` // before the first scored period
+	FirstRun  Activity `json:"first_run"`  // which learnt from them
+	Scores             // of all periods together
 	// sums over the first run and all periods
 	Releases   int `json:"releases"`
 	Runs       int `json:"runs"`
@@ -26,18 +26,18 @@ type Result struct {
 
 	Periods []*Period `json:"periods"`
 
-	kind    schemas.Kind // of the label
-	figures []figure
-	axis    string
+	kind      schemas.Kind // of the label
+	metrics   []metric
+	axisLabel string
 }
 
 // Period is a period that was scored, with what the job did when its rows had arrived.
 type Period struct {
 	Name string `json:"period"` // its beginning
 	Scores
-	Night
+	Activity
 
-	at float64
+	x float64
 }
 
 // Scores compares three ways to answer the same rows.
@@ -45,53 +45,53 @@ type Scores struct {
 	Rows int `json:"rows"`
 	// rows that do not count, because a recommender without repeats never offers their item
 	Repeated int     `json:"repeated,omitempty"`
-	Served   Figures `json:"served"`
-	First    Figures `json:"first_model"`
-	Trivial  Figures `json:"trivial"`
+	Served   Metrics `json:"served"`
+	First    Metrics `json:"first_model"`
+	Baseline Metrics `json:"trivial"`
 
-	served, first, trivial []mark
+	served, first, baseline []rowScore
 }
 
 // add marks the answers for some rows.
-func (s *Scores) add(by *scorer, questions []question, labels []string, served, first []answer) {
+func (s *Scores) add(by *scorer, queries []query, labels []string, served, first []prediction) {
 	for i, label := range labels {
-		if by.rulesOut(questions[i], label) {
+		if by.excludes(queries[i], label) {
 			s.Repeated++
 			continue
 		}
-		s.served = append(s.served, by.mark(label, served[i]))
-		s.first = append(s.first, by.mark(label, first[i]))
-		s.trivial = append(s.trivial, by.mark(label, by.trivial(questions[i])))
+		s.served = append(s.served, by.score(label, served[i]))
+		s.first = append(s.first, by.score(label, first[i]))
+		s.baseline = append(s.baseline, by.score(label, by.baseline(queries[i])))
 	}
 }
 
 // summarise computes the figures.
 func (s *Scores) summarise(by *scorer) {
 	s.Rows = len(s.served) + s.Repeated
-	s.Served, s.First, s.Trivial = by.figures(s.served), by.figures(s.first), by.figures(s.trivial)
+	s.Served, s.First, s.Baseline = by.metrics(s.served), by.metrics(s.first), by.metrics(s.baseline)
 }
 
-func (p *player) result(f *File, c Config) *Result {
+func (p *Player) result(f *File, c Config) *Result {
 	r := &Result{Label: f.table.schema.Label, Time: f.source.Time, Every: f.calendar.every,
 		Nodes: len(f.nodes), NodesBy: f.source.NodesBy, Feedback: c.Feedback, Seed: f.source.Seed,
 		Coordinators: len(p.Coordinators()), kind: p.scorer.kind,
-		FirstRun: p.opening, Periods: p.periods, Releases: int(p.release),
-		figures: p.scorer.shown(), axis: f.calendar.axis(f.source.Time)}
-	r.Metric = r.figures[0].key
-	r.count(p.opening)
+		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.release),
+		metrics: p.scorer.reported(), axisLabel: f.calendar.axisLabel(f.source.Time)}
+	r.Metric = r.metrics[0].key
+	r.addActivity(p.firstRun)
 	for _, one := range p.periods {
-		r.count(one.Night)
+		r.addActivity(one.Activity)
 		r.Repeated += one.Repeated
 		r.served = append(r.served, one.served...)
 		r.first = append(r.first, one.first...)
-		r.trivial = append(r.trivial, one.trivial...)
+		r.baseline = append(r.baseline, one.baseline...)
 	}
 	r.summarise(p.scorer)
 	r.FirstRows = int(p.scorer.rows) - r.Rows
 	return r
 }
 
-func (r *Result) count(n Night) {
+func (r *Result) addActivity(n Activity) {
 	r.Runs, r.Trials, r.Rounds = r.Runs+n.Runs, r.Trials+n.Trials, r.Rounds+n.Rounds
 	if n.Failed {
 		r.FailedRuns++

@@ -50,7 +50,7 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			tell(t, c.nodes, yearSchema("car, van"), c.keys, func(s *story) {
-				for _, m := range s.nodes[:c.off] {
+				for _, m := range s.Members[:c.off] {
 					s.switchTo(m, true)
 				}
 				settle()
@@ -58,7 +58,7 @@ func TestStatusNamesWhatStallsAJob(t *testing.T) {
 				s.pass()
 				s.wantAlerts(c.alert)
 				s.says(s.choir(seal.RoleOperator, "status"), c.text)
-				for _, m := range s.nodes {
+				for _, m := range s.Members {
 					s.switchTo(m, false)
 				}
 				settle()
@@ -113,7 +113,7 @@ func TestContinueStartsARunAfterAnUpdateOfThePeriod(t *testing.T) {
 				s.choir(seal.RoleOperator, "job", "continue", "j")
 				settle()
 				after := s.job()
-				rest := time.UnixMilli(after.NextRunMs).Sub(s.now())
+				rest := time.UnixMilli(after.NextRunMs).Sub(s.Now())
 				if after.Round <= before.Round || after.UpdatePending || rest.Round(time.Hour) != every {
 					s.t.Fatalf("every %v: round %d after %d, next run in %v: %s", every, after.Round,
 						before.Round, rest, after.Reason)
@@ -145,7 +145,7 @@ func TestContinueAnnouncesNoRunThatCannotBegin(t *testing.T) {
 		must(s.t, err)
 		settle()
 		refuses(s, "has another architecture")
-		s.skipped.Add(int64(Day))
+		s.clockOffset.Add(int64(Day))
 		s.ClockChanged()
 		settle()
 		s.wantAlerts("stalled []")

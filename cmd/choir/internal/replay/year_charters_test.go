@@ -30,13 +30,13 @@ func pricesCharters(t *testing.T) {
 		schema, job := readJob(t, yearSchema("car, bus"),
 			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}\n"+
 				"compression: {codec: none}") // the codec needs more rounds for such precision
-		p, err := newPlayer(testseed.Context(t), newTable(schema), yearNodes[:shops], Config{Job: job})
+		p, err := NewPlayer(testseed.Context(t), newTable(schema), yearNodes[:shops], Config{Job: job})
 		must(t, err)
-		defer func() { must(t, p.close()) }()
-		y := &year{player: p}
-		must(t, y.begin(testseed.Context(t), []period{y.periodOf(0, draw())}))
+		defer func() { must(t, p.Close()) }()
+		y := &year{Player: p}
+		must(t, y.Begin(testseed.Context(t), []Batch{y.periodOf(0, draw())}))
 		reported, trips := y.report(t).rmse, draw()
-		scored, err := y.play(t.Context(), y.periodOf(1, trips), false)
+		scored, err := y.Play(t.Context(), y.periodOf(1, trips), false)
 		must(t, err)
 		served := rmseOf(withLosses(trips, scored))
 		t.Logf("charters: RMSE %.3f, reported %.3f", served, reported)

@@ -43,7 +43,7 @@ func outlivesShops(t *testing.T) {
 func refusesOnFewRows(t *testing.T) {
 	tell(t, 4, yearSchema("car, van"), "", func(s *story) {
 		s.sellSome(0, 40, "car", 22, 1)
-		for at := 1; at < len(s.nodes); at++ {
+		for at := 1; at < len(s.Members); at++ {
 			s.sellAt(at, "car", 16, 1)
 		}
 		rows := s.Node("shop-1").Tables().List()[0].Rows[node.Validation]
@@ -173,16 +173,16 @@ func tellsOwner(t *testing.T) {
 			s.t.Errorf("the centre sees %v", odd)
 		}
 		var named []string
-		for _, m := range s.nodes {
-			status, err := s.Node(m.name).Status()
+		for _, m := range s.Members {
+			status, err := s.Node(m.Name).Status()
 			must(s.t, err)
 			for _, fit := range status.Fit {
 				for _, odd := range fit.Odd {
-					named = append(named, m.name+":"+odd.Column)
+					named = append(named, m.Name+":"+odd.Column)
 				}
 			}
 		}
-		if want := []string{s.nodes[centsShop].name + ":fare"}; !slices.Equal(named, want) {
+		if want := []string{s.Members[centsShop].Name + ":fare"}; !slices.Equal(named, want) {
 			s.t.Errorf("the nodes name %v, want %v", named, want)
 		}
 	})
@@ -222,8 +222,8 @@ func awaitsOfficer(t *testing.T) {
 }
 
 // leftOutRows returns the number of rows that a job's status counts as left out for their vehicle.
-func leftOutRows(n Night) int {
-	for _, c := range n.status.GetReview().GetColumns() {
+func leftOutRows(n Activity) int {
+	for _, c := range n.Status.GetReview().GetColumns() {
 		if c.Name == "vehicle" {
 			return int(c.LeftOutRows)
 		}

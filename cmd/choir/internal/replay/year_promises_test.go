@@ -76,7 +76,7 @@ func (y *year) renews(t *testing.T) {
 
 // leftOut returns the number of values of vehicle that the status of a day counts as left out.
 func (y *year) leftOut(day int) (n int) {
-	for _, c := range y.days[day].night.status.GetReview().GetColumns() {
+	for _, c := range y.days[day].night.Status.GetReview().GetColumns() {
 		if c.Name == "vehicle" {
 			n += int(c.LeftOutValues + c.LeftOutRows)
 		}
@@ -149,7 +149,7 @@ func (y *year) namesCents(t *testing.T) {
 func (y *year) retries(t *testing.T) {
 	failed, next := y.days[badLine].night, y.days[badLine+1].night
 	if !failed.Failed || !strings.Contains(failed.Reason, "fail") {
-		t.Errorf("after the bad line the job has %d failed runs, and says %q", failed.status.FailedRuns,
+		t.Errorf("after the bad line the job has %d failed runs, and says %q", failed.Status.FailedRuns,
 			failed.Reason)
 	}
 	if next.Rounds == 0 || next.Failed {

@@ -56,7 +56,7 @@ func statusNamesIdleShops(t *testing.T) {
 	const weekdays, first = 5, 14
 	tell(t, weekdays+2, yearSchema("car, van"), "personalise: false", func(s *story) {
 		for day := range first + weekdays + 2 {
-			for at := range s.nodes {
+			for at := range s.Members {
 				if !isWeekend(day) && (at >= weekdays || day < first+at) {
 					s.sellSome(at, 10, "car", 22, 1)
 				}
@@ -70,11 +70,11 @@ func statusNamesIdleShops(t *testing.T) {
 				}
 				named = append(named, c.Nodes...)
 			}
-			for at, m := range s.nodes {
+			for at, m := range s.Members {
 				without := day - first - at + 1 // days
-				if is := slices.Contains(named, m.name); is && (at >= weekdays || without < 1) ||
+				if is := slices.Contains(named, m.Name); is && (at >= weekdays || without < 1) ||
 					!is && at < weekdays && without >= 3 {
-					t.Errorf("day %d, %s: %v are named", day, m.name, named)
+					t.Errorf("day %d, %s: %v are named", day, m.Name, named)
 				}
 			}
 		}
@@ -100,11 +100,11 @@ func TestASteadyYear(t *testing.T) {
 	tell(t, 50, yearSchema("car, van"), "personalise: false", func(s *story) {
 		alarms, before := 0, map[string]bool{}
 		for day := range tier.Size(daysInYear) {
-			for at, m := range s.nodes {
+			for at, m := range s.Members {
 				s.switchTo(m, at%2 == 1 && isWeekend(day))
 			}
 			time.Sleep(time.Second)
-			for at, m := range s.nodes {
+			for at, m := range s.Members {
 				n := []int{5, 20, 40, 80, 150}[at/2%5]
 				if weekly := at%10 == 0; weekly && day%7 == 0 {
 					s.sellSome(at, 7*n, "car", 22, 1)
@@ -133,14 +133,14 @@ func TestASteadyYear(t *testing.T) {
 	})
 }
 
-func (s *story) switchTo(m *member, off bool) {
+func (s *story) switchTo(m *Member, off bool) {
 	if m.off == off {
 		return
 	}
 	m.off = off
 	if off {
-		s.StopNode(m.name)
+		s.StopNode(m.Name)
 	} else {
-		must(s.t, s.RestartNode(m.name))
+		must(s.t, s.RestartNode(m.Name))
 	}
 }

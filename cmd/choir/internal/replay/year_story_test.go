@@ -26,7 +26,7 @@ import (
 // A story plays what does not fit into the year, with a small job on a fleet of its own. Its people
 // use the real commands.
 type story struct {
-	*fleet
+	*Fleet
 	t        *testing.T
 	rng      *rand.Rand
 	contexts map[seal.Role]string // directories
@@ -48,12 +48,12 @@ func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
 		parsed, job := readJob(t, schema, linearJob+keys)
 		f, err := startFleet(testseed.Context(t), newTable(parsed), names, yearConfig(t, job))
 		must(t, err)
-		defer func() { must(t, f.close()) }()
+		defer func() { must(t, f.Close()) }()
 		s := &story{f, t, rand.New(rand.NewPCG(1+testseed.Of(t), 2)), map[seal.Role]string{}}
 		s.admit(seal.RoleOperator)
 		s.admit(seal.RoleOfficer)
 		s.sell("car", 22)
-		first, err := s.submit(t.Context())
+		first, err := s.Submit(t.Context())
 		must(t, err)
 		if first.Release == 0 {
 			t.Fatalf("the first run released nothing: %s", first.Reason)
@@ -89,7 +89,7 @@ func (s *story) choir(as seal.Role, args ...string) string {
 	must(s.t, err)
 	command.BindTo(s.t.Context(), (*context.Context)(nil))
 	var out, talk strings.Builder
-	err = command.Run(&cli.Terminal{Out: &out, Err: &talk, Dial: s.network.Dialer(string(as))})
+	err = command.Run(&cli.Terminal{Out: &out, Err: &talk, Dial: s.Network.Dialer(string(as))})
 	if err != nil {
 		s.t.Fatalf("choir %s: %v\n%s", strings.Join(args, " "), err, &talk)
 	}
@@ -101,7 +101,7 @@ const storyTrips = 200
 
 // sell imports trips on each node that is on. A fare is the base, one for each km, and noise.
 func (s *story) sell(vehicle string, base float64) {
-	for at, m := range s.nodes {
+	for at, m := range s.Members {
 		if !m.off {
 			s.sellAt(at, vehicle, base, 1)
 		}
@@ -120,14 +120,14 @@ func (s *story) sellSome(at, n int, vehicle string, base, unit float64) {
 		trips[i] = trip{id: fmt.Sprint(s.rng.Uint64()), vehicle: vehicle, km: km,
 			fare: base + km + s.rng.NormFloat64()}
 	}
-	must(s.t, s.importRows(s.t.Context(), at, trips[0].id, rowsOf(trips, unit)))
+	must(s.t, s.Import(s.t.Context(), at, trips[0].id, rowsOf(trips, unit)))
 }
 
 // rows returns how many rows of a part the nodes have that are on.
 func (s *story) rows(part node.Part) (n int) {
-	for _, m := range s.nodes {
+	for _, m := range s.Members {
 		if !m.off {
-			n += s.Node(m.name).Tables().List()[0].Rows[part]
+			n += s.Node(m.Name).Tables().List()[0].Rows[part]
 		}
 	}
 	return n
@@ -135,19 +135,19 @@ func (s *story) rows(part node.Part) (n int) {
 
 // closeShops stops nodes for good.
 func (s *story) closeShops(names ...string) {
-	for _, m := range s.nodes {
-		if slices.Contains(names, m.name) {
+	for _, m := range s.Members {
+		if slices.Contains(names, m.Name) {
 			m.off = true
-			s.StopNode(m.name)
+			s.StopNode(m.Name)
 		}
 	}
 	time.Sleep(time.Second) // until the coordinator has heard of it
 }
 
 // pass lets a night pass.
-func (s *story) pass() Night {
+func (s *story) pass() Activity {
 	s.t.Helper()
-	n, err := s.night(s.t.Context())
+	n, err := s.NextDay(s.t.Context())
 	must(s.t, err)
 	if testing.Verbose() && n.Rounds > 0 {
 		s.t.Logf("%d rounds, release %d: %s", n.Rounds, n.Release, n.Reason)

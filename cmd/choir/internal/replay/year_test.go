@@ -87,7 +87,7 @@ func (y *year) checkPromises(t *testing.T) {
 
 // year is the record of a year.
 type year struct {
-	*player
+	*Player
 	operator  *story
 	days      []yearDay
 	slowLine  atomic.Bool
@@ -98,8 +98,8 @@ type year struct {
 type yearDay struct {
 	trips      []trip
 	reported   report // by the newest release when the day began
-	night      Night
-	morning    Night     // on Mondays, when the shops are back
+	night      Activity
+	morning    Activity  // on Mondays, when the shops are back
 	concerns   []concern // after the night
 	validation []int     // rows of each node in the evening; 0 if it is off
 }
@@ -118,22 +118,22 @@ func (y *year) live(t *testing.T) {
 	ctx, rng := testseed.Context(t), rand.New(rand.NewPCG(1+testseed.Of(t), 0))
 	schema, job := yearJob(t, "car, van")
 	c := yearConfig(t, job)
-	c.sending = func(string) {
+	c.OnUpload = func(string) {
 		if y.slowLine.Load() {
 			time.Sleep(lineDelay)
 		}
 	}
 	var err error
-	y.player, err = newPlayer(ctx, newTable(schema), yearNodes, c)
+	y.Player, err = NewPlayer(ctx, newTable(schema), yearNodes, c)
 	must(t, err)
-	defer func() { must(t, y.close()) }()
-	y.operator = &story{fleet: y.fleet, t: t, contexts: map[seal.Role]string{}}
+	defer func() { must(t, y.Close()) }()
+	y.operator = &story{Fleet: y.Fleet, t: t, contexts: map[seal.Role]string{}}
 	y.operator.admit(seal.RoleOperator)
-	var opening []period
+	var opening []Batch
 	for day := range firstDays {
 		opening = append(opening, y.periodOf(day, tripsOf(day, rng)))
 	}
-	must(t, y.begin(ctx, opening))
+	must(t, y.Begin(ctx, opening))
 	y.days = make([]yearDay, firstDays)
 	for day := firstDays; day < tier.Size(daysInYear); day++ {
 		y.days = append(y.days, y.liveDay(t, day, tripsOf(day, rng)))
@@ -155,23 +155,23 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	ctx := t.Context()
 	if y.switchShops(t, isWeekend(day)) && !isWeekend(day) {
 		var err error
-		d.morning, err = y.follow(ctx)
+		d.morning, err = y.Wait(ctx)
 		must(t, err)
 	}
 	y.attend(t, day)
 	d.reported = y.report(t)
-	scored, err := y.play(ctx, y.periodOf(day, trips), day >= feedbackFrom && day < feedbackTo)
+	scored, err := y.Play(ctx, y.periodOf(day, trips), day >= feedbackFrom && day < feedbackTo)
 	must(t, err)
 	d.trips = withLosses(trips, scored)
-	d.validation = make([]int, len(y.nodes))
-	for i, m := range y.nodes {
+	d.validation = make([]int, len(y.Members))
+	for i, m := range y.Members {
 		if !m.off {
-			d.validation[i] = y.Node(m.name).Tables().List()[0].Rows[node.Validation]
+			d.validation[i] = y.Node(m.Name).Tables().List()[0].Rows[node.Validation]
 		}
 	}
 	time.Sleep(6 * time.Second) // until the nodes have looked at their new rows
 	y.slowLine.Store(day == badLine)
-	d.night, err = y.night(ctx)
+	d.night, err = y.NextDay(ctx)
 	must(t, err)
 	if day == badLine {
 		y.slowLine.Store(false)
@@ -196,35 +196,35 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 func withLosses(byNode [][]trip, scored *Period) []trip {
 	trips := slices.Concat(byNode...)
 	for i := range trips {
-		miss := scored.served[i].said - trips[i].fare // in euros, whatever the till says
+		miss := scored.served[i].predicted - trips[i].fare // in euros, whatever the till says
 		trips[i].loss = miss * miss
 	}
 	return trips
 }
 
-func (y *year) periodOf(day int, trips [][]trip) period {
-	p := period{name: strconv.Itoa(day), at: float64(day)}
+func (y *year) periodOf(day int, trips [][]trip) Batch {
+	p := Batch{Name: strconv.Itoa(day), x: float64(day)}
 	for node, own := range trips {
 		unit := 1.
 		if node == centsShop && day >= cents && y.corrected == 0 {
 			unit = 100
 		}
-		p.rows = append(p.rows, rowsOf(own, unit))
+		p.Rows = append(p.Rows, rowsOf(own, unit))
 	}
 	return p
 }
 
 // switchShops switches the shops off or on, and reports whether that changed anything.
 func (y *year) switchShops(t *testing.T, off bool) (changed bool) {
-	for _, m := range y.nodes[:shops] {
+	for _, m := range y.Members[:shops] {
 		if m.off == off {
 			continue
 		}
 		m.off, changed = off, true
 		if off {
-			y.StopNode(m.name)
+			y.StopNode(m.Name)
 		} else {
-			must(t, y.RestartNode(m.name))
+			must(t, y.RestartNode(m.Name))
 		}
 	}
 	if changed {
@@ -252,7 +252,7 @@ func (y *year) attend(t *testing.T, day int) {
 		}
 	}
 	own := y.trips(cents, day, func(t trip) bool { return t.node == centsShop })
-	must(t, y.importRows(t.Context(), centsShop, "corrected", rowsOf(own, 1)))
+	must(t, y.Import(t.Context(), centsShop, "corrected", rowsOf(own, 1)))
 }
 
 // report returns what model show says of the newest release.
@@ -280,7 +280,7 @@ func readJob(t *testing.T, schema, keys string) (*schemas.Schema, *choirv1.Submi
 	jobFile := writeJob(t, schema, keys)
 	s, err := rowsfile.ReadTableSchema(filepath.Join(filepath.Dir(jobFile), "schema.yaml"))
 	must(t, err)
-	job, err := jobfile.Read(jobFile, jobfile.Overrides{Adapt: Adapt}, io.Discard)
+	job, err := jobfile.Read(jobFile, jobfile.Overrides{Adapt: AdaptJob}, io.Discard)
 	must(t, err)
 	return s, job.SubmitJobRequest
 }
@@ -303,8 +303,8 @@ func must(t *testing.T, err error) {
 }
 
 // oddNodes returns each odd node and column of a job's status, as node:column.
-func oddNodes(n Night) (all []string) {
-	for _, odd := range n.status.GetOddNodes() {
+func oddNodes(n Activity) (all []string) {
+	for _, odd := range n.Status.GetOddNodes() {
 		for _, c := range odd.Columns {
 			all = append(all, fmt.Sprint(odd.Node, ":", c.Column))
 		}

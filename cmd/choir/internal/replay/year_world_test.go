@@ -95,9 +95,9 @@ func (t *trip) draw(rng *rand.Rand) {
 func isNew(t trip) bool { return t.vehicle == "bus" || t.vehicle == "bike" }
 
 // rowsOf writes trips with fares in a unit: 1 for euros, 100 for cents.
-func rowsOf(trips []trip, unit float64) (rows []row) {
+func rowsOf(trips []trip, unit float64) (rows []Row) {
 	for _, t := range trips {
-		rows = append(rows, row{t.id, strconv.FormatFloat(t.km, 'f', 2, 64), t.vehicle,
+		rows = append(rows, Row{t.id, strconv.FormatFloat(t.km, 'f', 2, 64), t.vehicle,
 			strconv.FormatFloat(t.fare*unit, 'f', 2, 64)})
 	}
 	return rows

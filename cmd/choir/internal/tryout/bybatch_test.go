@@ -24,18 +24,18 @@ func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
 	if err := os.WriteFile(file, csv, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := deal(c)
+	f, err := loadFleet(c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	one := candidates(f.data)[0]
 	figures := func() []any {
-		m, err := try(t.Context(), c, f, one)
+		m, err := runTrial(t.Context(), c, f, one)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return []any{m.Federated.values, m.Alone.values, m.Pooled.values, m.Validation.values,
-			figuresOf(m.task, m.trivial(f)...).values}
+		return []any{m.Federated.values, m.Local.values, m.Pooled.values, m.Validation.values,
+			metricsOf(m.task, m.baselineScores(f)...).values}
 	}
 	want := figures()
 	whole, err := newTrial(c, f, one)

@@ -21,7 +21,7 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 	}
 	// A column that keeps its texts takes the same rows, so the seed divides them alike.
 	c.Schema, c.Skipped = vectors.HashedSchema(c.Schema, rows, true), nil
-	if hashed, err = deal(c); err != nil {
+	if hashed, err = loadFleet(c); err != nil {
 		return nil, err
 	}
 	return hashed, c.Encode(rows)
@@ -31,21 +31,21 @@ func (c Config) encode(f *fleet) (hashed *fleet, err error) {
 // over it. It does not compete: the job has the schema that the user asked for.
 func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	one := candidate{name: hashedName, job: job.Defaults()}
-	m, err := try(ctx, c, f, one)
+	m, err := runTrial(ctx, c, f, one)
 	if err != nil {
 		r.Failed = append(r.Failed, fmt.Sprintf("%s: %v", hashedName, err))
 		return ctx.Err()
 	}
 	for column := range vectors.Columns(c.Schema) {
-		r.english = r.english || hub.IsEnglish(column.Encoder)
+		r.englishEncoder = r.englishEncoder || hub.IsEnglish(column.Encoder)
 	}
-	r.Hashed, r.OverHashed = m, r.best.gain(f.judged, r.best.served, m.served)
+	r.Hashed, r.GainOverHashed = m, r.best.gain(f.evaluated, r.best.servedScores, m.servedScores)
 	return nil
 }
 
 // EncoderNote says what the encoder gains over hashed n-grams. It is empty without an encoder.
 func (r *Result) EncoderNote() string {
-	g := r.OverHashed
+	g := r.GainOverHashed
 	if g == nil {
 		return ""
 	}
@@ -61,7 +61,7 @@ func (r *Result) EncoderNote() string {
 	default:
 		text += ", which may be chance; n-grams are smaller and faster."
 	}
-	if r.english && g.Value < 0 {
+	if r.englishEncoder && g.Value < 0 {
 		text += " It reads only English; for other languages try --encoder " + hub.Multilingual
 	}
 	return text

@@ -10,7 +10,7 @@ import (
 )
 
 func TestALosingEnglishEncoderNamesTheMultilingualOne(t *testing.T) {
-	asked, err := task.Of(&schemas.Schema{Label: "y",
+	labelTask, err := task.Of(&schemas.Schema{Label: "y",
 		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}})
 	if err != nil {
 		t.Fatal(err)
@@ -23,8 +23,8 @@ func TestALosingEnglishEncoderNamesTheMultilingualOne(t *testing.T) {
 		{hub.Supported[0], -.3, true}, {hub.Supported[0], .3, false},
 		{hub.Multilingual, -.3, false}, {"mine", -.3, false},
 	} {
-		r := &Result{task: asked, english: hub.IsEnglish(c.encoder),
-			OverHashed: &Gain{Value: c.gain}}
+		r := &Result{task: labelTask, englishEncoder: hub.IsEnglish(c.encoder),
+			GainOverHashed: &Gain{Value: c.gain}}
 		if note := r.EncoderNote(); strings.Contains(note, hub.Multilingual) != c.named {
 			t.Errorf("%+v: %s", c, note)
 		}
@@ -35,8 +35,8 @@ func TestLeakDoesNotIgnoreTheOnlyText(t *testing.T) {
 	s := &schemas.Schema{Columns: []schemas.Column{{Name: "question", Kind: schemas.Text},
 		{Name: "price", Kind: schemas.Numeric}}}
 	for column, ignore := range map[string]bool{"question": false, "price": true} {
-		if cure := leakCure(s, column); strings.Contains(cure, "move it to ignore") != ignore {
-			t.Errorf("%s: %s", column, cure)
+		if hint := leakHint(s, column); strings.Contains(hint, "move it to ignore") != ignore {
+			t.Errorf("%s: %s", column, hint)
 		}
 	}
 }

@@ -13,104 +13,104 @@ import (
 )
 
 const (
-	defaultNodes = 10  // if no column names them
-	mostNodes    = 100 // with more values in that column, several share a node
-	leastRows    = 30  // fewer rows leave too few to compare models on
-	nodeRows     = 80  // fewest rows for each node, if no column names the nodes
+	defaultNodes   = 10  // if no column names them
+	maxNodes       = 100 // with more values in that column, several share a node
+	minRows        = 30  // fewer rows leave too few to compare models on
+	minRowsPerNode = 80  // fewest rows for each node, if no column names the nodes
 )
 
 // fleet is a data set whose rows all belong to a node.
 type fleet struct {
-	data   *dataset.Dataset
-	nodes  []node // those that have training rows
-	judged []node // those that have test rows, too
-	test   Test
-	series *Series // nil if the rows are no series
-	groups []shopsfile.Group
+	data      *dataset.Dataset
+	nodes     []node // those that have training rows
+	evaluated []node // those that have test rows, too
+	testSplit Split
+	series    *Series // nil if the rows are no series
+	groups    []shopsfile.Group
 }
 
 // node has the places of its rows in the parts of the data set.
 type node struct {
 	name                    string
 	train, validation, test []int
-	older, tested           []*record // the training and validation rows; the test rows
+	trainVal, testRecords   []*record // the training and validation rows; the test rows
 }
 
-// holding has all rows of a node.
-type holding struct {
+// shard has all rows of a node.
+type shard struct {
 	name    string
 	records []*record
 }
 
-// deal reads the rows, deals them to nodes, and splits those of each node.
-func deal(c Config) (*fleet, error) {
-	records, err := c.read()
+// loadFleet reads the rows, deals them to nodes, and splits those of each node.
+func loadFleet(c Config) (*fleet, error) {
+	records, err := c.readRecords()
 	if err != nil {
 		return nil, err
 	}
-	if n := len(records); n < leastRows {
-		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", n, leastRows)
+	if n := len(records); n < minRows {
+		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", n, minRows)
 	}
 	f := &fleet{series: c.findSeries(records)}
 	rng := rand.New(rand.NewPCG(c.Seed, 0))
-	holdings, err := c.holdings(records, rng)
+	shards, err := c.shards(records, rng)
 	if err != nil {
 		return nil, err
 	}
 	if len(c.Shops) == 1 && c.NodesBy != "" {
-		f.groups = groupsOf(holdings)
+		f.groups = groupsOf(shards)
 	}
-	f.split(c.Schema, holdings, rng)
-	if len(f.judged) == 0 {
+	f.splitRows(c.Schema, shards, rng)
+	if len(f.evaluated) == 0 {
 		return nil, errors.New("no node has enough rows to train and to test on")
 	}
-	if f.test.Newest && f.series != nil {
-		f.series.chooseWindow(c.Schema, f.older())
+	if f.testSplit.Newest && f.series != nil {
+		f.series.chooseWindow(c.Schema, f.trainVal())
 	} else {
 		f.series = nil
 	}
 	return f, nil
 }
 
-// holdings gives each shop a node. It deals the rows of a single shop by the column that the user
+// shards gives each shop a node. It deals the rows of a single shop by the column that the user
 // names, or else at random.
-func (c Config) holdings(records []*record, rng *rand.Rand) (all []holding, err error) {
+func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err error) {
 	if len(c.Shops) == 1 && c.NodesBy == "" {
-		groups := inseparable(c.Schema, records)
+		groups := atomicGroups(c.Schema, records)
 		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
-		return merge(groups, min(len(groups), defaultNodes, max(2, len(records)/nodeRows))), nil
+		return mergeGroups(groups, min(len(groups), defaultNodes, max(2, len(records)/minRowsPerNode))), nil
 	}
-	groups := groupBy(records, func(r *record) string { return r.holder })
+	groups := groupBy(records, func(r *record) string { return r.nodeKey })
 	switch {
 	case len(groups) < 2 && len(c.Shops) > 1:
-		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes", records[0].holder)
+		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes", records[0].nodeKey)
 	case len(groups) < 2:
 		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", c.NodesBy)
-	case len(groups) > mostNodes && len(c.Shops) == 1:
-		return merge(groups, mostNodes), nil
+	case len(groups) > maxNodes && len(c.Shops) == 1:
+		return mergeGroups(groups, maxNodes), nil
 	}
 	for _, g := range groups {
-		all = append(all, holding{g[0].holder, g})
+		all = append(all, shard{g[0].nodeKey, g})
 	}
 	return all, nil
 }
 
 // groupsOf returns the values of Config.NodesBy that each node holds.
-func groupsOf(holdings []holding) (groups []shopsfile.Group) {
-	for _, h := range holdings {
+func groupsOf(shards []shard) (groups []shopsfile.Group) {
+	for _, h := range shards {
 		group := shopsfile.Group{Name: h.name}
-		for _, same := range groupBy(h.records, func(r *record) string { return r.holder }) {
-			group.Values = append(group.Values, same[0].holder)
+		for _, same := range groupBy(h.records, func(r *record) string { return r.nodeKey }) {
+			group.Values = append(group.Values, same[0].nodeKey)
 		}
 		groups = append(groups, group)
 	}
 	return groups
 }
 
-// inseparable returns at least two groups of rows that belong on one node: those of an owner, such
+// atomicGroups returns at least two groups of rows that belong on one node: those of an owner, such
 // as a customer, or of a series, or else single rows.
-func inseparable(s *schemas.Schema, records []*record) [][]*record {
-	owner := columnPlace(s, func(c schemas.Column) bool { return c.Owner && c.Required })
+func atomicGroups(s *schemas.Schema, records []*record) [][]*record {
+	owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner && c.Required })
 	groups := groupBy(records, func(r *record) float64 {
 		if owner >= 0 {
 			return r.row[owner]
@@ -123,9 +123,9 @@ func inseparable(s *schemas.Schema, records []*record) [][]*record {
 	return slices.Collect(slices.Chunk(records, 1))
 }
 
-// merge deals groups to so many nodes.
-func merge(groups [][]*record, nodes int) []holding {
-	merged := make([]holding, nodes)
+// mergeGroups deals groups to so many nodes.
+func mergeGroups(groups [][]*record, nodes int) []shard {
+	merged := make([]shard, nodes)
 	for i := range merged {
 		merged[i].name = fmt.Sprintf("node %d", i+1)
 	}
@@ -135,8 +135,8 @@ func merge(groups [][]*record, nodes int) []holding {
 	return merged
 }
 
-// together returns the data set with the nodes as its natural column.
-func together(d *dataset.Dataset, nodes []node) *dataset.Dataset {
+// withNodeColumn returns the data set with the nodes as its natural column.
+func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	const column = "node"
 	e := *d
 	train, validation := make([]int32, len(d.TrainRows)), make([]int32, len(d.ValidationRows))
@@ -153,9 +153,9 @@ func together(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 	return &e
 }
 
-// own returns the node's part of a data set that has features. It keeps the statistics of the
+// subset returns the node's part of a data set that has features. It keeps the statistics of the
 // federation, so that the figures of all nodes add up.
-func (n *node) own(d *dataset.Dataset) *dataset.Dataset {
+func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 	return &dataset.Dataset{Schema: d.Schema, Statistics: d.Statistics, Tables: d.Tables,
 		Train: pickExamples(d.Train, n.train), TrainRows: pick(d.TrainRows, n.train),
 		Test: pickExamples(d.Test, n.test), TestRows: pick(d.TestRows, n.test),

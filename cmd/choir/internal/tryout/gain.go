@@ -49,9 +49,9 @@ func (g *Gain) format(v float64) string {
 
 const (
 	// An interval needs so many rows of each boolean label, and so many independent groups of rows.
-	leastGroups = 5
+	minGroups = 5
 	// Test rows are grouped into at most so many periods. Neighbouring days resemble each other, too.
-	mostPeriods = 12
+	maxPeriods = 12
 )
 
 // gain compares two sets of answers for the test rows of some nodes. It returns nil if the rows do
@@ -61,9 +61,9 @@ const (
 // of one customer, series or period err together, so it is also computed from the sums of such
 // groups (Liang and Zeger 1986), and the widest interval counts. review.Comparison cannot serve
 // here: it compares losses of independent rows, and the verdict is about the metric.
-func (s scorer) gain(nodes []node, with, without []sheet) *Gain {
-	figures := figuresOf(s.task, with...)
-	g := &Gain{Value: figures.lead(figuresOf(s.task, without...)), decimals: figures.decimals()}
+func (s scorer) gain(nodes []node, with, without []scores) *Gain {
+	figures := metricsOf(s.task, with...)
+	g := &Gain{Value: figures.advantage(metricsOf(s.task, without...)), decimals: figures.decimals()}
 	if math.IsNaN(g.Value) {
 		return nil
 	}
@@ -72,27 +72,27 @@ func (s scorer) gain(nodes []node, with, without []sheet) *Gain {
 	for i := range differences {
 		differences[i] -= others[i]
 	}
-	if evidence < leastGroups {
+	if evidence < minGroups {
 		return g
 	}
 	margin := 0.0
 	for _, groups := range groupings(s.data.Schema, nodes) {
 		margin = max(margin, marginOf(differences, groups, evidence))
 	}
-	g.Low, g.High = new(inMillionths(g.Value-margin)), new(inMillionths(g.Value+margin))
+	g.Low, g.High = new(roundToMillionths(g.Value-margin)), new(roundToMillionths(g.Value+margin))
 	return g
 }
 
 // influences returns by how much each row moves the metric, to first order. evidence is the number
 // of rows that count; for a boolean label, of those with the rarer value.
-func (s scorer) influences(sheets []sheet) (each []float64, evidence int) {
+func (s scorer) influences(perNode []scores) (each []float64, evidence int) {
 	var sum, weights float64
 	counted := map[bool]int{}
-	for _, sh := range sheets {
-		for _, m := range sh.marks {
+	for _, sh := range perNode {
+		for _, m := range sh.rows {
 			if m.weight > 0 {
 				sum, weights = sum+m.weight*m.value, weights+m.weight
-				counted[m.yes]++
+				counted[m.positive]++
 			}
 		}
 	}
@@ -103,8 +103,8 @@ func (s scorer) influences(sheets []sheet) (each []float64, evidence int) {
 	case kind == schemas.Numeric && mean > 0: // of the root
 		slope = .5 / math.Sqrt(mean)
 	}
-	for _, sh := range sheets {
-		for _, m := range sh.marks {
+	for _, sh := range perNode {
+		for _, m := range sh.rows {
 			each = append(each, slope*m.weight*(m.value-mean)/weights)
 		}
 	}
@@ -116,32 +116,32 @@ func (s scorer) influences(sheets []sheet) (each []float64, evidence int) {
 func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	var rows []*record
 	for _, n := range nodes {
-		rows = append(rows, n.tested...)
+		rows = append(rows, n.testRecords...)
 	}
-	all := [][]int32{numbered(len(rows), func(i int) int { return i }),
-		numbered(len(rows), func(i int) int { return rows[i].series })}
-	if owner := columnPlace(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
+	all := [][]int32{denseIDs(len(rows), func(i int) int { return i }),
+		denseIDs(len(rows), func(i int) int { return rows[i].series })}
+	if owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
 		// NaN equals nothing, so a row without an owner is a group of its own.
-		all = append(all, numbered(len(rows), func(i int) float64 { return rows[i].row[owner] }))
+		all = append(all, denseIDs(len(rows), func(i int) float64 { return rows[i].row[owner] }))
 	}
 	times := slices.Compact(timesOf(rows))
 	if len(times) == 0 {
 		return all
 	}
-	clock := clockOf(s)
+	cal := calendarOf(s)
 	starts := make([]float64, len(times))
 	for i, t := range times {
-		starts[i] = clock.day(t)
+		starts[i] = cal.startOfDay(t)
 	}
-	if starts = slices.Compact(starts); len(starts) < leastGroups {
+	if starts = slices.Compact(starts); len(starts) < minGroups {
 		starts = times
 	}
-	return append(all, numbered(len(rows), func(i int) int {
+	return append(all, denseIDs(len(rows), func(i int) int {
 		at, found := slices.BinarySearch(starts, rows[i].time)
 		if !found {
 			at--
 		}
-		return at * min(mostPeriods, len(starts)) / len(starts)
+		return at * min(maxPeriods, len(starts)) / len(starts)
 	}))
 }
 
@@ -149,7 +149,7 @@ func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 // 0 for too few groups.
 func marginOf(terms []float64, groups []int32, evidence int) float64 {
 	sums := make([]float64, slices.Max(groups)+1)
-	if len(sums) < leastGroups {
+	if len(sums) < minGroups {
 		return 0
 	}
 	for i, term := range terms {

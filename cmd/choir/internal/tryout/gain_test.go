@@ -14,7 +14,7 @@ import (
 // scored deals the rows, and returns what measures answers of one output for them.
 func scored(t *testing.T, c Config) (*fleet, scorer) {
 	t.Helper()
-	f, err := deal(c)
+	f, err := loadFleet(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,19 +22,19 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked, err := task.For(d.Schema, d.Statistics)
+	labelTask, err := task.For(d.Schema, d.Statistics)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return f, scorer{asked, d, 1}
+	return f, scorer{labelTask, d, 1}
 }
 
 // sheetsOf measures an answer on each node.
-func sheetsOf(f *fleet, s scorer, answer func(node int, row schemas.Row) float64) (all []sheet) {
-	for i := range f.judged {
-		all = append(all, s.test(&f.judged[i], func(_ int, rows []schemas.Row, _, out []float32) {
+func sheetsOf(f *fleet, s scorer, predict func(node int, row schemas.Row) float64) (all []scores) {
+	for i := range f.evaluated {
+		all = append(all, s.test(&f.evaluated[i], func(_ int, rows []schemas.Row, _, out []float32) {
 			for k, row := range rows {
-				out[k] = float32(answer(i, row))
+				out[k] = float32(predict(i, row))
 			}
 		}))
 	}
@@ -52,7 +52,7 @@ func TestNoRowIsRankedAgainstAnotherNodes(t *testing.T) {
 		return fmt.Sprintf("%d,0.5,%v", 1+i, i%10 == 0 == (shop == 0))
 	}))
 	rates := sheetsOf(f, s, func(node int, _ schemas.Row) float64 { return float64(4*node - 2) })
-	if got := figuresOf(s.task, rates...); got.first() != .5 {
+	if got := metricsOf(s.task, rates...); got.primary() != .5 {
 		t.Errorf("AUC %v", got)
 	}
 }
@@ -72,7 +72,7 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 			return fmt.Sprintf("%d,0.5,%v", 1+who, who%3 == 0)
 		}))
 		rng := rand.New(rand.NewPCG(1, 2))
-		noisy := func() []sheet {
+		noisy := func() []scores {
 			noise := map[float64]float64{}
 			return sheetsOf(f, s, func(_ int, row schemas.Row) float64 {
 				if noise[row[0]] == 0 {
@@ -84,7 +84,7 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 		const tries = 300
 		misses := 0
 		for range tries {
-			if g := s.gain(f.judged, noisy(), noisy()); g.clearlyAbove() || g.clearlyBelow() {
+			if g := s.gain(f.evaluated, noisy(), noisy()); g.clearlyAbove() || g.clearlyBelow() {
 				misses++
 			}
 		}
@@ -99,13 +99,13 @@ func TestIntervalsHoldTheTruth(t *testing.T) {
 func TestTheIntervalOfAnRMSE(t *testing.T) {
 	t.Parallel()
 	f, s := scored(t, parcels(t, 300, func(kg float64, _ int) float64 { return kg }))
-	off := func(by func() float64) []sheet {
+	off := func(by func() float64) []scores {
 		return sheetsOf(f, s, func(_ int, row schemas.Row) float64 {
-			return float64(s.number(row, row[1]+by())[0])
+			return float64(s.encodeLabel(row, row[1]+by())[0])
 		})
 	}
 	turn := 3.0
-	g := s.gain(f.judged, off(func() float64 { turn = 4 - turn; return turn }),
+	g := s.gain(f.evaluated, off(func() float64 { turn = 4 - turn; return turn }),
 		off(func() float64 { return 3 }))
 	margin := 2.001 * 4 / math.Sqrt(59) / (2 * math.Sqrt(5))
 	if len(f.data.TestRows) != 60 || math.Abs(g.Value-(3-math.Sqrt(5))) > 1e-3 ||

@@ -13,20 +13,20 @@ import (
 // record is a row with what a try knows about it.
 type record struct {
 	row        schemas.Row
-	shop, line int     // where it stands: the place in Config.Shops, and the line of that file
-	holder     string  // its shop's name, or its value of Config.NodesBy; may be empty
+	file, line int     // where it stands: the place in Config.Shops, and the line of that file
+	nodeKey    string  // its shop's name, or its value of Config.NodesBy; may be empty
 	time       float64 // NaN if it has none
 	series     int     // from 1; 0 if the rows are no series
 }
 
-// read returns the rows of all shops.
-func (c Config) read() (all []*record, err error) {
-	when := columnPlace(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+// readRecords returns the rows of all shops.
+func (c Config) readRecords() (all []*record, err error) {
+	when := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	for i, shop := range c.Shops {
 		err := c.readRows(shop, func(line int, row schemas.Row) error {
-			r := &record{row: row, shop: i, line: line, time: math.NaN()}
+			r := &record{row: row, file: i, line: line, time: math.NaN()}
 			if len(c.Shops) > 1 {
-				r.holder = shop.Name
+				r.nodeKey = shop.Name
 			}
 			if when >= 0 {
 				r.time = row[when]
@@ -46,7 +46,7 @@ func (c Config) read() (all []*record, err error) {
 		return nil, err
 	}
 	for i, r := range all {
-		if r.holder = holders[i]; r.holder == "" {
+		if r.nodeKey = holders[i]; r.nodeKey == "" {
 			return nil, fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty",
 				c.Shops[0].File, r.line, c.NodesBy)
 		}
@@ -62,9 +62,9 @@ func (c Config) readRows(shop shopsfile.Shop, each func(line int, row schemas.Ro
 			s.Notes = append(s.Notes, fmt.Sprintf("rows without a value of %s are left out: %d in %s",
 				c.Schema.Label, s.NoOutcome, shop.File))
 		}
-		doubtful := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
+		hasWarnings := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
 			s.NoOutcome > 0
-		if err == nil && doubtful && c.Skipped != nil {
+		if err == nil && hasWarnings && c.Skipped != nil {
 			c.Skipped(s)
 		}
 		return err
@@ -88,7 +88,7 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	}
 	texts := make([]string, len(records))
 	for i, r := range records {
-		texts[i] = byLine[r.shop][r.line]
+		texts[i] = byLine[r.file][r.line]
 	}
 	return texts, nil
 }
@@ -107,8 +107,8 @@ func (c Config) open(shop shopsfile.Shop, read func(io.Reader, data.Format, data
 	return read(f, format, how)
 }
 
-// columnPlace returns where the first column of some sort begins in a row, or -1.
-func columnPlace(s *schemas.Schema, is func(schemas.Column) bool) int {
+// columnOffset returns where the first column of some sort begins in a row, or -1.
+func columnOffset(s *schemas.Schema, is func(schemas.Column) bool) int {
 	for _, c := range s.Columns {
 		if is(c) {
 			from, _ := s.Place(c.Name)

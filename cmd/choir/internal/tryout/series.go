@@ -18,15 +18,15 @@ type Series struct {
 
 const (
 	// A series has one row at a time, but for this share of repeated ones.
-	mostRepeats = .02
+	maxRepeatShare = .02
 	// At least this share of its rows follow a row at the step before. Shops leave out days without
 	// sales. Events that reach it by chance have far more repeats.
-	leastRegular = .3
-	leastSteps   = 8 // fewer times are no series
+	minRegularShare = .3
+	minSteps        = 8 // fewer times are no series
 
-	mostKeyColumns = 3      // that tell series apart
-	mostCandidates = 20     // columns among which those are sought
-	searchedRows   = 20_000 // the newest, in which they are sought
+	maxKeyColumns    = 3      // that tell series apart
+	maxKeyCandidates = 20     // columns among which those are sought
+	maxSearchRows    = 20_000 // the newest, in which they are sought
 )
 
 // keyColumn is a column that may tell series apart. It numbers its values.
@@ -45,20 +45,20 @@ func (c Config) findSeries(records []*record) *Series {
 	if steps == nil {
 		return nil
 	}
-	holders := keyColumn{values: numbered(len(records),
-		func(i int) string { return records[i].holder })}
+	holders := keyColumn{values: denseIDs(len(records),
+		func(i int) string { return records[i].nodeKey })}
 	search := seriesSearch{steps: steps, rows: newestRows(records, steps)}
 	key, found := search.best([]keyColumn{holders}, nil, 0)
 	if !found {
 		candidates := c.keyColumns(records)
-		for size := 1; !found && size <= mostKeyColumns; size++ {
+		for size := 1; !found && size <= maxKeyColumns; size++ {
 			key, found = search.best([]keyColumn{holders}, candidates, size)
 		}
 	}
 	if !found {
 		return nil
 	}
-	all := numbered(len(records), func(i int) seriesKey { return keyOf(key, i) })
+	all := denseIDs(len(records), func(i int) seriesKey { return keyOf(key, i) })
 	for i, r := range records {
 		r.series = 1 + int(all[i])
 	}
@@ -75,43 +75,43 @@ func stepsOf(records []*record) []int32 {
 	times := map[string][]float64{}
 	var gaps []float64
 	longest := 0
-	for _, held := range groupBy(records, func(r *record) string { return r.holder }) {
+	for _, held := range groupBy(records, func(r *record) string { return r.nodeKey }) {
 		own := slices.Compact(timesOf(held))
-		times[held[0].holder], longest = own, max(longest, len(own))
+		times[held[0].nodeKey], longest = own, max(longest, len(own))
 		for i := 1; i < len(own); i++ {
 			gaps = append(gaps, own[i]-own[i-1])
 		}
 	}
-	if longest < leastSteps {
+	if longest < minSteps {
 		return nil
 	}
 	slices.Sort(gaps)
-	usual := gaps[len(gaps)/2]
-	irregular := func(gap float64) bool { return math.Abs(gap-usual) > .1*usual }
+	typical := gaps[len(gaps)/2]
+	irregular := func(gap float64) bool { return math.Abs(gap-typical) > .1*typical }
 	if all := len(gaps); 2*len(slices.DeleteFunc(gaps, irregular)) < all {
 		return nil
 	}
 	steps := make([]int32, len(records))
 	for i, r := range records {
-		if at, has := slices.BinarySearch(times[r.holder], r.time); has {
+		if at, has := slices.BinarySearch(times[r.nodeKey], r.time); has {
 			steps[i] = int32(at) + 1
 		}
 	}
 	return steps
 }
 
-// newestRows returns the places of the newest searchedRows records, and of all in their holder's
-// last leastSteps steps.
+// newestRows returns the places of the newest maxSearchRows records, and of all in their holder's
+// last minSteps steps.
 func newestRows(records []*record, steps []int32) (rows []int) {
 	last := map[string]int32{}
 	for i, r := range records {
 		if steps[i] > 0 {
-			rows, last[r.holder] = append(rows, i), max(last[r.holder], steps[i])
+			rows, last[r.nodeKey] = append(rows, i), max(last[r.nodeKey], steps[i])
 		}
 	}
-	age := func(i int) int32 { return last[records[i].holder] - steps[i] }
+	age := func(i int) int32 { return last[records[i].nodeKey] - steps[i] }
 	slices.SortStableFunc(rows, func(a, b int) int { return cmp.Compare(age(a), age(b)) })
-	oldest := max(age(rows[min(len(rows), searchedRows)-1]), leastSteps)
+	oldest := max(age(rows[min(len(rows), maxSearchRows)-1]), minSteps)
 	return slices.DeleteFunc(rows, func(i int) bool { return age(i) > oldest })
 }
 
@@ -126,27 +126,27 @@ func (c Config) keyColumns(records []*record) (all []keyColumn) {
 	inSchema := func(kinds ...schemas.Kind) {
 		for _, column := range c.Schema.Columns {
 			if slices.Contains(kinds, column.Kind) && column.Part == "" &&
-				column.Name != c.Schema.Label && len(all) < mostCandidates {
+				column.Name != c.Schema.Label && len(all) < maxKeyCandidates {
 				from, to := c.Schema.Place(column.Name)
-				consider(column.Name, numbered(len(records), func(i int) string {
+				consider(column.Name, denseIDs(len(records), func(i int) string {
 					return fmt.Sprint([]float64(records[i].row[from:to]))
 				}))
 			}
 		}
 	}
 	inSchema(schemas.ID, schemas.Key, schemas.Category, schemas.Text)
-	for _, name := range c.Schema.Ignore[:min(len(c.Schema.Ignore), mostCandidates-len(all))] {
+	for _, name := range c.Schema.Ignore[:min(len(c.Schema.Ignore), maxKeyCandidates-len(all))] {
 		texts, err := c.readColumn(name, records)
 		if err == nil { // a file need not have an ignored column
-			consider(name, numbered(len(records), func(i int) string { return texts[i] }))
+			consider(name, denseIDs(len(records), func(i int) string { return texts[i] }))
 		}
 	}
 	inSchema(schemas.Boolean, schemas.Numeric)
 	return all
 }
 
-// numbered numbers n values from 0, equal ones alike.
-func numbered[V comparable](n int, value func(int) V) []int32 {
+// denseIDs numbers n values from 0, equal ones alike.
+func denseIDs[V comparable](n int, value func(int) V) []int32 {
 	all, numbers := make([]int32, n), map[V]int32{}
 	for i := range n {
 		v := value(i)
@@ -161,7 +161,7 @@ func numbered[V comparable](n int, value func(int) V) []int32 {
 }
 
 // seriesKey has a record's holder, and its values in the columns of a key.
-type seriesKey [1 + mostKeyColumns]int32
+type seriesKey [1 + maxKeyColumns]int32
 
 func keyOf(columns []keyColumn, record int) (k seriesKey) {
 	for i, c := range columns {
@@ -192,7 +192,7 @@ func (s seriesSearch) best(key, candidates []keyColumn, more int) (best []keyCol
 		}
 	}
 	extend(key, candidates, more)
-	return best, most >= leastRegular
+	return best, most >= minRegularShare
 }
 
 // regularity returns the share of the rows whose series has a row at the next step. It is 0 if too
@@ -208,7 +208,7 @@ func (s seriesSearch) regularity(key []keyColumn) float64 {
 		case 1:
 			regular++
 		}
-		if repeats > mostRepeats*rows {
+		if repeats > maxRepeatShare*rows {
 			return 0
 		}
 		reached[k] = s.steps[i]
@@ -223,7 +223,7 @@ func (s *Series) chooseWindow(schema *schemas.Schema, older []*record) {
 	for _, window := range []int{7, 14, 28, 56} {
 		squares := 0.0
 		for _, h := range histories {
-			cut := len(h) - len(h)/(oneIn-1)
+			cut := len(h) - len(h)/(holdoutEvery-1)
 			mean := recentMean(h[:cut], window)
 			for _, v := range h[cut:] {
 				squares += (v - mean) * (v - mean)

@@ -36,7 +36,7 @@ func TestSeriesAreFoundInTheRows(t *testing.T) {
 			[]string{"item"}},
 		"orders": {func(i int) (int, int, int) { return i / 6, rng.IntN(6), rng.IntN(50) }, nil},
 	} {
-		f, err := deal(chain(t, salesSchema, "at,offer,item,code,sales", []int{360, 360},
+		f, err := loadFleet(chain(t, salesSchema, "at,offer,item,code,sales", []int{360, 360},
 			func(_, i int) string {
 				at, item, code := c.row(i)
 				return fmt.Sprintf("%s,%v,i%d,c%d,%d", day(at), rng.IntN(2) == 0, item, code, rng.IntN(9))
@@ -61,9 +61,9 @@ func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {
 	}
 	r := run(t, chain(t, salesSchema, "at,offer,item,sales", []int{300, 300}, row))
 	want := math.Sqrt((13*14*27 - 3*4*7) / 6 / 10.)
-	if math.Abs(r.Trivial.first()-want) > .001 || r.Outcome != trivialWins ||
-		r.best.Gainers() != "0 of 2" {
-		t.Errorf("trivial %v, want %.4f; %s gain; %s", r.Trivial, want, r.best.Gainers(), r.Verdict())
+	if math.Abs(r.Baseline.primary()-want) > .001 || r.Outcome != baselineWins ||
+		r.best.ImprovedNodes() != "0 of 2" {
+		t.Errorf("trivial %v, want %.4f; %s gain; %s", r.Baseline, want, r.best.ImprovedNodes(), r.Verdict())
 	}
 	var text strings.Builder
 	if err := r.Print(&text); err != nil {

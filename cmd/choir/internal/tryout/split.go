@@ -15,61 +15,61 @@ import (
 
 // One row in so many is for testing. Of the others, one in so many is for validation, as in an
 // import on a real node.
-const oneIn = 5
+const holdoutEvery = 5
 
-// Test says which rows are for testing.
-type Test struct {
+// Split says which rows are for testing.
+type Split struct {
 	Newest bool   `json:"newest"`           // whether they are the newest, and not a random choice
 	Column string `json:"column,omitempty"` // the time column, if the schema has one
 	// the time from which rows are for testing; empty if each node has its own
 	From string `json:"from,omitempty"`
 	// rows without a time, which count as older ones
-	Timeless int `json:"rows_without_time,omitempty"`
+	RowsWithoutTime int `json:"rows_without_time,omitempty"`
 	// nodes that lack test rows or training rows
-	Unjudged []string `json:"unjudged_nodes,omitempty"`
+	SkippedNodes []string `json:"unjudged_nodes,omitempty"`
 }
 
-// split divides the rows of each node into the parts of the data set.
-func (f *fleet) split(s *schemas.Schema, holdings []holding, rng *rand.Rand) {
+// splitRows divides the rows of each node into the parts of the data set.
+func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 	d := &dataset.Dataset{Schema: s, Tables: s.Tables()}
 	f.data = d
-	cuts := f.test.cut(s, holdings)
+	cuts := f.testSplit.timeCutoffs(s, shards)
 	var all []schemas.Row
-	for i, h := range holdings {
+	for i, h := range shards {
 		n := node{name: h.name}
 		if cuts == nil {
-			n.older, n.tested = setAside(s, h.records, rng)
+			n.trainVal, n.testRecords = holdOut(s, h.records, rng)
 		} else {
-			n.older, n.tested = divide(h.records, func(r *record) bool { return r.time >= cuts[i] })
+			n.trainVal, n.testRecords = partitionRecords(h.records, func(r *record) bool { return r.time >= cuts[i] })
 		}
-		train, validation := setAside(s, n.older, rng)
-		if len(train) == 0 || len(n.tested) == 0 {
-			f.test.Unjudged = append(f.test.Unjudged, n.name)
+		train, validation := holdOut(s, n.trainVal, rng)
+		if len(train) == 0 || len(n.testRecords) == 0 {
+			f.testSplit.SkippedNodes = append(f.testSplit.SkippedNodes, n.name)
 		}
 		if len(train) == 0 {
 			continue
 		}
-		n.train, n.validation = place(&d.TrainRows, train), place(&d.ValidationRows, validation)
-		n.test = place(&d.TestRows, n.tested)
-		place(&all, h.records)
+		n.train, n.validation = appendRows(&d.TrainRows, train), appendRows(&d.ValidationRows, validation)
+		n.test = appendRows(&d.TestRows, n.testRecords)
+		appendRows(&all, h.records)
 		f.nodes = append(f.nodes, n)
 		if len(n.test) > 0 {
-			f.judged = append(f.judged, n)
+			f.evaluated = append(f.evaluated, n)
 		}
 	}
 	owned := schemas.NewHoldings(s, all)
 	d.ValidationHas, d.TestHas = owned.Before(d.ValidationRows), owned.Before(d.TestRows)
 }
 
-// place appends the records' rows to a part, and returns their places in it.
-func place(part *[]schemas.Row, records []*record) (places []int) {
+// appendRows appends the records' rows to a part, and returns their places in it.
+func appendRows(part *[]schemas.Row, records []*record) (places []int) {
 	for _, r := range records {
 		places, *part = append(places, len(*part)), append(*part, r.row)
 	}
 	return places
 }
 
-func divide(records []*record, takes func(*record) bool) (kept, taken []*record) {
+func partitionRecords(records []*record, takes func(*record) bool) (kept, taken []*record) {
 	for _, r := range records {
 		if takes(r) {
 			taken = append(taken, r)
@@ -80,8 +80,8 @@ func divide(records []*record, takes func(*record) bool) (kept, taken []*record)
 	return kept, taken
 }
 
-// setAside takes one record in oneIn at random, with the same share of each class.
-func setAside(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
+// holdOut takes one record in holdoutEvery at random, with the same share of each class.
+func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken []*record) {
 	order := slices.Clone(records)
 	rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	kind, at := s.LabelColumn().Kind, s.LabelPlace()
@@ -91,33 +91,33 @@ func setAside(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken
 		})
 	}
 	aside := map[*record]bool{}
-	for i := 1 + rng.IntN(oneIn-1); i < len(order); i += oneIn { // a single row stays
+	for i := 1 + rng.IntN(holdoutEvery-1); i < len(order); i += holdoutEvery { // a single row stays
 		aside[order[i]] = true
 	}
-	return divide(records, func(r *record) bool { return aside[r] })
+	return partitionRecords(records, func(r *record) bool { return aside[r] })
 }
 
-// cut returns for each node the time from which its rows are for testing, or nil if times cannot
+// timeCutoffs returns for each node the time from which its rows are for testing, or nil if times cannot
 // divide the rows. All nodes have the same, so that no node's model learns from the time that it is
 // tested on. Only if most nodes' rows lie on one side of it, each gets its own.
-func (t *Test) cut(s *schemas.Schema, holdings []holding) (cuts []float64) {
+func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
 		return nil
 	}
 	t.Column = s.Columns[at].Name
-	clock, rows := clockOf(s), 0
+	cal, rows := calendarOf(s), 0
 	var each [][]float64
-	for _, h := range holdings {
+	for _, h := range shards {
 		each, rows = append(each, timesOf(h.records)), rows+len(h.records)
 	}
 	all := slices.Sorted(slices.Values(slices.Concat(each...)))
 	if 2*len(all) < rows {
 		return nil
 	}
-	common, spanning, dividing := clock.newest(all), 0, 0
+	common, spanning, dividing := cal.holdoutCutoff(all), 0, 0
 	for _, times := range each {
-		own := clock.newest(times)
+		own := cal.holdoutCutoff(times)
 		cuts = append(cuts, own)
 		if !math.IsNaN(own) {
 			dividing++
@@ -127,12 +127,12 @@ func (t *Test) cut(s *schemas.Schema, holdings []holding) (cuts []float64) {
 		}
 	}
 	switch {
-	case 2*spanning > len(holdings):
-		t.From, cuts = clock.format(common), slices.Repeat([]float64{common}, len(holdings))
-	case 2*dividing <= len(holdings):
+	case 2*spanning > len(shards):
+		t.From, cuts = cal.format(common), slices.Repeat([]float64{common}, len(shards))
+	case 2*dividing <= len(shards):
 		return nil
 	}
-	t.Newest, t.Timeless = true, rows-len(all)
+	t.Newest, t.RowsWithoutTime = true, rows-len(all)
 	return cuts
 }
 
@@ -147,22 +147,22 @@ func timesOf(records []*record) (times []float64) {
 	return times
 }
 
-// clock reads times in the zone of a schema.
-type clock struct{ zone *time.Location }
+// calendar reads times in the zone of a schema.
+type calendar struct{ zone *time.Location }
 
-func clockOf(s *schemas.Schema) clock {
+func calendarOf(s *schemas.Schema) calendar {
 	zone, err := timezone.Load(cmp.Or(s.Zone(), "UTC"))
 	if err != nil { // a valid schema has a known zone
-		return clock{time.UTC}
+		return calendar{time.UTC}
 	}
-	return clock{zone}
+	return calendar{zone}
 }
 
 // isDate tells seconds since 1970 from a column that counts days or steps.
 func isDate(t float64) bool { return math.Abs(t) >= 1e7 && math.Abs(t) < 1e11 }
 
-// day returns the start of a time's day.
-func (c clock) day(t float64) float64 {
+// startOfDay returns the start of a time's day.
+func (c calendar) startOfDay(t float64) float64 {
 	if !isDate(t) {
 		return t
 	}
@@ -170,37 +170,37 @@ func (c clock) day(t float64) float64 {
 	return float64(time.Date(y, m, d, 0, 0, 0, 0, c.zone).Unix())
 }
 
-func (c clock) format(t float64) string {
+func (c calendar) format(t float64) string {
 	switch at := time.Unix(int64(t), 0).In(c.zone); {
 	case !isDate(t):
 		return strconv.FormatFloat(t, 'f', -1, 64)
-	case t == c.day(t):
+	case t == c.startOfDay(t):
 		return at.Format(time.DateOnly)
 	default:
 		return at.Format(time.DateTime)
 	}
 }
 
-// newest returns the time from which about one in oneIn of some sorted times lie, or NaN if there
+// holdoutCutoff returns the time from which about one in holdoutEvery of some sorted times lie, or NaN if there
 // is none. Equal times stay on one side, and so do whole days if they can.
-func (c clock) newest(times []float64) float64 {
-	cut, share := nearestCut(times, c.day)
+func (c calendar) holdoutCutoff(times []float64) float64 {
+	cut, share := nearestCutoff(times, c.startOfDay)
 	if share >= .1 && share <= .3 {
 		return cut
 	}
-	cut, share = nearestCut(times, func(t float64) float64 { return t })
+	cut, share = nearestCutoff(times, func(t float64) float64 { return t })
 	if share >= .05 && share <= .6 {
 		return cut
 	}
 	return math.NaN()
 }
 
-// nearestCut returns the start of the period from which the share of the times is nearest to one in
-// oneIn, and that share.
-func nearestCut(times []float64, start func(float64) float64) (cut, share float64) {
+// nearestCutoff returns the start of the period from which the share of the times is nearest to one in
+// holdoutEvery, and that share.
+func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
 	for i := 1; i < len(times); i++ {
 		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))
-		if from > times[i-1] && (share == 0 || math.Abs(newer-1./oneIn) < math.Abs(share-1./oneIn)) {
+		if from > times[i-1] && (share == 0 || math.Abs(newer-1./holdoutEvery) < math.Abs(share-1./holdoutEvery)) {
 			cut, share = from, newer
 		}
 	}

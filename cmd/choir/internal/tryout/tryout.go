@@ -39,42 +39,42 @@ type Result struct {
 	Rows  struct {
 		Train      int `json:"train"`
 		Validation int `json:"validation"`
-		Test       int `json:"test"`
+		Split      int `json:"test"`
 	} `json:"rows"`
 	Nodes   int    `json:"nodes"`
 	NodesBy string `json:"nodes_by,omitempty"`
 	Seed    uint64 `json:"seed"`
 	// key of the figure by which models are compared, such as auc
-	Metric  string   `json:"metric"`
-	Trivial Figures  `json:"trivial"` // of an answer that needs no model
-	Models  []*Model `json:"models"`
-	Best    string   `json:"best"` // name of the best model on the validation rows
+	Metric   string   `json:"metric"`
+	Baseline Metrics  `json:"trivial"` // of an answer that needs no model
+	Models   []*Model `json:"models"`
+	Best     string   `json:"best"` // name of the best model on the validation rows
 	// models that could not be trained, each with the reason
 	Failed []string `json:"failed,omitempty"`
 
-	Test   Test    `json:"test"`
+	Split  Split   `json:"test"`
 	Series *Series `json:"series,omitempty"`
 	// the best that nodes reach without a federation
-	BestAlone Figures `json:"best_alone"`
+	BestLocal Metrics `json:"best_alone"`
 	Outcome   Outcome `json:"outcome"`
 	// of the best model, as nodes would serve it
-	Gain        *Gain `json:"gain,omitempty"` // over BestAlone
-	OverTrivial *Gain `json:"gain_over_trivial,omitempty"`
+	Gain             *Gain `json:"gain,omitempty"` // over BestLocal
+	GainOverBaseline *Gain `json:"gain_over_trivial,omitempty"`
 	// if the schema has encoders: the default model without them, and what the best one gains over it
-	Hashed     *Model `json:"hashed,omitempty"`
-	OverHashed *Gain  `json:"gain_over_hashed,omitempty"`
+	Hashed         *Model `json:"hashed,omitempty"`
+	GainOverHashed *Gain  `json:"gain_over_hashed,omitempty"`
 	// the columns that the best model relies on, the most important first
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
 	// with NodesBy: all nodes, also those with too few rows to be evaluated
 	Groups []shopsfile.Group `json:"-"`
 
-	task  task.Task
-	files bool // whether each node is a file
-	blind bool // whether nodes differ in a way that the shared model cannot know
-	best  *Model
+	task            task.Task
+	nodePerFile     bool // whether each node is a file
+	lacksNodeColumn bool // whether nodes differ in a way that the shared model cannot know
+	best            *Model
 
-	english bool // whether an encoder reads only English
+	englishEncoder bool // whether an encoder reads only English
 }
 
 // Model is the outcome for one model. Its figures are those on the test rows.
@@ -82,25 +82,25 @@ type Model struct {
 	Name string `json:"name"`
 	// what nodes would serve: each test row is answered by the personal model of its node, if the job
 	// has any
-	Federated Figures `json:"federated"`
-	Shared    Figures `json:"shared"` // of the released model as it is
+	Federated Metrics `json:"federated"`
+	Shared    Metrics `json:"shared"` // of the released model as it is
 	// each test row is answered by the model of its own node
-	Alone      Figures  `json:"alone"`
-	Pooled     Figures  `json:"pooled"`
-	Validation Figures  `json:"validation"` // as Federated, on the validation rows
-	Rounds     int      `json:"rounds"`     // that the federation trained
-	Released   int      `json:"released_round"`
-	Nodes      []Node   `json:"nodes"`
-	Notes      []string `json:"notes,omitempty"`
+	Local         Metrics  `json:"alone"`
+	Pooled        Metrics  `json:"pooled"`
+	Validation    Metrics  `json:"validation"` // as Federated, on the validation rows
+	Rounds        int      `json:"rounds"`     // that the federation trained
+	ReleasedRound int      `json:"released_round"`
+	Nodes         []Node   `json:"nodes"`
+	Notes         []string `json:"notes,omitempty"`
 
 	scorer
 	candidate candidate
 	// by node
-	serves  []answerer // as it would in use
-	served  []sheet    // of those answers
-	plain   []sheet    // of the shared model's
-	alone   []*lone
-	adapted bool // whether some node has a personal model
+	predictors   []rowPredictor // as it would in use
+	servedScores []scores       // of those answers
+	sharedScores []scores       // of the shared model's
+	local        []*localResult
+	personalised bool // whether some node has a personal model
 	// the metric on the validation rows, by round
 	federatedCurve, pooledCurve []simulate.Validation
 }
@@ -110,19 +110,19 @@ type Node struct {
 	Name      string  `json:"name"`
 	Rows      int     `json:"rows"` // for training
 	TestRows  int     `json:"test_rows"`
-	Federated Figures `json:"federated"`
-	Alone     Figures `json:"alone"` // of the same kind of model
+	Federated Metrics `json:"federated"`
+	Local     Metrics `json:"alone"` // of the same kind of model
 	// of the node's best model alone, which Rival names
-	BestAlone Figures `json:"best_alone"`
-	Rival     string  `json:"best_alone_model"`
-	// of Federated over BestAlone; nil if the test rows do not give the metric
-	Gain  *Gain `json:"gain,omitempty"`
-	Gains bool  `json:"gains"` // whether Gain is above 0
+	BestLocal      Metrics `json:"best_alone"`
+	BestLocalModel string  `json:"best_alone_model"`
+	// of Federated over BestLocal; nil if the test rows do not give the metric
+	Gain     *Gain `json:"gain,omitempty"`
+	Improves bool  `json:"gains"` // whether Gain is above 0
 }
 
 // Run tries all models that suit the rows. It fails if none of them can be trained.
 func Run(ctx context.Context, c Config) (*Result, error) {
-	f, err := deal(c)
+	f, err := loadFleet(c)
 	if err != nil {
 		return nil, err
 	}
@@ -133,12 +133,12 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		}
 	}
 	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
-	r.files, r.Test, r.Series = len(c.Shops) > 1, f.test, f.series
-	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
+	r.nodePerFile, r.Split, r.Series = len(c.Shops) > 1, f.testSplit, f.series
+	r.Rows.Train, r.Rows.Split = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
 	var failures []error
 	for _, one := range candidates(f.data) {
-		m, err := try(ctx, c, f, one)
+		m, err := runTrial(ctx, c, f, one)
 		switch {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
@@ -154,27 +154,27 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	if r.best == nil {
 		return nil, errors.Join(failures...)
 	}
-	r.judge(f)
+	r.compare(f)
 	if hashed != nil {
 		return r, r.compareHashed(ctx, c, hashed)
 	}
 	return r, nil
 }
 
-// Gainers says how many nodes gain by the federated model, of those whose test rows can tell.
-func (m *Model) Gainers() string {
-	gaining, judged := m.gaining()
-	return fmt.Sprintf("%d of %d", gaining, judged)
+// ImprovedNodes says how many nodes gain by the federated model, of those whose test rows can tell.
+func (m *Model) ImprovedNodes() string {
+	improved, evaluated := m.countImproved()
+	return fmt.Sprintf("%d of %d", improved, evaluated)
 }
 
-func (m *Model) gaining() (gaining, judged int) {
+func (m *Model) countImproved() (improved, evaluated int) {
 	for _, n := range m.Nodes {
 		if n.Gain != nil && (n.Gain.Value != 0 || n.Gain.Low != nil) { // a few rows often tie
-			judged++
+			evaluated++
 		}
-		if n.Gains {
-			gaining++
+		if n.Improves {
+			improved++
 		}
 	}
-	return gaining, judged
+	return improved, evaluated
 }

@@ -64,28 +64,28 @@ func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 1200, func(kg float64, shop int) float64 { return kg + 5*float64(shop) }))
-	near := func(f Figures, want float64) bool { return math.Abs(f.first()-want) < .5 }
-	if len(r.Models) != 2 || r.Nodes != 3 || r.Metric != "rmse" || !near(r.Trivial, 2.9) {
+	near := func(f Metrics, want float64) bool { return math.Abs(f.primary()-want) < .5 }
+	if len(r.Models) != 2 || r.Nodes != 3 || r.Metric != "rmse" || !near(r.Baseline, 2.9) {
 		t.Fatalf("%+v", r)
 	}
 	for _, m := range r.Models {
-		if !near(m.Shared, 4.1) || !near(m.Pooled, 4.1) || !near(m.Alone, .2) ||
-			m.Federated.first() > .3 {
+		if !near(m.Shared, 4.1) || !near(m.Pooled, 4.1) || !near(m.Local, .2) ||
+			m.Federated.primary() > .3 {
 			t.Errorf("%s: federated %v, shared %v, pooled %v, alone %v", m.Name, m.Federated, m.Shared,
-				m.Pooled, m.Alone)
+				m.Pooled, m.Local)
 		}
-		if m.Validation.first() < r.best.Validation.first() {
+		if m.Validation.primary() < r.best.Validation.primary() {
 			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
 		}
 	}
 	if note := r.SharedNote(); !strings.Contains(note, "the shared models: network 4.") {
 		t.Error(note)
 	}
-	if v := r.Verdict(); r.Outcome != doesNotPay || !strings.Contains(v, "names the shop") {
+	if v := r.Verdict(); r.Outcome != federationWorse || !strings.Contains(v, "names the shop") {
 		t.Error(v)
 	}
 	var page bytes.Buffer
-	if err := r.WritePage(&page); err != nil || strings.Count(page.String(), "<svg") != 4 ||
+	if err := r.WriteHTML(&page); err != nil || strings.Count(page.String(), "<svg") != 4 ||
 		!strings.Contains(page.String(), "<td>&lt;s2&gt;</td>") {
 		t.Errorf("%v\n%s", err, &page)
 	}
@@ -107,12 +107,12 @@ func purchases(t *testing.T, distinct int) Config {
 
 func TestRepeatsAreOfferedIfCustomersBuyAgain(t *testing.T) {
 	t.Parallel()
-	f, err := deal(purchases(t, 4))
+	f, err := loadFleet(purchases(t, 4))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range candidates(f.data) {
-		if !c.job.Repeats || !strings.Contains(c.keys, "repeats: true") {
+		if !c.job.Repeats || !strings.Contains(c.yaml, "repeats: true") {
 			t.Errorf("%+v", c)
 		}
 	}
@@ -123,7 +123,7 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	c := purchases(t, 8)
-	f, err := deal(c)
+	f, err := loadFleet(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func TestRunRefuses(t *testing.T) {
 // choir up submits the job file, so it must have the settings that were tried.
 func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
 	c := parcels(t, 60, func(kg float64, _ int) float64 { return kg })
-	f, err := deal(c)
+	f, err := loadFleet(c)
 	if err != nil {
 		t.Fatal(err)
 	}

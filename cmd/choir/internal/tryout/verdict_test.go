@@ -18,18 +18,18 @@ func TestOutcomes(t *testing.T) {
 	for i, c := range []struct {
 		gain, overTrivial *Gain
 		useful            bool
-		gaining           int // of 4 nodes
+		improved          int // of 4 nodes
 		want              Outcome
 	}{
-		{above, above, true, 3, pays}, {above, above, true, 2, paysForSome},
-		{around, above, true, 4, tooClose}, {above, around, true, 4, tooClose},
-		{below, above, true, 0, doesNotPay}, {above, around, false, 4, trivialWins},
-		{below, below, false, 0, trivialWins}, {nil, nil, false, 0, tooFewRows},
+		{above, above, true, 3, federationBetter}, {above, above, true, 2, betterForSome},
+		{around, above, true, 4, inconclusive}, {above, around, true, 4, inconclusive},
+		{below, above, true, 0, federationWorse}, {above, around, false, 4, baselineWins},
+		{below, below, false, 0, baselineWins}, {nil, nil, false, 0, tooFewRows},
 		{&Gain{Value: 1}, &Gain{Value: 1}, false, 4, tooFewRows},
 	} {
-		r := &Result{Gain: c.gain, OverTrivial: c.overTrivial, best: &Model{Nodes: []Node{{}}}}
+		r := &Result{Gain: c.gain, GainOverBaseline: c.overTrivial, best: &Model{Nodes: []Node{{}}}}
 		for n := range 4 {
-			r.best.Nodes = append(r.best.Nodes, Node{Gain: around, Gains: n < c.gaining})
+			r.best.Nodes = append(r.best.Nodes, Node{Gain: around, Improves: n < c.improved})
 		}
 		if got := r.outcome(c.useful); got != c.want {
 			t.Errorf("case %d: %s, want %s", i, got, c.want)
@@ -62,7 +62,7 @@ func TestAColumnThatGivesTheLabelAwayIsNamed(t *testing.T) {
 		r := run(t, orders(t, 1, 200, kind, func(_ *rand.Rand, _, x float64) any { return label(x) }))
 		var text, page strings.Builder
 		asJSON, err := json.Marshal(r)
-		if err != nil || r.Print(&text) != nil || r.WritePage(&page) != nil {
+		if err != nil || r.Print(&text) != nil || r.WriteHTML(&page) != nil {
 			t.Fatal(kind, err)
 		}
 		for _, shown := range []string{text.String(), page.String(), string(asJSON)} {
@@ -81,16 +81,16 @@ func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
 		t.Errorf("%+v, %+v", r.Leak, r.Importance)
 	}
 	for _, m := range r.Models {
-		if m.Alone.lead(r.BestAlone) > 0 {
-			t.Errorf("%s alone has %v, the best alone %v", m.Name, m.Alone, r.BestAlone)
+		if m.Local.advantage(r.BestLocal) > 0 {
+			t.Errorf("%s alone has %v, the best alone %v", m.Name, m.Local, r.BestLocal)
 		}
 		for i, n := range m.Nodes {
-			if rival := r.best.Nodes[i].BestAlone; n.Gains != (n.Federated.lead(rival) > 0) {
+			if rival := r.best.Nodes[i].BestLocal; n.Improves != (n.Federated.advantage(rival) > 0) {
 				t.Errorf("%s: %+v against %v", m.Name, n, rival)
 			}
 		}
 	}
-	if r.Gain.Value != r.best.Federated.lead(r.BestAlone) {
+	if r.Gain.Value != r.best.Federated.advantage(r.BestLocal) {
 		t.Error(r.Verdict())
 	}
 }
@@ -104,7 +104,7 @@ func TestACoinSeldomPays(t *testing.T) {
 			func(rng *rand.Rand, _, _ float64) any { return rng.Float64() < .2 })).Outcome]++
 	}
 	t.Log(outcomes)
-	if outcomes[pays]+outcomes[paysForSome] > 5 {
+	if outcomes[federationBetter]+outcomes[betterForSome] > 5 {
 		t.Error("joining pays for more than 5 of 100 files")
 	}
 }

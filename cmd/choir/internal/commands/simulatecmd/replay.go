@@ -65,8 +65,8 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	switch {
 	case c.Job != "" && c.Model != "":
 		return usererr.Usage("both --job and --model say what to train", "leave out one of them")
-	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MostNodes):
-		return usererr.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MostNodes), "")
+	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MaxNodes):
+		return usererr.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MaxNodes), "")
 	case c.Coordinators < 1 || c.Coordinators > 7:
 		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	}
@@ -96,7 +96,7 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		fmt.Fprintln(t.Err, "warning:", failure)
 	}
 	var page bytes.Buffer
-	if err := r.WritePage(&page); err != nil {
+	if err := r.WriteHTML(&page); err != nil {
 		return err
 	}
 	if err := out.Write(replayPage, page.Bytes()); err != nil {
@@ -177,7 +177,7 @@ func (c *replayCommand) job(
 	s, err := jobfile.Read(cmp.Or(c.Job, out.Path(replayJob)), jobfile.Overrides{
 		Schema: absolute(out.Path(rowsfile.SchemaFile)),
 		Adapt: func(d *job.Description) {
-			replay.Adapt(d)
+			replay.AdaptJob(d)
 			d.Seed = cmp.Or(c.Seed, d.Seed)
 		}}, t.Err)
 	if err != nil {
@@ -208,7 +208,7 @@ func (c *replayCommand) play(
 		Feedback: c.Feedback, Coordinators: c.Coordinators}
 	cfg.Progress = func(p *replay.Period) {
 		done++
-		meter.Count(int64(done), int64(file.Scored()), "periods, up to "+p.Name)
+		meter.Count(int64(done), int64(file.ScoredPeriods()), "periods, up to "+p.Name)
 	}
 	if c.Verbose {
 		cfg.Log = slog.New(slog.NewTextHandler(t.Err, nil))

@@ -177,7 +177,7 @@ func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
 		return err
 	}
 	var report bytes.Buffer
-	if err := r.WritePage(&report); err != nil {
+	if err := r.WriteHTML(&report); err != nil {
 		return err
 	}
 	names := []string{shopsfile.Schema, shopsfile.Job, page, shopsfile.Name}

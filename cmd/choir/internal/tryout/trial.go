@@ -27,48 +27,48 @@ type trial struct {
 	data  *dataset.Dataset // with the candidate's features
 	nodes []node           // those that have test rows
 
-	federated trained
-	own       []*personal.Model // by node; nil if it would serve the shared model
-	pooled    baselineModel
-	alone     []*lone // by node; nil if the node learnt nothing
+	federated federatedRun
+	personal  []*personal.Model // by node; nil if it would serve the shared model
+	pooled    centralModel
+	local     []*localResult // by node; nil if the node learnt nothing
 
 	mu          sync.Mutex // guards the fields below, and calls of Progress
 	done, round int        // finished runs; the federation's last round
 }
 
-// trained is the outcome of the federation.
-type trained struct {
+// federatedRun is the outcome of the federation.
+type federatedRun struct {
 	*simulate.Result
 	model *model.Model
 }
 
-// try trains a candidate and measures its models.
-func try(outer context.Context, c Config, f *fleet, one candidate) (*Model, error) {
+// runTrial trains a candidate and measures its models.
+func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model, error) {
 	t, err := newTrial(c, f, one)
 	if err != nil {
 		return nil, err
 	}
 	g, ctx := errgroup.WithContext(outer)
 	g.SetLimit(runtime.GOMAXPROCS(0))
-	g.Go(func() error { return t.runFederation(ctx, together(t.data, f.nodes)) })
+	g.Go(func() error { return t.runFederation(ctx, withNodeColumn(t.data, f.nodes)) })
 	g.Go(func() (err error) {
-		t.pooled, err = t.trainBaseline(ctx, t.data)
+		t.pooled, err = t.trainCentral(ctx, t.data)
 		return err
 	})
 	for i := range t.nodes {
-		g.Go(func() error { return t.runAlone(ctx, i) })
+		g.Go(func() error { return t.runLocal(ctx, i) })
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	asked, err := task.OfModel(t.federated.model)
+	labelTask, err := task.OfModel(t.federated.model)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.adapt(outer); err != nil {
+	if err := t.personalise(outer); err != nil {
 		return nil, err
 	}
-	m := t.measure(asked)
+	m := t.evaluate(labelTask)
 	m.candidate = one
 	return m, nil
 }
@@ -80,21 +80,21 @@ func newTrial(c Config, f *fleet, one candidate) (*trial, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &trial{Config: c, name: one.name, job: d, nodes: f.judged}
-	t.alone = make([]*lone, len(t.nodes))
+	t := &trial{Config: c, name: one.name, job: d, nodes: f.evaluated}
+	t.local = make([]*localResult, len(t.nodes))
 	t.data, err = f.data.WithInputsByBatch(view.Inputs())
 	return t, err
 }
 
 // runFederation simulates the job on a data set whose natural column names the nodes.
 func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err error) {
-	defer t.report(func() { t.done++ })
+	defer t.updateProgress(func() { t.done++ })
 	x := simulate.Experiment{Name: "try", Partition: partition.Settings{Kind: "natural"},
 		Evaluation: simulate.EvaluationSettings{Every: int(t.job.Rounds)}}
 	t.job.ToExperiment(&x)
 	x.Own.Data, x.Personalise = d, new(false) // adapt knows whose the test rows are
 	t.federated.Result, err = simulate.Run(ctx, x, simulate.RunConfig{Seed: t.Seed,
-		Progress: func(p simulate.Point) { t.report(func() { t.round = p.Round }) },
+		Progress: func(p simulate.Point) { t.updateProgress(func() { t.round = p.Round }) },
 		Model: func(file []byte) (err error) {
 			t.federated.model, err = model.Decode(file)
 			return err
@@ -102,10 +102,10 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 	return cmp.Or(errors.Unwrap(err), err) // without the experiment's name
 }
 
-// adapt makes the personal models, if the job has any.
-func (t *trial) adapt(ctx context.Context) error {
+// personalise makes the personal models, if the job has any.
+func (t *trial) personalise(ctx context.Context) error {
 	shared := t.federated.model
-	t.own = make([]*personal.Model, len(t.nodes))
+	t.personal = make([]*personal.Model, len(t.nodes))
 	if !t.job.Personalises() || !personal.Covers(shared) {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (t *trial) adapt(ctx context.Context) error {
 	p := shared.Predictor()
 	for i, n := range t.nodes {
 		g.Go(func() (err error) {
-			t.own[i], err = personal.Adapt(ctx, shared, p, pick(t.data.TrainRows, n.train),
+			t.personal[i], err = personal.Adapt(ctx, shared, p, pick(t.data.TrainRows, n.train),
 				pick(t.data.ValidationRows, n.validation))
 			return err
 		})
@@ -122,8 +122,8 @@ func (t *trial) adapt(ctx context.Context) error {
 	return g.Wait()
 }
 
-// report changes the progress and passes it on.
-func (t *trial) report(change func()) {
+// updateProgress changes the progress and passes it on.
+func (t *trial) updateProgress(change func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change()

@@ -9,21 +9,21 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// Setting says in a sentence how the rows were used.
-func (r *Result) Setting() string {
+// Summary says in a sentence how the rows were used.
+func (r *Result) Summary() string {
 	dealt := "dealt at random"
-	if r.files {
+	if r.nodePerFile {
 		dealt = "dealt by file"
 	} else if r.NodesBy != "" {
 		dealt = "dealt by " + r.NodesBy
 	}
 	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",
-		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
+		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Split, dealt, format.Count(r.Nodes, "node"))
 }
 
-// Testing says which rows are for testing, in a sentence each.
-func (r *Result) Testing() (all []string) {
-	switch t := r.Test; {
+// SplitNotes says which rows are for testing, in a sentence each.
+func (r *Result) SplitNotes() (all []string) {
+	switch t := r.Split; {
 	case t.From != "":
 		all = append(all, fmt.Sprintf("The test rows are the newest: %s from %s on.", t.Column, t.From))
 	case t.Newest:
@@ -33,14 +33,14 @@ func (r *Result) Testing() (all []string) {
 		all = append(all, fmt.Sprintf("The test rows are a random choice: column %s has too few "+
 			"times to set the newest rows aside.", t.Column))
 	}
-	if r.Test.Timeless > 0 {
-		all = append(all, fmt.Sprintf("Rows without a time count as older: %d.", r.Test.Timeless))
+	if r.Split.RowsWithoutTime > 0 {
+		all = append(all, fmt.Sprintf("Rows without a time count as older: %d.", r.Split.RowsWithoutTime))
 	}
 	if s := r.Series; s != nil {
 		all = append(all, fmt.Sprintf("The rows are series%s. A series' recent mean is that of its "+
 			"last %d rows before the test rows.", r.seriesColumns(), s.Window))
 	}
-	if names := r.Test.Unjudged; len(names) > 0 {
+	if names := r.Split.SkippedNodes; len(names) > 0 {
 		const most = 5
 		listed := strings.Join(names[:min(len(names), most)], ", ")
 		if len(names) > most {
@@ -53,7 +53,7 @@ func (r *Result) Testing() (all []string) {
 
 func (r *Result) seriesColumns() string {
 	columns := r.Series.Columns
-	if r.files {
+	if r.nodePerFile {
 		columns = append([]string{"file"}, columns...)
 	} else if r.NodesBy != "" {
 		columns = append([]string{r.NodesBy}, columns...)
@@ -79,18 +79,18 @@ func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
 
 // Print writes the result as a table with its verdict.
 func (r *Result) Print(w io.Writer) error {
-	fmt.Fprintln(w, r.Setting())
-	for _, sentence := range r.Testing() {
+	fmt.Fprintln(w, r.Summary())
+	for _, sentence := range r.SplitNotes() {
 		fmt.Fprintln(w, sentence)
 	}
 	fmt.Fprintf(w, "\n%s:\n", r.Title())
 	table := cli.NewTable("MODEL", "FEDERATED", "EVERY NODE ALONE", "ALL ROWS POOLED",
 		"NODES THAT GAIN", "ROUNDS")
 	for _, m := range r.Models {
-		table.Add(m.Name, m.Federated, m.Alone, m.Pooled, m.Gainers(), m.Rounds)
+		table.Add(m.Name, m.Federated, m.Local, m.Pooled, m.ImprovedNodes(), m.Rounds)
 	}
 	if m := r.Hashed; m != nil {
-		table.Add(m.Name, m.Federated, m.Alone, m.Pooled, "", m.Rounds)
+		table.Add(m.Name, m.Federated, m.Local, m.Pooled, "", m.Rounds)
 	}
 	if err := table.Print(w, ""); err != nil {
 		return err
@@ -98,8 +98,8 @@ func (r *Result) Print(w io.Writer) error {
 	if len(r.Models) > 1 {
 		fmt.Fprintf(w, "the validation rows choose: %s\n", r.Best)
 	}
-	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestAlone)
-	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.TrivialWords(), r.Trivial)
+	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestLocal)
+	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.BaselineDescription(), r.Baseline)
 	if note := r.SharedNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}
@@ -107,7 +107,7 @@ func (r *Result) Print(w io.Writer) error {
 	if note := r.EncoderNote(); note != "" {
 		fmt.Fprintln(w, note)
 	}
-	for _, note := range r.Remarks() {
+	for _, note := range r.Warnings() {
 		fmt.Fprintln(w, note)
 	}
 	verdict := r.Verdict()
@@ -122,7 +122,7 @@ func (r *Result) Print(w io.Writer) error {
 func (r *Result) SharedNote() string {
 	var each []string
 	for _, m := range r.Models {
-		if m.adapted {
+		if m.personalised {
 			each = append(each, fmt.Sprintf("%s %v", m.Name, m.Shared))
 		}
 	}
@@ -133,8 +133,8 @@ func (r *Result) SharedNote() string {
 		strings.Join(each, ", ")
 }
 
-// Remarks returns what went wrong or ended too soon.
-func (r *Result) Remarks() (all []string) {
+// Warnings returns what went wrong or ended too soon.
+func (r *Result) Warnings() (all []string) {
 	for _, m := range r.Models {
 		for _, note := range m.Notes {
 			all = append(all, m.Name+": "+note)

@@ -17,15 +17,15 @@ var pageText string
 
 var page = plot.MustPage(pageText)
 
-// WritePage writes the result as one HTML file that loads nothing.
-func (r *Result) WritePage(w io.Writer) error {
+// WriteHTML writes the result as one HTML file that loads nothing.
+func (r *Result) WriteHTML(w io.Writer) error {
 	var charts []plot.Chart
 	for _, m := range r.Models {
 		if len(m.federatedCurve) == 0 {
 			continue // it has one round
 		}
 		c := plot.Chart{Title: m.Name + ": " + r.metricTitle() + " on the validation rows",
-			XLabel: "round", Marks: []plot.Mark{{X: float64(m.Released), Text: "released"}},
+			XLabel: "round", Marks: []plot.Mark{{X: float64(m.ReleasedRound), Text: "released"}},
 			Lines: []plot.Line{curve("federated", m.federatedCurve),
 				curve("all rows pooled", m.pooledCurve)}}
 		charts = append(charts, c)

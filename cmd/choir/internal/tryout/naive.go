@@ -7,46 +7,46 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// trivial measures the answer that needs no model, on each node. For series it is their recent
+// baselineScores measures the answer that needs no model, on each node. For series it is their recent
 // means. Otherwise it ignores the row, and follows from the node's own older rows.
-func (s scorer) trivial(f *fleet) (sheets []sheet) {
+func (s scorer) baselineScores(f *fleet) (perNode []scores) {
 	var histories [][]float64
 	if f.series != nil {
-		histories = historiesOf(s.data.Schema, f.older())
+		histories = historiesOf(s.data.Schema, f.trainVal())
 	}
-	for i := range f.judged {
-		n := &f.judged[i]
-		answer := s.constant(n.older)
+	for i := range f.evaluated {
+		n := &f.evaluated[i]
+		predict := s.constant(n.trainVal)
 		if f.series != nil {
-			answer = s.recentMeans(n, histories, f.series.Window, answer)
+			predict = s.recentMeans(n, histories, f.series.Window, predict)
 		}
-		sheets = append(sheets, s.test(n, answer))
+		perNode = append(perNode, s.test(n, predict))
 	}
-	return sheets
+	return perNode
 }
 
-// older returns the training and validation rows of all nodes.
-func (f *fleet) older() (all []*record) {
+// trainVal returns the training and validation rows of all nodes.
+func (f *fleet) trainVal() (all []*record) {
 	for _, n := range f.nodes {
-		all = append(all, n.older...)
+		all = append(all, n.trainVal...)
 	}
 	return all
 }
 
 // recentMeans answers the test rows of a node. A series without older rows gets another answer.
-func (s scorer) recentMeans(n *node, histories [][]float64, window int, other answerer) answerer {
+func (s scorer) recentMeans(n *node, histories [][]float64, window int, other rowPredictor) rowPredictor {
 	return func(at int, rows []schemas.Row, x, outputs []float32) {
 		other(at, rows, x, outputs)
-		for i, r := range n.tested[at:][:len(rows)] {
+		for i, r := range n.testRecords[at:][:len(rows)] {
 			if r.series < len(histories) && len(histories[r.series]) > 0 {
-				copy(outputs[i*s.outputs:], s.number(r.row, recentMean(histories[r.series], window)))
+				copy(outputs[i*s.outputs:], s.encodeLabel(r.row, recentMean(histories[r.series], window)))
 			}
 		}
 	}
 }
 
-// number returns the outputs that stand for a value of a numeric label. like is any row.
-func (s scorer) number(like schemas.Row, value float64) []float32 {
+// encodeLabel returns the outputs that stand for a value of a numeric label. like is any row.
+func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	row, y := slices.Clone(like), make([]float32, 1)
 	row[s.data.Schema.LabelPlace()] = value
 	s.data.Statistics.RowLabels([]schemas.Row{row}, y)
@@ -55,7 +55,7 @@ func (s scorer) number(like schemas.Row, value float64) []float32 {
 
 // constant returns the best answer that ignores the row: the mean of a number, or else the share of
 // each class or item among some records.
-func (s scorer) constant(records []*record) answerer {
+func (s scorer) constant(records []*record) rowPredictor {
 	label, n, sum := s.data.Schema.LabelPlace(), float64(len(records)), 0.0
 	for _, r := range records {
 		sum += r.row[label]
@@ -63,7 +63,7 @@ func (s scorer) constant(records []*record) answerer {
 	one := make([]float32, s.outputs)
 	switch s.data.LabelKind() {
 	case schemas.Numeric:
-		one = s.number(records[0].row, sum/n)
+		one = s.encodeLabel(records[0].row, sum/n)
 	case schemas.Boolean:
 		one[0] = float32(math.Log((sum + .5) / (n - sum + .5)))
 	default:
@@ -83,8 +83,8 @@ func (s scorer) constant(records []*record) answerer {
 	}
 }
 
-// TrivialWords describes the trivial answer.
-func (r *Result) TrivialWords() string {
+// BaselineDescription describes the trivial answer.
+func (r *Result) BaselineDescription() string {
 	switch {
 	case r.Series != nil:
 		return "each series' recent mean"

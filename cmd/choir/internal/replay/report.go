@@ -15,8 +15,8 @@ import (
 	"choir.example/internal/present/plot"
 )
 
-// Setting says in a sentence how the rows were played.
-func (r *Result) Setting() string {
+// Summary says in a sentence how the rows were played.
+func (r *Result) Summary() string {
 	way := "imports"
 	if r.Feedback {
 		way = "feedback"
@@ -28,16 +28,16 @@ func (r *Result) Setting() string {
 		format.Count(r.Nodes, "node"))
 }
 
-// TrivialWords says what the trivial answer is.
-func (r *Result) TrivialWords() string {
+// BaselineDescription says what the trivial answer is.
+func (r *Result) BaselineDescription() string {
 	if r.kind == schemas.ID {
 		return "the most popular items so far"
 	}
 	return "the mean of all earlier labels"
 }
 
-// Unscored says how many rows do not count; it is empty if all do.
-func (r *Result) Unscored() string {
+// UnscoredNote says how many rows do not count; it is empty if all do.
+func (r *Result) UnscoredNote() string {
 	if r.Repeated == 0 {
 		return ""
 	}
@@ -45,8 +45,8 @@ func (r *Result) Unscored() string {
 		format.Count(r.Repeated, "repeat purchase"))
 }
 
-// Work says what the job did.
-func (r *Result) Work() string {
+// JobSummary says what the job did.
+func (r *Result) JobSummary() string {
 	return fmt.Sprintf("%s from %s, %s among them, in %s", format.Count(r.Releases, "release"),
 		format.Count(r.Runs, "run"), format.Count(r.Trials, "trial"), format.Count(r.Rounds, "round"))
 }
@@ -65,49 +65,49 @@ func (r *Result) Failures() (lines []string) {
 	return lines
 }
 
-// Miscalibrated warns if a private job's served answers are wrong on average; otherwise it is
+// CalibrationWarning warns if a private job's served answers are wrong on average; otherwise it is
 // empty.
-func (r *Result) Miscalibrated() string {
+func (r *Result) CalibrationWarning() string {
 	if x, known := r.Served[ratio.key]; known {
 		return metricfmt.Miscalibrated(x)
 	}
 	return ""
 }
 
-// Titles names the figures.
-func (r *Result) Titles() (titles []string) {
-	for _, f := range r.figures {
+// MetricTitles names the figures.
+func (r *Result) MetricTitles() (titles []string) {
+	for _, f := range r.metrics {
 		titles = append(titles, f.title)
 	}
 	return titles
 }
 
-// Summary returns a line for each way to answer: its name, and its figures.
-func (r *Result) Summary() (lines [][]string) {
-	for i, of := range r.ways() {
-		line := []string{wayNames[i]}
-		for _, f := range r.figures {
-			line = append(line, of.text(f.key))
+// MetricRows returns a line for each way to answer: its name, and its figures.
+func (r *Result) MetricRows() (lines [][]string) {
+	for i, of := range r.bySource() {
+		line := []string{sourceNames[i]}
+		for _, f := range r.metrics {
+			line = append(line, of.format(f.key))
 		}
 		lines = append(lines, line)
 	}
 	return lines
 }
 
-var wayNames = [3]string{"served", "first model", "trivial answer"}
+var sourceNames = [3]string{"served", "first model", "trivial answer"}
 
-func (s *Scores) ways() [3]Figures { return [3]Figures{s.Served, s.First, s.Trivial} }
+func (s *Scores) bySource() [3]Metrics { return [3]Metrics{s.Served, s.First, s.Baseline} }
 
-// Losses returns a figure of each way to answer, for people.
-func (s *Scores) Losses(metric string) (texts []string) {
-	for _, of := range s.ways() {
-		texts = append(texts, of.text(metric))
+// Formatted returns a figure of each way to answer, for people.
+func (s *Scores) Formatted(metric string) (texts []string) {
+	for _, of := range s.bySource() {
+		texts = append(texts, of.format(metric))
 	}
 	return texts
 }
 
-// text writes a figure with about four digits.
-func (f Figures) text(key string) string {
+// format writes a figure with about four digits.
+func (f Metrics) format(key string) string {
 	x, known := f[key]
 	if !known {
 		return "-"
@@ -121,13 +121,13 @@ func (f Figures) text(key string) string {
 
 // Print writes the summary as a table.
 func (r *Result) Print(w io.Writer) error {
-	fmt.Fprintf(w, "%s\n\n", r.Setting())
+	fmt.Fprintf(w, "%s\n\n", r.Summary())
 	head := []string{"ANSWERS"}
-	for _, title := range r.Titles() {
+	for _, title := range r.MetricTitles() {
 		head = append(head, strings.ToUpper(title))
 	}
 	table := cli.NewTable(head...)
-	for _, line := range r.Summary() {
+	for _, line := range r.MetricRows() {
 		var cells []any
 		for _, text := range line {
 			cells = append(cells, text)
@@ -137,10 +137,10 @@ func (r *Result) Print(w io.Writer) error {
 	if err := table.Print(w, ""); err != nil {
 		return err
 	}
-	if warning := r.Miscalibrated(); warning != "" {
+	if warning := r.CalibrationWarning(); warning != "" {
 		fmt.Fprintf(w, "\n%s\n", warning)
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(r.Unscored()+"\n"+r.Work()))
+	_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(r.UnscoredNote()+"\n"+r.JobSummary()))
 	return err
 }
 
@@ -149,31 +149,31 @@ var pageText string
 
 var page = plot.MustPage(pageText)
 
-// WritePage writes the result as one HTML file that loads nothing.
-func (r *Result) WritePage(w io.Writer) error {
+// WriteHTML writes the result as one HTML file that loads nothing.
+func (r *Result) WriteHTML(w io.Writer) error {
 	var charts []plot.Chart
-	for _, f := range r.figures {
+	for _, f := range r.metrics {
 		charts = append(charts, r.chart(f))
 	}
 	return page.Write(w, map[string]any{"R": r, "Charts": charts})
 }
 
 // chart draws a figure by period. A release is marked at the first period that it could answer.
-func (r *Result) chart(f figure) plot.Chart {
-	c := plot.Chart{Title: f.title + " by period", XLabel: r.axis, Lines: make([]plot.Line, 3),
+func (r *Result) chart(f metric) plot.Chart {
+	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel, Lines: make([]plot.Line, 3),
 		Ticks: plot.Ticks{Name: "new release"}}
 	night := r.FirstRun
 	for _, p := range r.Periods {
-		for i, of := range p.ways() {
+		for i, of := range p.bySource() {
 			l := &c.Lines[i]
 			if y, known := of[f.key]; known {
-				l.Name, l.X, l.Y = wayNames[i], append(l.X, p.at), append(l.Y, y)
+				l.Name, l.X, l.Y = sourceNames[i], append(l.X, p.x), append(l.Y, y)
 			}
 		}
 		if night.Release > 0 {
-			c.Ticks.X = append(c.Ticks.X, p.at)
+			c.Ticks.X = append(c.Ticks.X, p.x)
 		}
-		night = p.Night
+		night = p.Activity
 	}
 	return c
 }

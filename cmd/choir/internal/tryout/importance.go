@@ -17,7 +17,7 @@ type Importance struct {
 }
 
 // Shuffling asks the model about at most so many rows for each column, and for all together.
-const shuffledRows, allShuffledRows = 5000, 200_000
+const maxRowsPerColumn, maxShuffledRows = 5000, 200_000
 
 // importance returns the columns whose shuffling harms what nodes would serve. Recommenders and
 // models of images have one input, and so no such list.
@@ -30,23 +30,23 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 		return c.Name == s.Label || !c.Feature()
 	})
 	rng := rand.New(rand.NewPCG(seed, 1))
-	share := float64(min(shuffledRows, allShuffledRows/len(columns))) / float64(len(m.data.TestRows))
+	share := float64(min(maxRowsPerColumn, maxShuffledRows/len(columns))) / float64(len(m.data.TestRows))
 	samples := make([][]schemas.Row, len(nodes))
 	for i, n := range nodes {
 		rows := pick(m.data.TestRows, n.test)
 		rng.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
 		samples[i] = rows[:min(len(rows), 2+int(share*float64(len(rows))))]
 	}
-	shuffled := func(from, to int) Figures {
-		var sheets []sheet
+	shuffled := func(from, to int) Metrics {
+		var perNode []scores
 		for i, rows := range samples {
-			sheets = append(sheets, m.score(rotated(rows, from, to), nil, m.serves[i]))
+			perNode = append(perNode, m.score(rotated(rows, from, to), nil, m.predictors[i]))
 		}
-		return figuresOf(m.task, sheets...)
+		return metricsOf(m.task, perNode...)
 	}
 	whole := shuffled(0, 0)
 	for _, c := range columns {
-		if loss := whole.lead(shuffled(s.Place(c.Name))); loss > 0 {
+		if loss := whole.advantage(shuffled(s.Place(c.Name))); loss > 0 {
 			all = append(all, Importance{c.Name, loss})
 		}
 	}
@@ -75,7 +75,7 @@ const (
 	// That is an AUC of 0.98, or a 25th of the RMSE.
 	suspectSkill = .96
 	// So is one that goes this share, if it loses nearly all of that without one column.
-	dependentSkill, nearlyAll = .9, .8
+	dependentSkill, dependentShare = .9, .8
 )
 
 // readsOneText reports whether a text is the only input. A model is then meant to rely on it.
@@ -86,14 +86,14 @@ func readsOneText(s *schemas.Schema) bool {
 	return len(inputs) == 1 && inputs[0].Kind == schemas.Text
 }
 
-// leak returns nil if the best model's score is believable.
-func (r *Result) leak(nodes []node) *Leak {
+// detectLeak returns nil if the best model's score is believable.
+func (r *Result) detectLeak(nodes []node) *Leak {
 	m := r.best
-	var plain []sheet
+	var plain []scores
 	for i := range nodes {
-		plain = append(plain, m.test(&nodes[i], m.constant(nodes[i].older)))
+		plain = append(plain, m.test(&nodes[i], m.constant(nodes[i].trainVal)))
 	}
-	gain, room := m.gain(nodes, m.served, plain), figuresOf(r.task, plain...).first()
+	gain, room := m.gain(nodes, m.servedScores, plain), metricsOf(r.task, plain...).primary()
 	if !gain.clearlyAbove() {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (r *Result) leak(nodes []node) *Leak {
 		top = r.Importance[0]
 	}
 	skill := gain.Value / room
-	if skill < suspectSkill && (skill < dependentSkill || top.Loss < nearlyAll*gain.Value) {
+	if skill < suspectSkill && (skill < dependentSkill || top.Loss < dependentShare*gain.Value) {
 		return nil
 	}
 	text := fmt.Sprintf("%s %v may be too good to be true. ", r.metricTitle(), m.Federated)
@@ -113,11 +113,11 @@ func (r *Result) leak(nodes []node) *Leak {
 		return &Leak{Warning: text + "Check whether the rows give the label away, or repeat."}
 	}
 	return &Leak{top.Column, text + fmt.Sprintf("The model relies most on column %s, which may give "+
-		"the label away. %s", top.Column, leakCure(m.data.Schema, top.Column))}
+		"the label away. %s", top.Column, leakHint(m.data.Schema, top.Column))}
 }
 
-// leakCure says what to do about a suspect column. A model is meant to rely on its only text.
-func leakCure(s *schemas.Schema, column string) string {
+// leakHint says what to do about a suspect column. A model is meant to rely on its only text.
+func leakHint(s *schemas.Schema, column string) string {
 	texts := slices.DeleteFunc(slices.Clone(s.Columns),
 		func(c schemas.Column) bool { return c.Kind != schemas.Text })
 	if len(texts) == 1 && texts[0].Name == column {

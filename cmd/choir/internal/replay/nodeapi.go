@@ -19,9 +19,9 @@ import (
 
 // What a shop's programs do with their node: import, ask, and give feedback.
 
-// importRows imports rows as one file. Nobody is there to confirm a file that looks odd, so it is
+// Import imports rows as one file. Nobody is there to confirm a file that looks odd, so it is
 // taken as it is.
-func (f *fleet) importRows(ctx context.Context, at int, period string, rows []row) error {
+func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (f *fleet) importRows(ctx context.Context, at int, period string, rows []ro
 	if err := csv.NewWriter(&file).WriteAll(lines); err != nil {
 		return err
 	}
-	name := f.nodes[at].name
+	name := f.Members[at].Name
 	_, err := f.Node(name).Store().Import(ctx, &file, node.Source{Name: period + ".csv",
 		CSV: data.CSV{Separator: ',', Numbers: data.NumbersPoint, AsIs: true}})
 	if err != nil {
@@ -45,14 +45,14 @@ func (f *fleet) importRows(ctx context.Context, at int, period string, rows []ro
 // requestRows is the number of rows in a request.
 const requestRows = 1024
 
-// prediction is a request that a node has answered.
-type prediction struct {
+// pendingFeedback is a request that a node has answered.
+type pendingFeedback struct {
 	id       string
 	outcomes []string
 }
 
-// inferred is a node's reply to a request.
-type inferred struct {
+// inferResponse is a node's reply to a request.
+type inferResponse struct {
 	Parameters struct {
 		ID string `json:"prediction_id"`
 	}
@@ -62,57 +62,57 @@ type inferred struct {
 	}
 }
 
-// scored decodes the output that is scored.
-func (r *inferred) scored(into any) error {
+// decodeScored decodes the output that is scored.
+func (r *inferResponse) decodeScored(into any) error {
 	for _, o := range r.Outputs {
-		if isScored(o.Name) {
+		if isScoredOutput(o.Name) {
 			return json.Unmarshal(o.Data, into)
 		}
 	}
 	return errors.New("no output can be scored")
 }
 
-// ask sends rows without their labels to a node's prediction server. repeats says whether a
+// predict sends rows without their labels to a node's prediction server. repeats says whether a
 // recommender offers what a customer has.
-func (f *fleet) ask(
-	ctx context.Context, at int, questions []question, repeats bool,
-) (answers []answer, predictions []prediction, err error) {
-	for some := range slices.Chunk(questions, requestRows) {
+func (f *Fleet) predict(
+	ctx context.Context, at int, queries []query, repeats bool,
+) (predictions []prediction, pending []pendingFeedback, err error) {
+	for some := range slices.Chunk(queries, requestRows) {
 		request := map[string]any{"inputs": f.table.inputs(some)}
 		if f.table.history != nil && !repeats {
-			request["parameters"] = map[string]int{"k": itemsToAsk(some)}
+			request["parameters"] = map[string]int{"k": itemsToRequest(some)}
 		}
-		var reply inferred
+		var reply inferResponse
 		if err := f.call(ctx, at, "/infer", request, &reply); err != nil {
 			return nil, nil, err
 		}
-		var more []answer
+		var more []prediction
 		if f.table.history != nil {
-			more, err = reply.offers(some, repeats)
+			more, err = reply.recommendations(some, repeats)
 		} else {
-			more, err = f.numbers(ctx, at, &reply, len(some))
+			more, err = f.decodeValues(ctx, at, &reply, len(some))
 		}
 		if err != nil {
-			return nil, nil, fmt.Errorf("read the answer of %s: %w", f.nodes[at].name, err)
+			return nil, nil, fmt.Errorf("read the answer of %s: %w", f.Members[at].Name, err)
 		}
-		p := prediction{id: reply.Parameters.ID}
+		p := pendingFeedback{id: reply.Parameters.ID}
 		for _, q := range some {
-			p.outcomes = append(p.outcomes, q.row[f.table.label])
+			p.outcomes = append(p.outcomes, q.Row[f.table.label])
 		}
-		answers, predictions = append(answers, more...), append(predictions, p)
+		predictions, pending = append(predictions, more...), append(pending, p)
 	}
-	return answers, predictions, nil
+	return predictions, pending, nil
 }
 
-// numbers returns the answers of a model that is no recommender.
-func (f *fleet) numbers(
-	ctx context.Context, at int, reply *inferred, rows int,
-) (answers []answer, _ error) {
+// decodeValues returns the answers of a model that is no recommender.
+func (f *Fleet) decodeValues(
+	ctx context.Context, at int, reply *inferResponse, rows int,
+) (predictions []prediction, _ error) {
 	var numbers []float64
-	if err := reply.scored(&numbers); err != nil {
+	if err := reply.decodeScored(&numbers); err != nil {
 		return nil, err
 	}
-	labels, err := f.labelsOf(ctx, at)
+	labels, err := f.servedClasses(ctx, at)
 	if err != nil {
 		return nil, err
 	}
@@ -120,42 +120,42 @@ func (f *fleet) numbers(
 		return nil, fmt.Errorf("%d numbers for %d rows", len(numbers), rows)
 	}
 	for own := range slices.Chunk(numbers, max(len(labels), 1)) {
-		answers = append(answers, answer{numbers: own, classes: labels})
+		predictions = append(predictions, prediction{values: own, classes: labels})
 	}
-	return answers, nil
+	return predictions, nil
 }
 
-// itemsToAsk returns the number of items to ask for, so that enough are left without those that a
+// itemsToRequest returns the number of items to ask for, so that enough are left without those that a
 // customer has bought in this period. A request cannot exclude items row by row.
-func itemsToAsk(questions []question) int {
+func itemsToRequest(queries []query) int {
 	const most = 100 // that a node offers
 	spare := 0
-	for _, q := range questions {
+	for _, q := range queries {
 		spare = max(spare, q.before-q.stored)
 	}
-	return min(offered+spare, most)
+	return min(topK+spare, most)
 }
 
-// offers returns the answers of a recommender.
-func (r *inferred) offers(questions []question, repeats bool) (answers []answer, _ error) {
+// recommendations returns the answers of a recommender.
+func (r *inferResponse) recommendations(queries []query, repeats bool) (predictions []prediction, _ error) {
 	var items []string
-	if err := r.scored(&items); err != nil {
+	if err := r.decodeScored(&items); err != nil {
 		return nil, err
 	}
-	if len(items) == 0 || len(items)%len(questions) != 0 {
-		return nil, fmt.Errorf("%d items for %d rows", len(items), len(questions))
+	if len(items) == 0 || len(items)%len(queries) != 0 {
+		return nil, fmt.Errorf("%d items for %d rows", len(items), len(queries))
 	}
-	for own := range slices.Chunk(items, len(items)/len(questions)) {
+	for own := range slices.Chunk(items, len(items)/len(queries)) {
 		if !repeats {
-			own = slices.DeleteFunc(own, questions[len(answers)].hasUnstored)
+			own = slices.DeleteFunc(own, queries[len(predictions)].boughtThisPeriod)
 		}
-		answers = append(answers, answer{items: slices.Clone(own[:min(len(own), offered)])})
+		predictions = append(predictions, prediction{items: slices.Clone(own[:min(len(own), topK)])})
 	}
-	return answers, nil
+	return predictions, nil
 }
 
-// labelsOf returns the classes of the release that a node serves; nil unless the label has classes.
-func (f *fleet) labelsOf(ctx context.Context, at int) ([]string, error) {
+// servedClasses returns the classes of the release that a node serves; nil unless the label has classes.
+func (f *Fleet) servedClasses(ctx context.Context, at int) ([]string, error) {
 	if f.table.schema.LabelColumn().Kind != schemas.Category {
 		return nil, nil
 	}
@@ -169,10 +169,10 @@ func (f *fleet) labelsOf(ctx context.Context, at int) ([]string, error) {
 }
 
 // inputs returns the columns of rows, but for the label, and a recommender's history.
-func (t *table) inputs(questions []question) (all []inference.Tensor) {
-	add := func(name string, value func(question) any) {
-		values := make([]any, len(questions))
-		for i, q := range questions {
+func (t *table) inputs(queries []query) (all []inference.Tensor) {
+	add := func(name string, value func(query) any) {
+		values := make([]any, len(queries))
+		for i, q := range queries {
 			values[i] = value(q)
 		}
 		all = append(all,
@@ -182,22 +182,22 @@ func (t *table) inputs(questions []question) (all []inference.Tensor) {
 		if i == t.label {
 			continue
 		}
-		add(name, func(q question) any {
-			if q.row[i] == "" {
+		add(name, func(q query) any {
+			if q.Row[i] == "" {
 				return nil
 			}
-			return q.row[i]
+			return q.Row[i]
 		})
 	}
 	if t.history != nil {
-		add(t.history.Name, func(q question) any { return q.history(t) })
+		add(t.history.Name, func(q query) any { return q.history(t) })
 	}
 	return all
 }
 
-// giveFeedback reports the outcomes of predictions.
-func (f *fleet) giveFeedback(ctx context.Context, at int, predictions []prediction) error {
-	for _, p := range predictions {
+// sendFeedback reports the outcomes of predictions.
+func (f *Fleet) sendFeedback(ctx context.Context, at int, pending []pendingFeedback) error {
+	for _, p := range pending {
 		feedback := inference.Feedback{PredictionID: p.id, Outcome: p.outcomes}
 		if err := f.call(ctx, at, "/feedback", feedback, &inference.FeedbackTaken{}); err != nil {
 			return err
@@ -207,8 +207,8 @@ func (f *fleet) giveFeedback(ctx context.Context, at int, predictions []predicti
 }
 
 // call sends a request about the job's model to a node: a GET if there is no body.
-func (f *fleet) call(ctx context.Context, at int, path string, body, reply any) error {
-	name, method := f.nodes[at].name, http.MethodGet
+func (f *Fleet) call(ctx context.Context, at int, path string, body, reply any) error {
+	name, method := f.Members[at].Name, http.MethodGet
 	var text bytes.Buffer
 	if body != nil {
 		method = http.MethodPost
@@ -221,7 +221,7 @@ func (f *fleet) call(ctx context.Context, at int, path string, body, reply any) 
 	if err != nil {
 		return err
 	}
-	w := &response{header: http.Header{}, code: http.StatusOK}
+	w := &responseRecorder{header: http.Header{}, code: http.StatusOK}
 	f.Node(name).Handler().ServeHTTP(w, req)
 	if w.code != http.StatusOK {
 		var failure struct{ Error string }
@@ -233,12 +233,12 @@ func (f *fleet) call(ctx context.Context, at int, path string, body, reply any) 
 	return json.Unmarshal(w.Bytes(), reply)
 }
 
-// response is an http.ResponseWriter in memory.
-type response struct {
+// responseRecorder is an http.ResponseWriter in memory.
+type responseRecorder struct {
 	bytes.Buffer
 	header http.Header
 	code   int
 }
 
-func (r *response) Header() http.Header  { return r.header }
-func (r *response) WriteHeader(code int) { r.code = code }
+func (r *responseRecorder) Header() http.Header  { return r.header }
+func (r *responseRecorder) WriteHeader(code int) { r.code = code }

@@ -15,7 +15,7 @@ import (
 type candidate struct {
 	name string
 	job  job.Description // the keys that it names
-	keys string          // the same keys, as lines of a job file
+	yaml string          // the same keys, as lines of a job file
 }
 
 // candidates returns the models that suit a data set, the default one first.
@@ -24,7 +24,7 @@ func candidates(d *dataset.Dataset) []candidate {
 		return recommenders(d)
 	}
 	all := []candidate{{name: "network", job: job.Defaults()}}
-	if d.Schema.Image == nil && slices.ContainsFunc(d.Schema.FeatureColumns(), splittable) {
+	if d.Schema.Image == nil && slices.ContainsFunc(d.Schema.FeatureColumns(), treesCanSplit) {
 		trees := candidate{"trees", job.Defaults(), "architecture: {name: trees}\n"}
 		trees.job.Architecture.Name = model.TreesName
 		all = append(all, trees)
@@ -32,24 +32,24 @@ func candidates(d *dataset.Dataset) []candidate {
 	return all
 }
 
-// splittable reports whether trees can read a column.
-func splittable(c schemas.Column) bool {
+// treesCanSplit reports whether trees can read a column.
+func treesCanSplit(c schemas.Column) bool {
 	return c.Kind == schemas.Numeric || c.Kind == schemas.Category || c.Kind == schemas.Boolean
 }
 
 // recommenders returns the kinds of recommenders. They offer items again if customers buy so.
 func recommenders(d *dataset.Dataset) (all []candidate) {
-	again := 0
+	repeats := 0
 	for i, has := range d.ValidationHas {
 		if slices.Contains(has, int32(d.ValidationRows[i].Label(d.Schema))) {
-			again++
+			repeats++
 		}
 	}
 	for _, kind := range []string{model.RecommendNeural, model.RecommendCounts} {
-		c := candidate{name: kind, job: job.Defaults(), keys: "recommend: " + kind + "\n"}
+		c := candidate{name: kind, job: job.Defaults(), yaml: "recommend: " + kind + "\n"}
 		c.job.Recommend = kind
-		if c.job.Repeats = again > 0 && 10*again >= len(d.ValidationHas); c.job.Repeats {
-			c.keys += "repeats: true\n"
+		if c.job.Repeats = repeats > 0 && 10*repeats >= len(d.ValidationHas); c.job.Repeats {
+			c.yaml += "repeats: true\n"
 		}
 		all = append(all, c)
 	}
@@ -66,5 +66,5 @@ schema: %s
 # A new model is served if it is better on the newest rows. One that renews the statistics or takes
 # older rows back may be up to one standard error worse. Without every, the job trains once.
 every: 24h
-%s`, r.Best, shopsfile.ModelName(r.Label), schema, r.best.candidate.keys)
+%s`, r.Best, shopsfile.ModelName(r.Label), schema, r.best.candidate.yaml)
 }

@@ -8,13 +8,13 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// question is a row that is asked. For a recommender it says what the customer had bought until
+// query is a row that is asked. For a recommender it says what the customer had bought until
 // then. That includes the period's earlier rows, as a till knows the basket before the node does.
-type question struct {
-	row
-	buyer  *customer // nil unless the label is an item
-	before int       // number of the buyer's purchases before this one
-	stored int       // number of those that the node has
+type query struct {
+	Row
+	customer *customer // nil unless the label is an item
+	before   int       // number of the buyer's purchases before this one
+	stored   int       // number of those that the node has
 }
 
 // customer has the purchases of one customer on one node.
@@ -26,8 +26,8 @@ type customer struct {
 // customers has the customers of one node, by name.
 type customers map[string]*customer
 
-// historyOf returns the column that has the history of a recommender's label, or nil.
-func historyOf(s *schemas.Schema) *schemas.Column {
+// historyColumn returns the column that has the history of a recommender's label, or nil.
+func historyColumn(s *schemas.Schema) *schemas.Column {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Of == s.Label })
 	if at < 0 {
 		return nil
@@ -35,11 +35,11 @@ func historyOf(s *schemas.Schema) *schemas.Column {
 	return &s.Columns[at]
 }
 
-// questions returns the questions of rows that a node gets next, and notes their purchases.
-func (all customers) questions(t *table, rows []row) []question {
-	questions, stored := make([]question, len(rows)), map[*customer]int{}
+// queries returns the questions of rows that a node gets next, and notes their purchases.
+func (all customers) queries(t *table, rows []Row) []query {
+	queries, stored := make([]query, len(rows)), map[*customer]int{}
 	for i, r := range rows {
-		questions[i].row = r
+		queries[i].Row = r
 		if t.history == nil {
 			continue
 		}
@@ -51,35 +51,35 @@ func (all customers) questions(t *table, rows []row) []question {
 		if _, known := stored[c]; !known {
 			stored[c] = len(c.items)
 		}
-		questions[i] = question{r, c, len(c.items), stored[c]}
+		queries[i] = query{r, c, len(c.items), stored[c]}
 		if _, known := c.first[item]; !known {
 			c.first[item] = len(c.items)
 		}
 		c.items = append(c.items, item)
 	}
-	return questions
+	return queries
 }
 
-// had returns the earlier purchases, the oldest first.
-func (q question) had() []string { return q.buyer.items[:q.before] }
+// purchases returns the earlier purchases, the oldest first.
+func (q query) purchases() []string { return q.customer.items[:q.before] }
 
-// has reports whether the customer had bought an item before.
-func (q question) has(item string) bool {
-	at, bought := q.buyer.first[item]
+// hasBought reports whether the customer had bought an item before.
+func (q query) hasBought(item string) bool {
+	at, bought := q.customer.first[item]
 	return bought && at < q.before
 }
 
-// hasUnstored reports whether the customer has an item, and the node has no row that says so.
-func (q question) hasUnstored(item string) bool {
-	return q.has(item) && q.buyer.first[item] >= q.stored
+// boughtThisPeriod reports whether the customer has an item, and the node has no row that says so.
+func (q query) boughtThisPeriod(item string) bool {
+	return q.hasBought(item) && q.customer.first[item] >= q.stored
 }
 
 // history returns the newest purchases as the value of an input; nil if there are none.
-func (q question) history(t *table) any {
+func (q query) history(t *table) any {
 	if q.before == 0 {
 		return nil
 	}
-	newest := q.had()[max(q.before-t.history.Length, 0):]
+	newest := q.purchases()[max(q.before-t.history.Length, 0):]
 	if len(t.schema.LabelColumn().Categories) == 0 {
 		return strings.Join(newest, " ")
 	}

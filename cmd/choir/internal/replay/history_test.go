@@ -51,10 +51,10 @@ func TestARecommenderFollowsATasteThatSwitches(t *testing.T) {
 		r := replayPurchases(t, rows.String(), "5", "recommend: counts", false)
 		const key = "hr@10"
 		before, at, after := r.Periods[0], r.Periods[1], r.Periods[3]
-		if before.Served[key] < .6 || before.Trivial[key] > .2 || at.Served[key] > .4 ||
+		if before.Served[key] < .6 || before.Baseline[key] > .2 || at.Served[key] > .4 ||
 			after.Served[key] < .5 || after.First[key] > .4 {
 			t.Errorf("%v before the switch, %v on its day, and %v after two runs: %q",
-				before.Losses(key), at.Losses(key), after.Losses(key), at.Plans)
+				before.Formatted(key), at.Formatted(key), after.Formatted(key), at.Plans)
 		}
 	})
 }
@@ -75,8 +75,8 @@ func TestWhatACustomerHasIsOfferedOnlyWithRepeats(t *testing.T) {
 			trivial := map[int]float64{1: 1, 0: 11. / 21}[repeated]
 			if r.FirstRows != 400 || r.Rows != 21 || r.Repeated != repeated ||
 				r.Served["hr@10"] < .9 || r.Served["ndcg@10"] != r.First["ndcg@10"] ||
-				math.Abs(r.Trivial["hr@10"]-trivial) > 1e-9 {
-				t.Errorf("%q: %s; %s; %v", keys, r.Setting(), r.Unscored(), r.Summary())
+				math.Abs(r.Baseline["hr@10"]-trivial) > 1e-9 {
+				t.Errorf("%q: %s; %s; %v", keys, r.Summary(), r.UnscoredNote(), r.MetricRows())
 			}
 		})
 	}

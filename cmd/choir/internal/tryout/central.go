@@ -14,26 +14,26 @@ import (
 	"choir.example/simulate/dataset"
 )
 
-// baselineModel is a model that was trained in one place.
-type baselineModel struct {
+// centralModel is a model that was trained in one place.
+type centralModel struct {
 	*model.Model
 	task  task.Task
 	curve []simulate.Validation
 }
 
-// lone is what a node reaches with a model of its own rows.
-type lone struct {
-	test, validation sheet
+// localResult is what a node reaches with a model of its own rows.
+type localResult struct {
+	test, validation scores
 	losses           []float32         // of the validation rows
 	comparison       review.Comparison // empty, for such losses
 }
 
-// runAlone trains on the rows of one node, and measures the model. A node whose training diverges
+// runLocal trains on the rows of one node, and measures the model. A node whose training diverges
 // has no model.
-func (t *trial) runAlone(ctx context.Context, i int) error {
+func (t *trial) runLocal(ctx context.Context, i int) error {
 	n := &t.nodes[i]
-	own := n.own(t.data)
-	m, err := t.trainBaseline(ctx, own)
+	own := n.subset(t.data)
+	m, err := t.trainCentral(ctx, own)
 	switch {
 	case errors.Is(err, model.ErrDiverged):
 		return nil
@@ -46,15 +46,15 @@ func (t *trial) runAlone(ctx context.Context, i int) error {
 		return err
 	}
 	s := scorer{m.task, t.data, m.Network.Outputs()}
-	t.alone[i] = &lone{s.test(n, by(p, nil)), s.validation(n, by(p, nil)),
+	t.local[i] = &localResult{s.test(n, modelPredictor(p, nil)), s.validation(n, modelPredictor(p, nil)),
 		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.Compare()}
 	return nil
 }
 
-// trainBaseline trains the job's baseline on all training rows of a data set.
-func (t *trial) trainBaseline(ctx context.Context, d *dataset.Dataset) (baselineModel, error) {
-	defer t.report(func() { t.done++ })
-	var m baselineModel
+// trainCentral trains the job's baseline on all training rows of a data set.
+func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralModel, error) {
+	defer t.updateProgress(func() { t.done++ })
+	var m centralModel
 	settings := t.job.Settings
 	settings.Architecture = settings.Architecture.For(d.Schema)
 	a, err := settings.Algorithm(d.Train.Input, d.Train.Classes, d.Tables...)

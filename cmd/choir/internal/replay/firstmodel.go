@@ -16,8 +16,8 @@ type firstModel struct {
 	repeats bool // the job is a recommender that also offers what a customer has
 }
 
-// loadFirst fetches the variant of a release that nodes serve.
-func (f *fleet) loadFirst(ctx context.Context, version uint64) (*firstModel, error) {
+// loadFirstModel fetches the variant of a release that nodes serve.
+func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel, error) {
 	var file []byte
 	err := f.Retry(ctx, func(ctx context.Context) error {
 		r, err := f.Operator().GetRelease(ctx,
@@ -37,7 +37,7 @@ func (f *fleet) loadFirst(ctx context.Context, version uint64) (*firstModel, err
 	if err != nil {
 		return nil, err
 	}
-	if file, err = f.files.Attach(file, m.Schema); err != nil {
+	if file, err = f.encoders.Attach(file, m.Schema); err != nil {
 		return nil, err
 	}
 	release, err := predict.Load(file)
@@ -47,30 +47,30 @@ func (f *fleet) loadFirst(ctx context.Context, version uint64) (*firstModel, err
 	return &firstModel{release, m.Network.Repeats()}, nil
 }
 
-func (m *firstModel) answer(t *table, questions []question) ([]answer, error) {
-	answers := make([]answer, len(questions))
-	for k, q := range questions {
+func (m *firstModel) predict(t *table, queries []query) ([]prediction, error) {
+	predictions := make([]prediction, len(queries))
+	for k, q := range queries {
 		values, options := map[string]any{}, predict.Options{}
 		for i, name := range t.columns {
-			if q.row[i] != "" && slices.Contains(m.Inputs, name) {
-				values[name] = q.row[i]
+			if q.Row[i] != "" && slices.Contains(m.Inputs, name) {
+				values[name] = q.Row[i]
 			}
 		}
 		if t.history != nil {
 			values[t.history.Name] = q.history(t)
 		}
 		if t.history != nil && !m.repeats {
-			options.Filter = &predict.Filter{Exclude: q.had()}
+			options.Filter = &predict.Filter{Exclude: q.purchases()}
 		}
 		a, err := m.Predict(values, options)
 		if err != nil {
 			return nil, fmt.Errorf("ask the first model: %w", err)
 		}
 		for _, o := range a.Outputs {
-			if isScored(o.Name) {
-				answers[k] = answer{o.Numbers, m.Labels, o.Texts}
+			if isScoredOutput(o.Name) {
+				predictions[k] = prediction{o.Numbers, m.Labels, o.Texts}
 			}
 		}
 	}
-	return answers, nil
+	return predictions, nil
 }

@@ -1,0 +1,132 @@
+package tryout
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+// Metrics are the metrics of a label's task, as a job reports them.
+type Metrics struct {
+	kinds  []task.Figure
+	values []int64 // in millionths; nil without examples
+}
+
+// metricsOf returns the figures of several nodes together. Those that rank rows against each other
+// are the mean of the nodes' own, weighted by their rows: no answer is ever ranked against that of
+// another node.
+func metricsOf(t task.Task, perNode ...scores) Metrics {
+	var all model.Evaluation
+	for _, s := range perNode {
+		all.Add(s.sums)
+	}
+	f := Metrics{t.Figures(), task.Values(t, &all)}
+	for i := range f.values {
+		if key := f.kinds[i].Key; key == "auc" || key == "average_precision" {
+			f.values[i] = weightedNodeMean(t, perNode, i)
+		}
+	}
+	return f
+}
+
+func weightedNodeMean(t task.Task, perNode []scores, figure int) int64 {
+	var sum, rows int64
+	for _, s := range perNode {
+		if own := task.Values(t, &s.sums); own != nil && own[figure] != task.Unknown {
+			sum, rows = sum+own[figure]*s.sums.Examples, rows+s.sums.Examples
+		}
+	}
+	if rows == 0 {
+		return task.Unknown
+	}
+	return (sum + rows/2) / rows
+}
+
+// advantage returns by how much the first figure is better than that of others, or NaN.
+func (f Metrics) advantage(others Metrics) float64 {
+	if f.kinds[0].Lower {
+		f, others = others, f
+	}
+	return roundToMillionths(f.primary() - others.primary())
+}
+
+// roundToMillionths rounds to the precision of figures.
+func roundToMillionths(x float64) float64 { return math.Round(x*1e6) / 1e6 }
+
+// primary returns the figure by which models are compared, or NaN if the rows do not give it.
+func (f Metrics) primary() float64 {
+	if f.values == nil || f.values[0] == task.Unknown {
+		return math.NaN()
+	}
+	return float64(f.values[0]) / 1e6
+}
+
+// String formats the figure by which models are compared.
+func (f Metrics) String() string {
+	if math.IsNaN(f.primary()) {
+		return "-"
+	}
+	return fmt.Sprintf("%.*f", f.decimals(), f.primary())
+}
+
+// decimals is the number of decimals that show the first figure.
+func (f Metrics) decimals() int {
+	switch v := f.primary(); {
+	case v >= 100:
+		return 1
+	case v > 0 && v < .001:
+		return 6
+	}
+	return 4
+}
+
+// MarshalJSON writes the known figures by their keys.
+func (f Metrics) MarshalJSON() ([]byte, error) {
+	byKey := map[string]float64{}
+	for i, v := range f.values {
+		if v != task.Unknown {
+			byKey[f.kinds[i].Key] = float64(v) / 1e6
+		}
+	}
+	return json.Marshal(byKey)
+}
+
+// evaluate measures the trial's models.
+func (t *trial) evaluate(labelTask task.Task) *Model {
+	shared := t.federated.model
+	m := &Model{Name: t.name, Rounds: t.federated.Rounds, Notes: t.federated.Notes,
+		ReleasedRound:  cmp.Or(t.federated.ReleasedRound, t.federated.Rounds),
+		scorer:         scorer{labelTask, t.data, shared.Network.Outputs()},
+		federatedCurve: t.federated.Validation, pooledCurve: t.pooled.curve, local: t.local}
+	p, pooledPredictor := shared.Predictor(), t.pooled.Predictor()
+	var alone, pooled, validation []scores
+	for i := range t.nodes {
+		n := &t.nodes[i]
+		served, unchosen := modelPredictor(p, nil), modelPredictor(p, nil)
+		with := m.test(n, served)
+		m.sharedScores = append(m.sharedScores, with)
+		if mine := t.personal[i]; mine != nil {
+			m.personalised = true
+			served, unchosen = modelPredictor(p, mine.Adjust), modelPredictor(p, mine.AdjustUnchosen)
+			with = m.test(n, served)
+		}
+		if m.local[i] == nil {
+			trivial := m.constant(n.trainVal)
+			m.local[i] = &localResult{test: m.test(n, trivial), validation: m.validation(n, trivial)}
+		}
+		m.predictors, m.servedScores = append(m.predictors, served), append(m.servedScores, with)
+		alone = append(alone, m.local[i].test)
+		validation = append(validation, m.validation(n, unchosen))
+		pooled = append(pooled, m.test(n, modelPredictor(pooledPredictor, nil)))
+		m.Nodes = append(m.Nodes, Node{Name: n.name, Rows: len(n.train), TestRows: len(n.test),
+			Federated: metricsOf(labelTask, with), Local: metricsOf(labelTask, alone[i])})
+	}
+	m.Federated, m.Shared = metricsOf(labelTask, m.servedScores...), metricsOf(labelTask, m.sharedScores...)
+	m.Local, m.Pooled = metricsOf(labelTask, alone...), metricsOf(labelTask, pooled...)
+	m.Validation = metricsOf(labelTask, validation...)
+	return m
+}
