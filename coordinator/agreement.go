@@ -59,7 +59,7 @@ func (c *Coordinator) spoken(ctx context.Context, s *state.State) (newest uint32
 		}
 		reply, ok := answers[v.Name]
 		if !ok {
-			return protocol.V1, v.Name + ", which does not answer"
+			return protocol.Oldest, v.Name + ", which does not answer"
 		}
 		if speaks := protocol.Of(reply.Protocol); speaks < newest {
 			newest, oldest = speaks, v.Name

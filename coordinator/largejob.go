@@ -36,10 +36,10 @@ func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) er
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "submit job: %v; list fewer values in where", err)
 	}
-	if speaks := c.replica.State().Speaks(); speaks < protocol.V3 {
+	if speaks := c.replica.State().Speaks(); !protocol.LargeJobs.In(speaks) {
 		return status.Errorf(codes.FailedPrecondition, "submit job: a schema of %d bytes needs "+
 			"protocol %d, and the coordinators have agreed on %d; upgrade all of them",
-			len(schema), protocol.V3, speaks)
+			len(schema), protocol.LargeJobs.Version(), speaks)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, schema); err != nil {
 		return rpcError("submit job", err)

@@ -89,7 +89,7 @@ func (c nodesService) answer(
 	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
 		Over: req.Working != nil && isOver(s, attempt.Of(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
-	if protocol.Of(req.Protocol) >= protocol.V3 {
+	if protocol.Orders.In(req.Protocol) {
 		reply.Orders = orderNews(s.Orders, node, s.Speaks())
 	}
 	orders := reply.Orders.GetLast() > req.LastOrder
@@ -227,7 +227,7 @@ func (c nodesService) task(
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
 		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.Grouped(r)
-		if t.Protocol < protocol.V4 && r.Shadow == r.Model { // it cannot apply edits
+		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model { // it cannot apply edits
 			t.Shadowed = false
 		}
 		t.Next = c.rounds.Next(s, name, r)

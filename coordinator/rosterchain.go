@@ -80,7 +80,7 @@ func (c *Coordinator) resign(s *state.State) []byte {
 func (c operatorsService) resignation(
 	ctx context.Context, s *state.State, leaving string,
 ) ([]byte, error) {
-	if s.Speaks() < protocol.V3 {
+	if !protocol.RosterChain.In(s.Speaks()) {
 		if len(s.Coordinators)-1 < s.Majority() {
 			return nil, errors.New("nodes could not follow the one that stays; " +
 				"first upgrade both coordinators, or let a third one join")

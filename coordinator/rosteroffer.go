@@ -23,7 +23,7 @@ func (c nodesService) offerRoster(
 	if r == nil || r.Version <= req.Roster {
 		return false
 	}
-	if protocol.Of(req.Protocol) >= protocol.V3 {
+	if protocol.RosterChain.In(req.Protocol) {
 		reply.Roster = r.encoded
 		return true
 	}

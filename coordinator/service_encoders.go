@@ -28,9 +28,10 @@ func (c encodersService) Put(stream choirv1.Encoders_PutServer) error {
 	switch speaks := c.replica.State().Speaks(); {
 	case err != nil:
 		return err
-	case speaks < protocol.V4:
+	case !protocol.TextEncoders.In(speaks):
 		return status.Errorf(codes.FailedPrecondition, "%s: encoders need protocol %d, and the "+
-			"coordinators have agreed on %d; upgrade all of them", doing, protocol.V4, speaks)
+			"coordinators have agreed on %d; upgrade all of them", doing,
+			protocol.TextEncoders.Version(), speaks)
 	case len(first.Id) != len(state.Digest{}) || first.Total > textencoder.MaxBytes:
 		return status.Errorf(codes.InvalidArgument, "%s: want its digest, and at most %d bytes", doing,
 			textencoder.MaxBytes)

@@ -50,7 +50,7 @@ func (c operatorsService) ControlJob(
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
 		Job: req.Name, Action: req.Action, Rounds: req.Rounds, KeepModels: req.KeepModels,
-		ForProtection: req.ForProtection && before.Speaks() >= protocol.V5,
+		ForProtection: req.ForProtection && protocol.SwitchToMasking.In(before.Speaks()),
 	}}}
 	c.rounds.Measure(ctx, cmd)
 	// Continuing a job twice would be refused because it runs. After a lost answer that means success.

@@ -198,7 +198,7 @@ func (c operatorsService) RevokePerson(
 			"revoke person: fingerprint %q, want the SHA-256 of a certificate in hex", req.Fingerprint)
 	}
 	revoke := &choirv1.RevokePerson{Fingerprint: fingerprint}
-	if c.replica.State().Speaks() >= protocol.V3 {
+	if protocol.Attribution.In(c.replica.State().Speaks()) {
 		revoke.Certificate = req.Certificate
 	}
 	cmd := &choirv1.Command{Body: &choirv1.Command_RevokePerson{RevokePerson: revoke}}

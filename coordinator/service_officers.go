@@ -74,7 +74,8 @@ func (c *Coordinator) requireOfficer(ctx context.Context) error {
 // announceOfficer calls requireOfficer once the protocol allows it, until it succeeds.
 func (c *Coordinator) announceOfficer(ctx context.Context) {
 	for c.cfg.OfficerRequired && ctx.Err() == nil {
-		_, err := c.replica.Wait(ctx, func(s *state.State) bool { return s.Speaks() >= protocol.V2 })
+		_, err := c.replica.Wait(ctx,
+			func(s *state.State) bool { return protocol.Officers.In(s.Speaks()) })
 		if err == nil && c.requireOfficer(ctx) == nil {
 			return
 		}

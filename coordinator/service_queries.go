@@ -27,9 +27,10 @@ func (c queriesService) Ask(
 	switch s := c.replica.State(); {
 	case !jobspec.IsQuery(req.Spec):
 		return nil, status.Error(codes.InvalidArgument, "ask: the job has no question")
-	case s.Speaks() < protocol.V4:
+	case !protocol.Queries.In(s.Speaks()):
 		return nil, status.Errorf(codes.FailedPrecondition, "ask: queries need protocol %d, and the "+
-			"coordinators have agreed on %d; upgrade all of them", protocol.V4, s.Speaks())
+			"coordinators have agreed on %d; upgrade all of them",
+			protocol.Queries.Version(), s.Speaks())
 	case c.wasAsked(req.Spec): // the reply was lost
 		return &choirv1.AskReply{}, nil
 	}

@@ -72,7 +72,8 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	s := c.replica.State()
 	known, err := s.CheckSuccession(r) // a refusal costs no entry in the raft log
 	// rows that have spent nothing need not wait for an upgrade
-	if err == nil && !known && (r.Basis != audit.BasisUnspent || s.Speaks() >= protocol.V3) {
+	if err == nil && !known &&
+		(r.Basis != audit.BasisUnspent || protocol.Successions.In(s.Speaks())) {
 		err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SucceedNode{
 			SucceedNode: &choirv1.SucceedNode{Record: audit.Encode(r), TimeMs: c.deps.Now().UnixMilli()},
 		}}, nil)

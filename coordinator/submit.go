@@ -49,14 +49,14 @@ func (c *Coordinator) submit(
 	if err != nil {
 		return nil, err
 	}
-	if req.FitDuration && c.replica.State().Speaks() >= protocol.V3 {
+	if req.FitDuration && protocol.ExtendedAttempts.In(c.replica.State().Speaks()) {
 		req.Spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
-	cmd.Renews = c.replica.State().Speaks() >= protocol.V4 && renewsByDefault(req.Spec)
+	cmd.Renews = protocol.RunPlans.In(c.replica.State().Speaks()) && renewsByDefault(req.Spec)
 	if err := c.complete(ctx, "submit job", cmd); err != nil {
 		return nil, err
 	}
@@ -117,11 +117,11 @@ func (c *Coordinator) complete(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
 ) (err error) {
 	speaks := c.replica.State().Speaks()
-	if len(cmd.Spec.StartModel) > 0 || speaks >= protocol.V2 {
+	if len(cmd.Spec.StartModel) > 0 || protocol.PrivacyBudgets.In(speaks) {
 		cmd.By = caller(ctx).Name
 		cmd.Prices, err = state.Prices(cmd.Spec)
 	}
-	if err == nil && speaks >= protocol.V3 {
+	if err == nil && protocol.ScopedApprovals.In(speaks) {
 		cmd.Reads, err = state.Reads(cmd.Spec)
 	}
 	if err != nil {

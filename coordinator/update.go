@@ -25,18 +25,20 @@ func (c *Coordinator) update(
 	name, s := req.Spec.Name, c.replica.State()
 	j := s.Jobs[name]
 	switch {
-	case s.Speaks() < protocol.V4:
+	case !protocol.JobUpdates.In(s.Speaks()):
 		return nil, status.Errorf(codes.FailedPrecondition, "%s: it needs protocol %d, and the "+
-			"coordinators have agreed on %d; upgrade all of them", doing, protocol.V4, s.Speaks())
+			"coordinators have agreed on %d; upgrade all of them", doing,
+			protocol.JobUpdates.Version(), s.Speaks())
 	case j == nil:
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", name)
 	case j.MustSpec().EveryMs == 0:
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: it does not recur; submit a job "+
 			"of another name, with model: %s", doing, name, j.MustSpec().Model)
-	case s.Speaks() < protocol.V5 && !j.Declared().Guarded() && jobspec.Declare(req.Spec).NeedsSets():
+	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().Guarded() &&
+		jobspec.Declare(req.Spec).NeedsSets():
 		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: a switch to masks needs protocol "+
-			"%d, and the coordinators have agreed on %d; upgrade all of them", doing, name, protocol.V5,
-			s.Speaks())
+			"%d, and the coordinators have agreed on %d; upgrade all of them", doing, name,
+			protocol.SwitchToMasking.Version(), s.Speaks())
 	}
 	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
 		return nil, err
@@ -82,10 +84,10 @@ func keepUnsaid(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
 		spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
 	}
 	if jobspec.IsOutline(present) {
-		spec.Protocol = max(spec.Protocol, protocol.V3)
+		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	}
-	if len(present.StartStatistics) > 0 && present.Protocol >= protocol.V4 &&
-		state.SpecNeeds(present) < protocol.V4 { // its statistics need that
+	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
+		!protocol.ImputationValues.In(state.SpecNeeds(present)) { // its statistics need that
 		spec.Protocol = max(spec.Protocol, present.Protocol)
 	}
 }

@@ -221,7 +221,7 @@ func (t *trial) job() (*choirv1.JobSpec, error) {
 		examples.Ids = append(examples.Ids, uint32(n))
 	}
 	needs := uint32(0)
-	if n := jobspec.Needs(settings); n > protocol.V1 {
+	if n := jobspec.Needs(settings); n > protocol.Oldest {
 		needs = n
 	}
 	least, attempts := t.carrier.demands()

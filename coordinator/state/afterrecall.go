@@ -22,11 +22,11 @@ func (s *State) HeldByRecall(j *Job) bool {
 // work.
 func (s *State) heldByRecall(j *Job, r Release) string {
 	cure := "to train anew, change a setting with choir job update " + j.Name + " FILE"
-	if s.Speaks() < protocol.V4 || j.Declared().Family.Has(capability.Trainer) {
+	if !protocol.JobUpdates.In(s.Speaks()) || j.Declared().Family.Has(capability.Trainer) {
 		cure = "submit a new job"
 	}
 	_, other := s.newest(r.Model, func(r Release) bool { return !r.Deleted && !s.IsRecalled(r) })
-	if other || s.Speaks() < protocol.V4 {
+	if other || !protocol.JobUpdates.In(s.Speaks()) {
 		cure = "roll back to a release that fits this job, or " + cure
 	}
 	return held(r, "was recalled; "+cure)

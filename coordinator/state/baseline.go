@@ -17,7 +17,7 @@ import (
 // Baseline returns the release that a recurring job must beat. Before protocol V3 there is none:
 // a job looks only at its own releases.
 func (s *State) Baseline(spec *choirv1.JobSpec) (Release, bool) {
-	if s.Speaks() < protocol.V3 || spec.GetEveryMs() == 0 {
+	if !protocol.ServedBaselines.In(s.Speaks()) || spec.GetEveryMs() == 0 {
 		return Release{}, false
 	}
 	return s.Newest(spec.Model)
@@ -68,7 +68,7 @@ func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (str
 		return "", fmt.Errorf("train job %s again from release %d: %w", j.Name, b.GetVersion(), ErrStale)
 	}
 	cure := "; roll back to a release that fits this job, or submit a new job"
-	if s.Speaks() >= protocol.V4 {
+	if protocol.JobUpdates.In(s.Speaks()) {
 		cure = "; roll back to a release that fits this job, or change the job with choir job update"
 	}
 	_, released := s.newest(spec.Model, func(r Release) bool { return r.Job == j.Name })

@@ -179,7 +179,7 @@ func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok 
 	ids, evaluations := r.Candidates, r.Evaluation
 	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
 		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
-	} else if i := slices.Index(ids, j.Served); i >= 0 && r.Protocol >= protocol.V4 {
+	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
 		served = evaluations[i] // the run has made it again, from the same rows
 	}
 	at := slices.Index(ids, j.Best.Model) // its variants follow those of the last round's model

@@ -209,8 +209,8 @@ func checkSchemaSize(s *choirv1.JobSpec) error {
 	case len(s.Schema) > jobspec.MaxSchema:
 		return fieldError(s, "schema", " has %d bytes as JSON, want at most %d; "+
 			"list fewer or shorter ids, or use hashed: true", len(s.Schema), jobspec.MaxSchema)
-	case jobspec.IsOutline(s) &&
-		(len(s.SchemaBlob) != len(Digest{}) || len(s.Schema) == 0 || s.Protocol < protocol.V3):
+	case jobspec.IsOutline(s) && (len(s.SchemaBlob) != len(Digest{}) || len(s.Schema) == 0 ||
+		!protocol.LargeJobs.In(s.Protocol)):
 		return fieldError(s, "schema_blob", " is filled in by the coordinator; send the schema itself")
 	}
 	return nil
@@ -240,9 +240,10 @@ func checkResults(s *choirv1.JobSpec) error {
 	case s.Unseen != "" && s.Unseen != model.UnseenRefuse:
 		return fieldError(s, "unseen", " is %.40q, want %s, or nothing to answer all the same", s.Unseen,
 			model.UnseenRefuse)
-	case s.Unseen != "" && protocol.Of(s.Protocol) < protocol.V2:
+	case s.Unseen != "" && !protocol.PredictionRules.In(s.Protocol):
 		// older nodes cannot read a model with this setting
-		return fieldError(s, "unseen", " is %s, which needs protocol %d or more", s.Unseen, protocol.V2)
+		return fieldError(s, "unseen", " is %s, which needs protocol %d or more", s.Unseen,
+			protocol.PredictionRules.Version())
 	case s.Unseen != "" && !jobspec.Publishes(s):
 		return fieldError(s, "unseen", " is %s, and publish is %s", s.Unseen, jobspec.PublishNone)
 	case s.CanaryPercent > maxCanary:
@@ -288,7 +289,7 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]bound
 		return nil, jobspec.CheckOldForm(s, inside)
 	}
 	most := maxAlgorithm
-	if s.Protocol >= protocol.V3 {
+	if protocol.LargeJobs.In(s.Protocol) {
 		most = maxAlgorithmV3
 	}
 	switch {

@@ -32,13 +32,13 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 		return fmt.Errorf("continue job %s: %w: it is a query; ask again with choir query",
 			j.Name, ErrState)
 	}
-	if c.Action == ActionKeep && t.Speaks() >= protocol.V2 {
+	if c.Action == ActionKeep && protocol.Retention.In(t.Speaks()) {
 		return t.setKeep(j, c)
 	}
-	if c.Action == ActionRegroup && t.Speaks() >= protocol.V4 {
+	if c.Action == ActionRegroup && protocol.FixedSets.In(t.Speaks()) {
 		return t.regroup(j)
 	}
-	if c.Action == actionUpdate && t.Speaks() >= protocol.V4 {
+	if c.Action == actionUpdate && protocol.JobUpdates.In(t.Speaks()) {
 		return t.beginUpdate(j, c)
 	}
 	if c.Action == actionAgain {
@@ -120,7 +120,7 @@ func (t *transition) stopIfAsked(j *Job) {
 
 // continueJob lets a stopped or failed job run again, or gives a finished one more rounds.
 func (t *transition) continueJob(j *Job, rounds uint64) error {
-	failed := j.State == JobFailed && t.Speaks() >= protocol.V2
+	failed := j.State == JobFailed && protocol.ContinueFailed.In(t.Speaks())
 	if j.Shown() == JobResting {
 		_, reason := t.Result(j)
 		switch {
@@ -163,7 +163,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	if rounds == 0 {
 		j.interruptForUpdate()
 	}
-	if t.Speaks() >= protocol.V2 {
+	if protocol.ContinueFailed.In(t.Speaks()) {
 		j.resetAttempts(spec)
 	}
 	return t.permitRounds(j, spec)
@@ -182,7 +182,7 @@ func (j *Job) resetAttempts(spec *choirv1.JobSpec) {
 // for two rounds. Before protocol V2, planned rounds that had not begun were dropped.
 func (t *transition) lastRound(j *Job, spec *choirv1.JobSpec) uint64 {
 	if r := j.Current(); r != nil && r.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE &&
-		(r.Number > spec.Rounds || t.Speaks() < protocol.V2) {
+		(r.Number > spec.Rounds || !protocol.ContinueFailed.In(t.Speaks())) {
 		return r.Number
 	}
 	return spec.Rounds

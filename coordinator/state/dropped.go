@@ -16,7 +16,7 @@ const keepAttempts = 512
 
 // dropOldRounds keeps the rounds whose models are kept, and all attempts at a round or none.
 func (t *transition) dropOldRounds(j *Job) {
-	if t.Speaks() < protocol.V4 || len(j.Rounds) <= keepAttempts {
+	if !protocol.EndlessJobs.In(t.Speaks()) || len(j.Rounds) <= keepAttempts {
 		return
 	}
 	first := j.Rounds[len(j.Rounds)-keepAttempts].Number

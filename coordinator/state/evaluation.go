@@ -151,7 +151,7 @@ func checkNodes(s *choirv1.EvaluationSum, updates, minimum uint32) error {
 // is one half there if only positive or only negative examples were evaluated.
 func (t *transition) addFigures(judge task.Task, e *Evaluation) {
 	counts := e.counts()
-	if t.Speaks() < protocol.V2 {
+	if !protocol.AllLabelKinds.In(t.Speaks()) {
 		if judge.Figures()[0].Key == "auc" {
 			e.AUC = counts.AUCMillionths()
 		}

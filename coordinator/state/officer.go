@@ -52,13 +52,13 @@ func (s *State) permitRounds(j *Job, spec *choirv1.JobSpec) error {
 // decisionNeeds returns the oldest protocol version that can read the record of a decision.
 func decisionNeeds(c *choirv1.Decide) uint32 {
 	if c == nil {
-		return protocol.V1
+		return protocol.Oldest
 	}
 	record, _ := audit.Decode(c.Record) // decide refuses what is malformed
 	if d, ok := record.(*audit.Decision); ok && (d.DecidesMasks() || d.Limits != audit.Limits{}) {
-		return protocol.V3
+		return protocol.ScopedApprovals.Version()
 	}
-	return protocol.V2
+	return protocol.Officers.Version()
 }
 
 // decide applies an officer's signed decision.
@@ -129,7 +129,7 @@ func (t *transition) beginOversight() {
 
 // recordProtocol tells the verifier which rules hold from here on.
 func (t *transition) recordProtocol() {
-	if t.Speaks() >= protocol.V3 {
+	if protocol.ProtocolRecords.In(t.Speaks()) {
 		t.record(&audit.ProtocolAdopted{Version: t.Speaks()})
 	}
 }
@@ -138,7 +138,7 @@ func (t *transition) recordProtocol() {
 // recurrence, push, rollback and promotion. The job that made the model must not be halted, and
 // must be approved if the policy asks for that.
 func (s *State) permitRelease(r Release) error {
-	if s.Speaks() < protocol.V3 {
+	if !protocol.ReleasePermits.In(s.Speaks()) {
 		return nil
 	}
 	j := s.standing(r.Job)

@@ -22,7 +22,7 @@ import (
 // the round's close carries two histograms for each model. 8 are the variants of two models;
 // protocol V2 adds further variants and the served model.
 func (t *transition) maxCandidates() int {
-	if t.Speaks() >= protocol.V2 {
+	if protocol.SmallVariants.In(t.Speaks()) {
 		return 16
 	}
 	return 8

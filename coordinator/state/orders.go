@@ -69,7 +69,7 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	t.record(o)
 	t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames())
 	if recalls {
-		return t.recall(o, cmp.Or(c.Oldest, protocol.V3))
+		return t.recall(o, cmp.Or(c.Oldest, protocol.Orders.Version()))
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 func (s *State) SiftConfirmations(batch []audit.Confirmation) ([]audit.Confirmation, error) {
 	var early error
 	batch = slices.DeleteFunc(slices.Clone(batch), func(c audit.Confirmation) bool {
-		if c.Gaps == "" || s.Speaks() >= protocol.V4 {
+		if c.Gaps == "" || protocol.ConfirmationGaps.In(s.Speaks()) {
 			return false
 		}
 		early = fmt.Errorf("confirmation of order %d by node %.64q: its gaps need protocol 4", c.Order,

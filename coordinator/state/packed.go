@@ -29,7 +29,7 @@ const maxRecord = 1 << 20
 // Write writes a snapshot for a replica. It is packed if all coordinators can read that, and in the
 // format of Encode otherwise.
 func (s *State) Write(w io.Writer) error {
-	if s.Speaks() < protocol.V2 {
+	if !protocol.CompactState.In(s.Speaks()) {
 		b, err := s.Encode()
 		if err == nil {
 			_, err = w.Write(b)

@@ -54,7 +54,8 @@ func (t *transition) checkQuery(c *choirv1.SubmitJob) error {
 // checkQuerySpec refuses all settings but those that say which nodes to ask, and for how long.
 func checkQuerySpec(s *choirv1.JobSpec) error {
 	allowed := &choirv1.JobSpec{Name: s.Name, Model: s.Name, Query: s.Query, Purpose: s.Purpose,
-		Schema: s.Schema, SchemaBlob: s.SchemaBlob, Protocol: max(s.Protocol, protocol.V4),
+		Schema: s.Schema, SchemaBlob: s.SchemaBlob,
+		Protocol:  max(s.Protocol, protocol.Queries.Version()),
 		Algorithm: []byte("{}"), Publish: jobspec.PublishNone, WeightCap: s.WeightCap,
 		Where: s.Where, MinimumCohort: s.MinimumCohort, PresentPercent: s.PresentPercent,
 		MaxAttempts: s.MaxAttempts, WaitMs: s.WaitMs, DurationMs: s.DurationMs, LongestMs: s.LongestMs}

@@ -113,7 +113,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return t.endRecalled(j.Name, o)
 	}
 	j.Release = rel.Version
-	if t.Speaks() >= protocol.V2 && len(j.Rounds) > 0 {
+	if protocol.CompactState.In(t.Speaks()) && len(j.Rounds) > 0 {
 		j.editLastRound().forgetCounts()
 	}
 	if rel.Withheld() == "" {
@@ -252,7 +252,7 @@ func (t *transition) applyGate(
 
 // outsideGate says why a variant is not published.
 func (t *transition) outsideGate(figure string, own, float, ppm int64) string {
-	if t.Speaks() < protocol.V2 {
+	if !protocol.AllLabelKinds.In(t.Speaks()) {
 		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", figure, own,
 			float, ppm)
 	}

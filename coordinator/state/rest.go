@@ -167,7 +167,7 @@ func (s *State) served(j *Job, spec *choirv1.JobSpec) (Release, bool) {
 
 // checkUnneeded refuses to delete the release from which a job with every_ms trains again.
 func (s *State) checkUnneeded(r Release) error {
-	if s.Speaks() >= protocol.V3 {
+	if protocol.ServedBaselines.In(s.Speaks()) {
 		return s.checkNoBaseline(r)
 	}
 	j, ok := s.Jobs[r.Job]

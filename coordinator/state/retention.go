@@ -19,7 +19,7 @@ const ActionKeep = "keep"
 // modelsToKeep returns the number of past models that a new job keeps. Before protocol V2 it is 0:
 // such jobs keep all models until an operator sets a number.
 func (t *transition) modelsToKeep(spec *choirv1.JobSpec) uint32 {
-	if t.Speaks() < protocol.V2 {
+	if !protocol.Retention.In(t.Speaks()) {
 		return 0
 	}
 	return cmp.Or(spec.KeepModels, jobspec.DefaultKeepModels)
@@ -72,12 +72,12 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	}
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
-	if t.Speaks() >= protocol.V4 && !j.Declared().Guarded() {
+	if protocol.FixedSets.In(t.Speaks()) && !j.Declared().Guarded() {
 		// No update weakens a job's protection, so it has always been plain, and nodes may go on
 		// reporting on its releases.
 		t.editReleasesOf(j, func(r *Release) { r.WasPlain = true })
 	}
-	if t.Speaks() >= protocol.V5 && t.AvoidsPlain(j.MustSpec()) {
+	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {
 		t.editReleasesOf(j, func(r *Release) { r.WasPrivate = true })
 	}
 	t.date(c.TimeMs)

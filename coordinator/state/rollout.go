@@ -177,7 +177,8 @@ func (t *transition) whyNotBack(old Release) string {
 // mayBeSuperseded reports whether a release is older than the last restore. Nodes may then serve a
 // later one that the backup lacks, and only a higher version brings them back.
 func (s *State) mayBeSuperseded(r Release) bool {
-	return s.Speaks() >= protocol.V3 && r.Version <= audit.NumbersAfter(s.Restored.number())
+	return protocol.RestoredRollbacks.In(s.Speaks()) &&
+		r.Version <= audit.NumbersAfter(s.Restored.number())
 }
 
 // promoteRelease gives a canary to all nodes.

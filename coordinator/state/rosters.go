@@ -24,7 +24,7 @@ func (s *State) PresentRoster() audit.Roster {
 // no link, because no node has an older one.
 func (t *transition) extendChain(resignation []byte) {
 	n := len(t.RosterChain)
-	if t.Speaks() < protocol.V3 || t.Voters == 0 ||
+	if !protocol.RosterChain.In(t.Speaks()) || t.Voters == 0 ||
 		n > 0 && t.RosterChain[n-1].Roster.Version == t.Voters {
 		return
 	}

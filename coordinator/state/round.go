@@ -155,7 +155,7 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 	if err := t.endEarly(j, spec, r); err != nil {
 		return err
 	}
-	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && t.Speaks() >= protocol.V2 {
+	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && protocol.CompactState.In(t.Speaks()) {
 		r.forgetCounts() // AUC is computed, and gates use only evaluation rounds
 	}
 	t.roundEnded(j, r)

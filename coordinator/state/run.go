@@ -35,7 +35,7 @@ const (
 // only nodes can tell which of their rows are the newest.
 func (s *State) RunsByPlan(j *Job) bool {
 	spec := j.MustSpec()
-	return s.Speaks() >= protocol.V4 && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
+	return protocol.RunPlans.In(s.Speaks()) && spec.EveryMs > 0 && len(spec.Schema) > 0 &&
 		j.Declared().NodesEvaluate
 }
 
@@ -97,7 +97,7 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 // checkLonger checks a job that has got more rounds. A recurring job never ends, so the bound on
 // rounds holds for those that it gets at once.
 func (s *State) checkLonger(j *Job, spec *choirv1.JobSpec, added uint64) error {
-	if s.Speaks() >= protocol.V4 && spec.EveryMs > 0 {
+	if protocol.EndlessJobs.In(s.Speaks()) && spec.EveryMs > 0 {
 		spec = proto.CloneOf(spec)
 		spec.Rounds = max(added, 1)
 	}

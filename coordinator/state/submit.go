@@ -59,7 +59,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	t.Jobs[c.Spec.Name] = &Job{
 		Name: c.Spec.Name, Spec: spec, State: JobRunning, Keep: t.modelsToKeep(c.Spec),
 		Past: uint32(audit.NumbersAfter(t.Restored.number())), Model: model, Statistics: statistics,
-		PrivateOnly: t.Speaks() >= protocol.V5 && t.AvoidsPlain(c.Spec), parsed: parsed,
+		PrivateOnly: protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(c.Spec), parsed: parsed,
 	}
 	t.indexJob(t.Jobs[c.Spec.Name], scopeOf(c, d))
 	if d.Query {

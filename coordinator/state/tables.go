@@ -205,7 +205,7 @@ func notePlainBatch(plain map[string]map[string]bool, terms *audit.JobTerms, b *
 
 // indexJob gives a new job its table, and that table's sets.
 func (t *transition) indexJob(j *Job, scope audit.Scope) {
-	if t.Speaks() >= protocol.V5 {
+	if protocol.TableHistory.In(t.Speaks()) {
 		j.Table = tableKey(scope)
 		t.inheritSets(j)
 	}

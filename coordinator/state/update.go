@@ -123,7 +123,7 @@ func (t *transition) updateJob(c *choirv1.SubmitJob, parsed *parsedSpec) error {
 	}
 	u.Terms, u.Beyond, u.Narrows = terms.Digest(), !was.Covers(terms), was.NarrowedBy(terms)
 	u.Interrupts = j.Update != nil && j.Update.Interrupts
-	if t.Speaks() >= protocol.V5 && !was.Masks.Meets(terms.Masks) {
+	if protocol.SwitchToMasking.In(t.Speaks()) && !was.Masks.Meets(terms.Masks) {
 		u.Interrupts = true
 		u.NeedsRegrouping = !j.Declared().Guarded() && len(t.Tables[j.Table].Plain) > 0
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // guardsReleases reports whether the state remembers who stands behind releases, and how runs end.
-func (s *State) guardsReleases() bool { return s.Speaks() >= protocol.V4 }
+func (s *State) guardsReleases() bool { return protocol.RunOutcomes.In(s.Speaks()) }
 
 // verdict decides whether a recurring job's run replaces the served release. It returns the run's
 // outcome and, unless that is RunReleased, the rule that has held it back.

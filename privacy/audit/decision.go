@@ -200,8 +200,9 @@ func (h *history) decide(r *Decision) error {
 	if err == nil {
 		err = cmp.Or(r.checkCap(), r.CheckLimits(added))
 	}
-	if err == nil && r.DecidesMasks() && h.protocol < protocol.V3 {
-		err = fmt.Errorf("it decides on masks before protocol %d", protocol.V3)
+	if err == nil && r.DecidesMasks() && !protocol.SecureAggregation.In(h.protocol) {
+		err = fmt.Errorf("it decides on masks before protocol %d",
+			protocol.SecureAggregation.Version())
 	}
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)

@@ -271,7 +271,7 @@ func (l *Ledger) read(r Record, inPlace bool) {
 			l.Cap = r.Cap
 		}
 	case *ProtocolAdopted:
-		l.Filter = r.Version >= protocol.V3
+		l.Filter = protocol.PrivacyFilters.In(r.Version)
 	case *Dated:
 		l.day = dp.DayOf(time.UnixMilli(r.TimeMS))
 	case *Restored:

@@ -31,7 +31,7 @@ func (h *history) adopt(r *ProtocolAdopted) error {
 
 // permitRelease checks a release, rollback or promotion against the officers' decisions.
 func (h *history) permitRelease(r *Released) error {
-	if h.protocol < protocol.V3 {
+	if !protocol.ReleasePermits.In(h.protocol) {
 		return nil
 	}
 	if err := h.allowed(r.Job); err != nil {

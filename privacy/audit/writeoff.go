@@ -12,7 +12,7 @@ import (
 // The log has no labels of nodes. So if the job chooses by labels, a node may be missing unless it
 // has paid for the job, and the job must not invite it afterwards.
 func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
-	if h.protocol < protocol.V4 {
+	if !protocol.NamedWriteOffs.In(h.protocol) {
 		return nil
 	}
 	spared := maps.Clone(h.nodes)

@@ -150,7 +150,7 @@ func job(
 ) func(*schemas.Schema, int, uint64, uint64) *choirv1.JobSpec {
 	return func(schema *schemas.Schema, nodes int, rounds, seed uint64) *choirv1.JobSpec {
 		spec := federation.Job(name, schema, &settings, nodes, rounds, seed)
-		spec.Protocol = protocol.V2
+		spec.Protocol = protocol.AllLabelKinds.Version()
 		adjust(spec)
 		return spec
 	}

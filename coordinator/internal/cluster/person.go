@@ -20,7 +20,7 @@ func For(ctx context.Context, person seal.Identity) context.Context {
 // attribute adds the context's person and the time to a command, if the protocol has them.
 func (p *Proposer) attribute(ctx context.Context, cmd *choirv1.Command) {
 	person, ok := ctx.Value(personKey{}).(seal.Identity)
-	if !ok || p.Replica.State().Speaks() < protocol.V3 {
+	if !ok || !protocol.Attribution.In(p.Replica.State().Speaks()) {
 		return
 	}
 	key, certificate := seal.KeyFingerprint(person.Key), sha256.Sum256(person.Certificate.Raw)

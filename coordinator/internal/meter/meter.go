@@ -40,7 +40,7 @@ func (m *Meter) Of(job string) *Counter {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s := m.state()
-	if s.Jobs[job] == nil || s.Speaks() < protocol.V4 {
+	if s.Jobs[job] == nil || !protocol.Measurements.In(s.Speaks()) {
 		return nil
 	}
 	if m.byJob[job] == nil {

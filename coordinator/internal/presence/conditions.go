@@ -92,7 +92,7 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 		return
 	}
 	r := p.of(node)
-	if req.Condition == nil && protocol.Of(req.Protocol) >= protocol.V4 {
+	if req.Condition == nil && protocol.NodeConditions.In(req.Protocol) {
 		anew := req.Report != nil &&
 			(r.reconnected || printable(req.Report.Version) != r.report.GetVersion())
 		if anew && r.awaited.IsZero() {

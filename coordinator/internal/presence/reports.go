@@ -26,7 +26,7 @@ func (p *Tracker) NoteReport(
 	r.expires = expires.UnixMilli()
 	if report != nil {
 		r.report = cleanReport(report)
-	} else if r.protocol < protocol.V3 { // it may have been downgraded
+	} else if !protocol.NodeReports.In(r.protocol) { // it may have been downgraded
 		r.report = nil
 	}
 }

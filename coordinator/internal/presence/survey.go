@@ -144,7 +144,7 @@ func (s Statuses) take(peer string, reply *choirv1.PresenceReply) {
 	}
 	if reply.Protocol == 0 { // older coordinators only list the present nodes
 		for _, name := range reply.Nodes {
-			s.add(name, Status{Protocol: protocol.V1})
+			s.add(name, Status{Protocol: protocol.Oldest})
 		}
 	}
 }

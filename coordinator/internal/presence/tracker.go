@@ -135,7 +135,8 @@ func (p *Tracker) BeginExchange(node string) (done func()) {
 	defer p.mu.Unlock()
 	r := p.of(node)
 	r.calls, r.exchanges, r.recalled = r.calls+1, r.exchanges+1, false
-	r.protocol = max(r.protocol, protocol.V3) // it may have polled only elsewhere
+	// it may have polled only elsewhere
+	r.protocol = max(r.protocol, protocol.SecureAggregation.Version())
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()

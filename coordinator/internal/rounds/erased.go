@@ -11,7 +11,7 @@ import (
 // erases: stochastic rounding keeps small changes on average, and tallies are not rounded.
 func erasedIn(p *ParsedJob, r *state.Round, sum *fedavg.Sum) uint32 {
 	tally := family.Of(p.Network.Family()).Tally(family.InRun(r.Number, p.Began), p.Recount)
-	if r.Protocol < protocol.V3 || p.Stochastic || p.Adaptive || tally != nil {
+	if !protocol.UpdateCodec.In(r.Protocol) || p.Stochastic || p.Adaptive || tally != nil {
 		return 0
 	}
 	return erasedMillionths(sum)

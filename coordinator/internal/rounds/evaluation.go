@@ -106,7 +106,8 @@ func (rs *Rounds) evaluatePublic(
 // millionths; 0 if there is no such figure.
 func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (uint32, error) {
 	if !p.Declared.Privacy.Protects() || p.Declared.Synthetic ||
-		rs.Replica.State().Speaks() < protocol.V4 || m.Schema.Digest() != p.Schema.Digest() {
+		!protocol.MeanRatios.In(rs.Replica.State().Speaks()) ||
+		m.Schema.Digest() != p.Schema.Digest() {
 		return 0, nil
 	}
 	schema, err := schemas.ParseSchema(p.spec.Schema)

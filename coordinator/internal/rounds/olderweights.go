@@ -102,7 +102,8 @@ func (rs *Rounds) recognise(
 	}
 	s := rs.Replica.State()
 	older, recall := olderFiles(s), s.RecallOfWeights(weights)
-	if s.Speaks() < protocol.V4 { // the log takes no weights yet, so only recalls matter
+	if !protocol.WeightDigests.In(s.Speaks()) {
+		// the log takes no weights yet, so only recalls matter
 		maps.DeleteFunc(older, func(id state.Digest, _ olderFile) bool { return s.RecallOf(id) == nil })
 	}
 	var found []*choirv1.FileWeights
@@ -112,7 +113,7 @@ func (rs *Rounds) recognise(
 			recall = s.RecallOf(id)
 		}
 	}
-	if s.Speaks() < protocol.V4 {
+	if !protocol.WeightDigests.In(s.Speaks()) {
 		return recall, nil
 	}
 	return recall, rs.recordWeights(ctx, found)

@@ -51,7 +51,8 @@ func (o *Openings) Of(key *choirv1.RoundKey) Opening {
 // an attempt. It returns at least 1, as 0 means unknown.
 func (rs *Rounds) RemainingMs(job *choirv1.JobSpec, key *choirv1.RoundKey, speaks uint32) uint64 {
 	whole := job.DurationMs
-	if speaks >= protocol.V3 { // an older node would not hear that the attempt is over
+	if protocol.ExtendedAttempts.In(speaks) {
+		// an older node would not hear that the attempt is over
 		whole = max(whole, job.LongestMs)
 	}
 	open := rs.Openings.Of(key)

@@ -60,7 +60,7 @@ func (rs *Rounds) plan(
 				Key: key, Kind: kind, Seed: seeds.Derive("choir/round/v1", job.Seed, key.Job, key.Round),
 				Roster: s.Roster, Available: bitmap(s.NodeNames(), free), Term: term, Sets: sets,
 			}
-			if s.Speaks() >= protocol.V2 {
+			if protocol.PrivacyBudgets.In(s.Speaks()) {
 				open.TimeMs = rs.Config.Now().UnixMilli()
 			}
 			if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {

@@ -121,7 +121,8 @@ func needs(s *state.State, spec *choirv1.JobSpec, nodes []string) bool {
 func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []string {
 	return slices.DeleteFunc(s.Eligible(spec), func(name string) bool {
 		one := all[name]
-		return one.Protocol == 0 || one.Protocol >= protocol.V4 || exclusionReason(spec, one) != ""
+		return one.Protocol == 0 || protocol.RunPlans.In(one.Protocol) ||
+			exclusionReason(spec, one) != ""
 	})
 }
 
@@ -131,7 +132,7 @@ func CheckPlan(j *state.Job, speaks uint32) error {
 	if j.Began == 0 {
 		return nil
 	}
-	return CheckProtocol(&choirv1.JobSpec{Protocol: protocol.V4}, speaks)
+	return CheckProtocol(&choirv1.JobSpec{Protocol: protocol.RunPlans.Version()}, speaks)
 }
 
 // Survey asks the coordinators about the nodes of a job that were heard within a time.

@@ -11,7 +11,7 @@ import (
 // then rests. It is 0 for other jobs, and as long as older coordinators would refuse it.
 func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	j := s.Jobs[job]
-	if j == nil || j.MustSpec().EveryMs == 0 || s.Speaks() < protocol.V4 {
+	if j == nil || j.MustSpec().EveryMs == 0 || !protocol.RunOutcomes.In(s.Speaks()) {
 		return 0
 	}
 	return rs.Config.Now().UnixMilli()

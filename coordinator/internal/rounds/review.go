@@ -16,14 +16,14 @@ import (
 func (rs *Rounds) reviewed(ctx context.Context, plan *choirv1.OpenRound) []uint32 {
 	s := rs.Replica.State()
 	j := s.Jobs[plan.Key.Job]
-	if j == nil || s.Speaks() < protocol.V4 {
+	if j == nil || !protocol.Reviews.In(s.Speaks()) {
 		return nil
 	}
 	spec := j.MustSpec()
 	if j.Declared().Masks.On {
 		all := rs.survey(ctx, s, j, spec)
 		older := slices.DeleteFunc(s.NodeNames(),
-			func(node string) bool { return all[node].Protocol >= protocol.V4 })
+			func(node string) bool { return protocol.Reviews.In(all[node].Protocol) })
 		for i, bits := range bitmap(s.NodeNames(), older) {
 			if i < len(plan.Available) && plan.Available[i]&bits != 0 {
 				return nil

@@ -117,7 +117,7 @@ func (rs *Rounds) close(
 		sum.Evaluations[i] = updatecodec.EvaluationIn(rs.Replica.State().Speaks(),
 			task.ByKind(task.LabelKind(spec.Schema)), sum.Evaluations[i])
 		e := published(sum, i, least)
-		if rs.Replica.State().Speaks() >= protocol.V3 {
+		if protocol.TrainerExchange.In(rs.Replica.State().Speaks()) {
 			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, least)
 		}
 		cmd.Evaluations = append(cmd.Evaluations, e)

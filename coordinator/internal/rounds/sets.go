@@ -21,11 +21,11 @@ import (
 func planSets(
 	s *state.State, j *state.Job, all presence.Statuses, nodes selection,
 ) (begins bool, free []string) {
-	if s.Speaks() < protocol.V4 || !j.Declared().NeedsSets() {
+	if !protocol.FixedSets.In(s.Speaks()) || !j.Declared().NeedsSets() {
 		return false, nodes.free
 	}
 	modern, older := split(slices.Clone(nodes.free),
-		func(node string) bool { return all[node].Protocol < protocol.V4 })
+		func(node string) bool { return !protocol.FixedSets.In(all[node].Protocol) })
 	if j.Grouping == 0 && len(modern) < j.SmallestSet() {
 		return false, nodes.free
 	}

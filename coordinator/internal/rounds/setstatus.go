@@ -79,7 +79,8 @@ func WithoutSet(
 	}
 	if len(newcomers) > 0 {
 		cure := fmt.Sprintf("add nodes until %d can form a set, or see", j.SmallestSet())
-		if slices.ContainsFunc(newcomers, func(n string) bool { return all[n].Protocol < protocol.V4 }) {
+		if slices.ContainsFunc(newcomers,
+			func(n string) bool { return !protocol.FixedSets.In(all[n].Protocol) }) {
 			cure = "upgrade the older programs among them, and then " + cure
 		}
 		notes = append(notes, fmt.Sprintf(note, some(newcomers), cure+regroup))

@@ -18,7 +18,7 @@ import (
 func (rs *Rounds) storeShadow(
 	ctx context.Context, p *ParsedJob, r *state.Round, made state.Digest,
 ) (*choirv1.Shadow, error) {
-	if shadow.Grows(p.Algorithm) && r.Protocol >= protocol.V4 {
+	if shadow.Grows(p.Algorithm) && protocol.TreeEdits.In(r.Protocol) {
 		return rs.storeEdits(ctx, p, r, made)
 	}
 	if !shadow.Follows(p.Algorithm, r.Number) {

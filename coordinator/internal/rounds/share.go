@@ -16,7 +16,7 @@ import (
 // of a set within it.
 func addShares(c *choirv1.FixGroups, s *state.State, job string, k fixedKeys) {
 	j := s.Jobs[job]
-	if j == nil || s.Speaks() < protocol.V4 {
+	if j == nil || !protocol.WeightShares.In(s.Speaks()) {
 		return
 	}
 	weightCap := j.MustSpec().WeightCap

@@ -153,7 +153,7 @@ func (rs *Rounds) startFrom(
 // of a specification shows a model's own values for gaps, which their version 3 adds.
 func requireFor(spec *choirv1.JobSpec, statistics *schemas.Statistics) {
 	if canon.NewReader(statistics.Encode()).Uint() >= 3 {
-		spec.Protocol = max(spec.Protocol, protocol.V4)
+		spec.Protocol = max(spec.Protocol, protocol.ImputationValues.Version())
 	}
 }
 

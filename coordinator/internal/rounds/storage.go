@@ -47,7 +47,7 @@ func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest,
 	if err != nil {
 		return state.Digest{}, &abandonError{err.Error()}
 	}
-	if rs.Replica.State().Speaks() < protocol.V4 {
+	if !protocol.WeightDigests.In(rs.Replica.State().Speaks()) {
 		return rs.StoreBlob(ctx, body)
 	}
 	var last knownWeights

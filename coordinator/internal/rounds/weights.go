@@ -23,7 +23,7 @@ import (
 // left, and before protocol V4.
 func (rs *Rounds) Weights(ctx context.Context, blobs ...[]byte) *choirv1.Weights {
 	s := rs.Replica.State()
-	if s.Speaks() < protocol.V4 {
+	if !protocol.WeightDigests.In(s.Speaks()) {
 		return nil
 	}
 	var files []*choirv1.FileWeights

@@ -19,7 +19,7 @@ func (j Job) FirstModel(
 	} else {
 		m.Params, m.External = given.Params, given.External
 	}
-	if t == nil || j.Schema.Classes() > 1 && protocol.Of(spec.Protocol) < protocol.V2 {
+	if t == nil || j.Schema.Classes() > 1 && !protocol.AllLabelKinds.In(spec.Protocol) {
 		return m
 	}
 	m.Name, m.Variant, m.Schema, m.Statistics = spec.Model, model.VariantFloat32, j.Schema, t

@@ -28,7 +28,7 @@ func Outline(spec *choirv1.JobSpec) error {
 	}
 	id := blob.ID(spec.Schema)
 	spec.Schema, spec.SchemaBlob = label.Encode(), id[:]
-	spec.Protocol = max(spec.Protocol, protocol.V3)
+	spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (m Masks) Part() capability.Part {
 			Offers: capability.SingleUpdates | capability.SingleReports | capability.OwnLengths}
 	}
 	return capability.Part{Role: capability.Encoding, Key: "privacy.updates", Name: "secure aggregation",
-		Needs: capability.Rounds, Protocol: protocol.V3}
+		Needs: capability.Rounds, Protocol: protocol.SecureAggregation.Version()}
 }
 
 // OnlyMasks returns the keys of secure aggregation alone.

@@ -12,7 +12,7 @@ import (
 // refuse the remainders of squared errors.
 func EvaluationIn(version uint32, judge task.Task, e model.Evaluation) model.Evaluation {
 	fine, ok := judge.(interface{ Coarsen(*model.Evaluation) })
-	if ok && version < protocol.V4 {
+	if ok && !protocol.FineSquaredErrors.In(version) {
 		e.Sums = slices.Clone(e.Sums)
 		fine.Coarsen(&e)
 	}

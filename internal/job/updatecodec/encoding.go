@@ -30,7 +30,7 @@ func Of(shape fedavg.Shape) Encoding { return Encoding{shape, shape.Bits} }
 
 // In returns the encoding for coordinators that speak a version of the protocol.
 func (e Encoding) In(version uint32) Encoding {
-	if version < protocol.V3 {
+	if !protocol.UpdateCodec.In(version) {
 		e.bits = 0
 	}
 	return e

@@ -50,7 +50,7 @@ func Architectures() []string { return slices.Sorted(maps.Keys(architectures)) }
 // Protocol returns the oldest protocol version that has a named architecture, or these layers.
 func Protocol(name string, layers []nn.LayerSpec) uint32 {
 	if name == WideDeep || name == Strided {
-		return protocol.V3
+		return protocol.ExtendedLayers.Version()
 	}
 	return nn.Protocol(layers)
 }

@@ -15,7 +15,7 @@ import (
 func Half(s nn.Spec) nn.Spec {
 	half := s
 	half.Layers = slices.Clone(s.Layers)
-	if n, err := s.Compile(); err == nil && nn.Protocol(s.Layers) >= protocol.V3 {
+	if n, err := s.Compile(); err == nil && protocol.ExtendedLayers.In(nn.Protocol(s.Layers)) {
 		newHalving(n.Layers(), half).narrow()
 		return half
 	}

@@ -20,7 +20,7 @@ import (
 const ForestKind = "forest"
 
 var forestPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "an imported forest",
-	Offers: capability.Native, Protocol: protocol.V3, Inputs: schemas.InputsRawNaN,
+	Offers: capability.Native, Protocol: protocol.Trees.Version(), Inputs: schemas.InputsRawNaN,
 	Instead: "grow new trees with architecture: {name: trees}"}
 
 // fixed is the family of such trees. No round changes them.

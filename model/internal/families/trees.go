@@ -22,8 +22,8 @@ import (
 const TreesKind = "trees"
 
 var treesPart = capability.Part{Role: capability.Family, Key: "architecture", Name: "architecture trees",
-	Offers: capability.Native | capability.Learning, Protocol: protocol.V3, Inputs: schemas.InputsBins,
-	Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
+	Offers: capability.Native | capability.Learning, Protocol: protocol.Trees.Version(),
+	Inputs: schemas.InputsBins, Sparse: true, FixedGroups: true, UsualRounds: 400, Patience: 20,
 	Instead: "use a neural network"}
 
 // Defaults and limits of trees. Room for trees costs memory, but nothing in files.

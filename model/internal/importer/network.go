@@ -57,7 +57,7 @@ func prepare(last *layer) {
 			l.freezeConstants(seen)
 		}
 	}
-	if nn.Protocol(specs) < protocol.V4 {
+	if !protocol.FormulaLayers.In(nn.Protocol(specs)) {
 		return
 	}
 	for _, l := range layers {

@@ -12,7 +12,8 @@ func (n *Network) CheckColumns(s *schemas.Schema) error {
 	if err := n.CheckTables(s); err != nil || s.Image != nil { // pixels are no ids
 		return err
 	}
-	if schemas.IsRaw(s) && Protocol(n.spec.Layers) >= protocol.V4 { // an imported mask compares ids
+	if schemas.IsRaw(s) && protocol.FormulaLayers.In(Protocol(n.spec.Layers)) {
+		// an imported mask compares ids
 		return nil
 	}
 	columns := s.FeatureColumns()

@@ -97,16 +97,16 @@ func Protocol(layers []LayerSpec) uint32 {
 			l.Activation == "mean-logit" || // a forest's link
 			slices.Contains([]string{"dot", "gather", "sum", "where"}, l.Kind)
 	}) {
-		return protocol.V4
+		return protocol.FormulaLayers.Version()
 	}
 	if slices.ContainsFunc(layers, func(l LayerSpec) bool {
 		return l.Spans != nil || l.Gain != 0 || l.Zeros || l.Pool == "sqrt" ||
 			l.Kind == "multiply" || l.Kind == "scale" || l.Kind != "conv" && l.Padding != 0 ||
 			!slices.Contains([]string{"", "relu", "sigmoid", "tanh"}, l.Activation) || l.Frozen
 	}) {
-		return protocol.V3
+		return protocol.ExtendedLayers.Version()
 	}
-	return protocol.V1
+	return protocol.Oldest
 }
 
 // Limits for architectures from untrusted sources, against excessive allocations.

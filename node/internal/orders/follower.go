@@ -136,7 +136,7 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 func (f *Follower) answer(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
-	if f.news.GetProtocol() >= protocol.V4 {
+	if protocol.ConfirmationGaps.In(f.news.GetProtocol()) {
 		c.Gaps = e.Gaps
 	}
 	if last := e.Answer; last != nil && last.Outcome == outcome &&

@@ -30,8 +30,8 @@ type Delivery struct {
 // after the round must have ended.
 func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
 	t, h := d.Task, d.Header
-	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: t.Protocol >= protocol.V3, Disk: d.Disk,
-		Progress: d.Progress}
+	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: protocol.ResumableUploads.In(t.Protocol),
+		Disk: d.Disk, Progress: d.Progress}
 	if err := u.Seal(d.Payload, o.deps.ID.Key); err != nil {
 		return nil, err
 	}

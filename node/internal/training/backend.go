@@ -135,7 +135,8 @@ func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model)
 	}
 	session.SetSchema(s.Schema)
 	session.Settings = []byte(s.spec.Declared.Settings)
-	session.Reports = s.Reports() && t.Protocol >= protocol.V3 // older coordinators cannot read them
+	// older coordinators cannot read them
+	session.Reports = s.Reports() && protocol.TrainerExchange.In(t.Protocol)
 	return byTrainer{w, session}, nil
 }
 

@@ -68,7 +68,7 @@ func (w *Trainer) train(
 		return nil, err
 	}
 	w.epochTimes.end(t.Job.Name)
-	if t.Protocol >= protocol.V2 {
+	if protocol.OverflowCounts.In(t.Protocol) {
 		u.Cut = fedavg.Cut{Updates: 1, Coordinates: int64(client.Saturated())}
 	}
 	if needs.Memory > 0 {
@@ -127,7 +127,7 @@ func (w *Trainer) ask(
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
 	e, err = w.rows.Evaluate(m.Statistics, measured, c.listen(m, p), m.Network.Outputs())
-	if t.Protocol < protocol.V2 {
+	if !protocol.AllLabelKinds.In(t.Protocol) {
 		e.Sums = nil // an older coordinator cannot read them
 	}
 	return updatecodec.EvaluationIn(t.Protocol, measured, e), cmp.Or(err, p.Err())

@@ -58,7 +58,7 @@ func (v *view) take(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) erro
 	if err != nil {
 		return err
 	}
-	v.Proves = v.Proves || reply.Protocol >= protocol.V3
+	v.Proves = v.Proves || protocol.ConsistencyProofs.In(reply.Protocol)
 	if !v.isEmpty() {
 		if err := v.follow(next, reply); err != nil {
 			return err

@@ -39,7 +39,8 @@ func (s *Submission) BytesNote() string {
 // rules the codec out.
 func (s *Submission) withCodec() (_ jobspec.Job, ok bool) {
 	settings, err := jobspec.Settings(s.Spec)
-	if err != nil || s.namesCompression() || s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
+	if err != nil || s.namesCompression() ||
+		s.file.Protocol > 0 && !protocol.UpdateCodec.In(s.file.Protocol) {
 		return jobspec.Job{}, false
 	}
 	coded := s.source

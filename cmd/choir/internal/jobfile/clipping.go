@@ -28,7 +28,7 @@ func (s *Submission) fitClipping(ctx context.Context, to Federation, talk io.Wri
 	}
 	if !s.calibratesByDefault() {
 		fmt.Fprintf(talk, "choir: privacy.clipping: calibrated needs protocol %d, so older programs "+
-			"cannot take part in the job: %s\n", protocol.V4, why)
+			"cannot take part in the job: %s\n", protocol.CalibratedClipping.Version(), why)
 		return nil
 	}
 	fmt.Fprintf(talk, "choir: the job gets privacy.clipping: plain, so its model will underrate "+

@@ -16,7 +16,7 @@ import (
 // way, also because another of its settings refuses the codec.
 func (s *source) withDefaultCodec(b job.Basis) (_ *choirv1.JobSpec, ok bool) {
 	named := s.file.Protocol
-	if !s.codec || s.namesCompression() || named > 0 && named < protocol.V3 {
+	if !s.codec || s.namesCompression() || named > 0 && !protocol.UpdateCodec.In(named) {
 		return nil, false
 	}
 	b.Codec, b.HadCodec = true, s.hadCodec

@@ -61,7 +61,7 @@ func (s *source) decideImport(
 		return
 	}
 	s.imported = true
-	if j.Protocol > 0 && j.Protocol < protocol.V3 {
+	if j.Protocol > 0 && !protocol.ImportedModels.In(j.Protocol) {
 		s.withoutImport(talk, fmt.Sprintf("its file says protocol: %d; remove that key", j.Protocol))
 	}
 }

@@ -19,8 +19,8 @@ func (s *Submission) fitGates(ctx context.Context, to Federation, talk io.Writer
 	if !s.Spec.GateAnswers || s.file.GateAnswers != nil {
 		return nil
 	}
-	fleet, err := to.Older(ctx, protocol.V4)
-	if err == nil && fleet.Protocol < protocol.V4 {
+	fleet, err := to.Older(ctx, protocol.PredictionGates.Version())
+	if err == nil && !protocol.PredictionGates.In(fleet.Protocol) {
 		s.Spec.GateAnswers = false
 		fmt.Fprintf(talk, metricAlone, protocol.Of(fleet.Protocol))
 	}
@@ -29,8 +29,8 @@ func (s *Submission) fitGates(ctx context.Context, to Federation, talk io.Writer
 
 // FitGates does the same for a pushed model.
 func (p *Pushed) FitGates(ctx context.Context, to Federation) error {
-	fleet, err := to.Older(ctx, protocol.V4)
-	if err != nil || fleet.Protocol >= protocol.V4 {
+	fleet, err := to.Older(ctx, protocol.PredictionGates.Version())
+	if err != nil || protocol.PredictionGates.In(fleet.Protocol) {
 		return err
 	}
 	if p.Student.Name == jobspec.NoStudent {

@@ -23,7 +23,7 @@ func (s *Submission) fitHistograms(ctx context.Context, to Federation, talk io.W
 	}
 	if s.file.Compression.Histograms != "" {
 		fmt.Fprintf(talk, "choir: compression.histograms: coarse needs protocol %d, so older programs "+
-			"cannot take part in the job: %s\n", protocol.V4, why)
+			"cannot take part in the job: %s\n", protocol.CoarseHistograms.Version(), why)
 		return nil
 	}
 	fmt.Fprintf(talk, "choir: the job's histograms are exact, and so larger, because %s\n", why)

@@ -22,7 +22,8 @@ func (s *Submission) NoiseNote(ctx context.Context, to Federation) string {
 	if err != nil {
 		return ""
 	}
-	fleet, _ := to.Older(ctx, protocol.V4) // without an answer, the smallest cohort stands in
+	// without an answer, the smallest cohort stands in
+	fleet, _ := to.Older(ctx, protocol.CalibratedClipping.Version())
 	nodes := cmp.Or(s.Spec.Goal, max(fleet.GetNodes(), s.Spec.MinimumCohort))
 	runs, rounds := j.Declared.Runs(s.Spec)
 	t := protect.Training{Privacy: j.Privacy, Schema: j.Schema, Network: j.Network,

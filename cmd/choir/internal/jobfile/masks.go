@@ -26,7 +26,7 @@ func (s *Submission) MasksNote() string {
 // couldBeMasked reports whether the job would be accepted with that key alone.
 func (s *Submission) couldBeMasked() bool {
 	settings, err := jobspec.Settings(s.Spec)
-	if err != nil || s.file.Protocol > 0 && s.file.Protocol < protocol.V3 {
+	if err != nil || s.file.Protocol > 0 && !protocol.SecureAggregation.In(s.file.Protocol) {
 		return false
 	}
 	masked := s.source

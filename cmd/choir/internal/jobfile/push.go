@@ -87,7 +87,7 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 		return nil, nil, err
 	}
 	req.Spec.Protocol = max(req.Spec.Protocol, state.SpecNeeds(req.Spec))
-	if req.Spec.Protocol == protocol.V1 {
+	if req.Spec.Protocol == protocol.Oldest {
 		req.Spec.Protocol = 0
 	}
 	return req, file, nil

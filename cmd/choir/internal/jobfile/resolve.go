@@ -24,8 +24,9 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 // resolveFor is resolve with the defaults of a protocol version.
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
-		Earlier: version < protocol.V3, SharedOnly: version < protocol.V4,
-		Coarse: s.coarse && (s.file.Protocol == 0 || s.file.Protocol >= protocol.V4)}
+		Earlier:    !protocol.TunedDefaults.In(version),
+		SharedOnly: !protocol.PersonalModels.In(version),
+		Coarse:     s.coarse && (s.file.Protocol == 0 || protocol.CoarseHistograms.In(s.file.Protocol))}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
 	}
@@ -39,7 +40,7 @@ func (s *source) specOf(d job.Description) (*choirv1.JobSpec, error) {
 		return nil, yamlfile.Locate(s.path, err)
 	}
 	spec.Imported = s.imported
-	if n := state.SpecNeeds(spec); n > protocol.V1 { // older nodes cannot read it
+	if n := state.SpecNeeds(spec); n > protocol.Oldest { // older nodes cannot read it
 		spec.Protocol = max(spec.Protocol, n)
 	}
 	if err := cmp.Or(jobspec.Declare(spec).CheckCohort(spec), state.CheckSpec(spec)); err != nil {
@@ -124,7 +125,7 @@ func (s *Submission) inherit(ctx context.Context, from Federation) (uint64, erro
 
 // fitProtocol falls back on the earlier defaults if the federation needs them and they suffice.
 func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Writer) error {
-	if !s.file.HasDefaultSettings() || s.Spec.Protocol < protocol.V3 {
+	if !s.file.HasDefaultSettings() || !protocol.TunedDefaults.In(s.Spec.Protocol) {
 		return nil
 	}
 	why, err := s.whyOlder(ctx, to)
@@ -133,9 +134,10 @@ func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Wri
 	}
 	s.codec = false
 	older, err := s.resolveFor(protocol.V2)
-	if err != nil || older.Protocol >= protocol.V3 {
-		if s.file.Protocol < protocol.V3 {
-			fmt.Fprintf(talk, "choir: the job needs protocol %d, but %s\n", protocol.V3, why)
+	if err != nil || protocol.TunedDefaults.In(older.Protocol) {
+		if !protocol.TunedDefaults.In(s.file.Protocol) {
+			fmt.Fprintf(talk, "choir: the job needs protocol %d, but %s\n",
+				protocol.TunedDefaults.Version(), why)
 		}
 		return nil
 	}
@@ -150,8 +152,8 @@ func (s *Submission) fitPersonal(ctx context.Context, to Federation, talk io.Wri
 	if !s.Spec.Personalise || s.file.Personalise != nil {
 		return nil
 	}
-	fleet, err := to.Older(ctx, protocol.V4)
-	if err == nil && fleet.Protocol < protocol.V4 {
+	fleet, err := to.Older(ctx, protocol.PersonalModels.Version())
+	if err == nil && !protocol.PersonalModels.In(fleet.Protocol) {
 		s.Spec.Personalise = false
 		fmt.Fprintf(talk, "choir: nodes will serve the shared model as it is, because the "+
 			"coordinators have agreed on protocol %d; upgrade all of them\n",
@@ -164,14 +166,14 @@ func (s *Submission) fitPersonal(ctx context.Context, to Federation, talk io.Wri
 // where count, too, because they serve the job's releases.
 func (s *Submission) whyOlder(ctx context.Context, to Federation) (string, error) {
 	named := s.file.Protocol
-	if named > 0 && named < protocol.V3 {
+	if named > 0 && !protocol.TunedDefaults.In(named) {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.Older(ctx, protocol.V3)
+	fleet, err := to.Older(ctx, protocol.TunedDefaults.Version())
 	switch {
 	case err != nil:
 		return "", err
-	case fleet.Protocol < protocol.V3:
+	case !protocol.TunedDefaults.In(fleet.Protocol):
 		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount == 0 || named > 0:
@@ -183,5 +185,5 @@ func (s *Submission) whyOlder(ctx context.Context, to Federation) (string, error
 	}
 	return fmt.Sprintf("these nodes were last seen with an older program: %s; "+
 		"upgrade or revoke them, or set protocol: %d to train and release without them",
-		names, protocol.V3), nil
+		names, protocol.TunedDefaults.Version()), nil
 }

@@ -70,7 +70,7 @@ func (s *Submission) Replace(
 ) (*choirv1.SubmitJobReply, error) {
 	if present.Spec == nil {
 		return nil, usererr.WithHint(fmt.Errorf("updates of jobs need protocol %d, and this coordinator "+
-			"is older", protocol.V4), "upgrade all coordinators")
+			"is older", protocol.JobUpdates.Version()), "upgrade all coordinators")
 	}
 	if err := s.FitUpdate(ctx, f, present.Spec, talk); err != nil {
 		return nil, client.Explain(err)

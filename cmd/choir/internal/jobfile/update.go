@@ -23,7 +23,8 @@ func (s *Submission) FitUpdate(
 			return err
 		}
 	}
-	if state.SchemaNeeds(present.Schema) < protocol.V4 { // it has no zone, and may have older nodes
+	// it has no zone, and may have older nodes
+	if !protocol.TimeZones.In(state.SchemaNeeds(present.Schema)) {
 		if err := s.fitZone(ctx, to, talk); err != nil {
 			return err
 		}

@@ -50,7 +50,8 @@ const (
 func whyNotV4(ctx context.Context, to Federation, named uint32, lack string) (string, error) {
 	why, err := whyOlderThanV4(ctx, to, named, lack)
 	if why == fmt.Sprintf(olderNodes, lack) {
-		why += fmt.Sprintf(", or set protocol: %d to train and release without them", protocol.V4)
+		why += fmt.Sprintf(", or set protocol: %d to train and release without them",
+			protocol.TimeZones.Version())
 	}
 	return why, err
 }
@@ -58,14 +59,14 @@ func whyNotV4(ctx context.Context, to Federation, named uint32, lack string) (st
 // whyOlderThanV4 says what keeps a job or release from protocol 4, with the cure, or returns "".
 // named is the protocol that the job's file names, or 0. lack is what older programs know.
 func whyOlderThanV4(ctx context.Context, to Federation, named uint32, lack string) (string, error) {
-	if named > 0 && named < protocol.V4 {
+	if named > 0 && !protocol.TimeZones.In(named) {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.Older(ctx, protocol.V4)
+	fleet, err := to.Older(ctx, protocol.TimeZones.Version())
 	switch {
 	case err != nil:
 		return "", err
-	case fleet.Protocol < protocol.V4:
+	case !protocol.TimeZones.In(fleet.Protocol):
 		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount > 0 && named == 0:

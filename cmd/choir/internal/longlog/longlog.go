@@ -56,7 +56,7 @@ func Make(t testing.TB, c Config) (*audit.Bundle, string) {
 	s.add(&audit.Genesis{Cluster: "shop", Root: root.Certificate().Raw, TimeMS: Founded.UnixMilli(),
 		Coordinators: []audit.Coordinator{{Name: "a", Address: "a:1", Chain: chain}},
 		Officers:     [][32]byte{seal.KeyFingerprint(public(officer))}},
-		&audit.ProtocolAdopted{Version: protocol.V3}, policy)
+		&audit.ProtocolAdopted{Version: protocol.ProtocolRecords.Version()}, policy)
 	for i := range c.Nodes {
 		name := fmt.Sprintf("shop-%04d", i)
 		s.nodes = append(s.nodes, name)

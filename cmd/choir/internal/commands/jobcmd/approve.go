@@ -89,9 +89,10 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 func (c *approveCommand) limits(
 	terms *oversight.Terms, speaks uint32, now time.Time,
 ) (audit.Limits, error) {
-	if speaks < protocol.V3 {
+	if !protocol.ScopedApprovals.In(speaks) {
 		if c.Until != "" && c.Until != "never" {
-			return audit.Limits{}, usererr.WithHint(fmt.Errorf("an end date needs protocol %d", protocol.V3),
+			return audit.Limits{}, usererr.WithHint(
+				fmt.Errorf("an end date needs protocol %d", protocol.ScopedApprovals.Version()),
 				"upgrade all coordinators, or approve without --until")
 		}
 		return audit.Limits{}, nil

@@ -128,11 +128,11 @@ func exactlyWeighed(ctx context.Context, f *client.Federation) (names []string, 
 	if err != nil {
 		return nil, err
 	}
-	s, err := f.Older(ctx, protocol.V4)
+	s, err := f.Older(ctx, protocol.WeightShares.Version())
 	if err != nil {
 		return nil, err
 	}
-	coarse := s.Protocol >= protocol.V4 && s.OlderCount == 0
+	coarse := protocol.WeightShares.In(s.Protocol) && s.OlderCount == 0
 	for _, j := range jobs {
 		if j.Epsilon != 0 || j.Round == 0 && j.Release == 0 {
 			continue
