@@ -15,6 +15,17 @@ import (
 // A reader of "if f.Close(); err != nil" takes err for the result of Close. So the head of an if
 // may hold a statement only if the condition tests what that statement sets.
 func TestIfHeadsHideNoStatement(t *testing.T) {
+	walkSources(t, func(files *token.FileSet, _ string, file *ast.File) {
+		for _, hidden := range hiddenStatements(file) {
+			t.Errorf("%s: the condition does not test this statement; give it a line of its own",
+				files.Position(hidden.Pos()))
+		}
+	})
+}
+
+// walkSources parses each handwritten Go file, and passes it to visit with its path.
+func walkSources(t *testing.T, visit func(files *token.FileSet, path string, file *ast.File)) {
+	t.Helper()
 	files := token.NewFileSet()
 	err := filepath.WalkDir(".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
@@ -27,14 +38,10 @@ func TestIfHeadsHideNoStatement(t *testing.T) {
 		}
 		file, err := parser.ParseFile(files, path, nil,
 			parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil || ast.IsGenerated(file) {
-			return err
+		if err == nil && !ast.IsGenerated(file) {
+			visit(files, filepath.ToSlash(path), file)
 		}
-		for _, hidden := range hiddenStatements(file) {
-			t.Errorf("%s: the condition does not test this statement; give it a line of its own",
-				files.Position(hidden.Pos()))
-		}
-		return nil
+		return err
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -40,7 +40,8 @@ func (m trainerFormat) importGraph(g *onnxfile.Graph) (*Network, []float32, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	if nn.Protocol(r.Spec.Layers) > protocol.V3 { // a trainer's job may have nodes of that version
+	// a trainer's job may have nodes that speak no later version
+	if nn.Protocol(r.Spec.Layers) > protocol.ImportedModels.Version() {
 		return nil, nil, errors.New("its graph has reductions, masks or other formulas, " +
 			"which only a pushed model may have")
 	}

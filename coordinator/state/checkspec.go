@@ -278,8 +278,8 @@ func releaseBounds(s *choirv1.JobSpec) []bound {
 // maxAlgorithm is the maximum size of an algorithm's settings in bytes. They are in the log and in
 // every task. From protocol 3 they may list the many layers of an imported network.
 const (
-	maxAlgorithm   = 16 << 10
-	maxAlgorithmV3 = 40 << 10
+	maxAlgorithm      = 16 << 10
+	maxLargeAlgorithm = 40 << 10
 )
 
 // checkTraining checks the fields about examples and training. Of the algorithm it only checks that
@@ -290,7 +290,7 @@ func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]bound
 	}
 	most := maxAlgorithm
 	if protocol.LargeJobs.In(s.Protocol) {
-		most = maxAlgorithmV3
+		most = maxLargeAlgorithm
 	}
 	switch {
 	case len(s.Algorithm) == 0 || len(s.Algorithm) > most || !json.Valid(s.Algorithm):

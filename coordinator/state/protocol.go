@@ -20,10 +20,10 @@ import (
 // follows its rules.
 func (s *State) Speaks() uint32 { return protocol.Of(s.Protocol) }
 
-// fieldVersions has the protocol version that introduced each field of a command. Fields that are
-// not listed belong to V1. So does adopt_protocol, which brings later versions into force. A new
-// field needs a line here, or TestNewFieldsHaveAVersion fails.
-var fieldVersions = map[protoreflect.FullName]protocol.Feature{
+// fieldFeatures has the feature that introduced each field of a command. Fields that are not listed
+// belong to the oldest version. So does adopt_protocol, which brings later versions into force. A
+// new field needs a line here, or TestNewFieldsHaveAVersion fails.
+var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.JobSpec.protocol":        protocol.NodeRequirements,
 	"choir.v1.JobSpec.present_percent": protocol.NodeRequirements,
 	"choir.v1.JobSpec.seen_ms":         protocol.NodeRequirements,
@@ -288,20 +288,24 @@ func Needs(c *choirv1.Command) uint32 {
 	return least
 }
 
-// SpecNeeds returns the oldest protocol version that nodes must speak for a job. V1 has releases of
-// boolean labels only, and no pruned ones.
+// SpecNeeds returns the oldest protocol version that nodes must speak for a job.
 func SpecNeeds(s *choirv1.JobSpec) uint32 {
-	if s.GetMinGainPpm() > 0 || s.GetImported() || len(s.GetAlgorithm()) > maxAlgorithm {
-		return max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()), protocol.V3)
+	base := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()))
+	later := max(
+		protocol.MinGain.NeededIf(s.GetMinGainPpm() > 0),
+		protocol.ImportedModels.NeededIf(s.GetImported()),
+		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithm),
+	)
+	if later > protocol.Oldest { // the student's layers do not count for these jobs
+		return max(base, later)
 	}
 	label := task.LabelKind(s.GetSchema())
-	least := max(SchemaNeeds(s.GetSchema()), algorithmNeeds(s.GetAlgorithm()),
-		jobspec.StudentNeeds(s))
-	if label == schemas.Numeric || s.GetUnseen() != "" || s.GetAlert() > 0 || s.GetPrunePercent() > 0 ||
-		label != "" && label != schemas.Boolean && jobspec.Publishes(s) {
-		return max(least, protocol.V2)
-	}
-	return least
+	return max(base, jobspec.StudentNeeds(s),
+		protocol.AllLabelKinds.NeededIf(label == schemas.Numeric ||
+			label != "" && label != schemas.Boolean && jobspec.Publishes(s)),
+		protocol.PredictionRules.NeededIf(s.GetUnseen() != "" || s.GetAlert() > 0),
+		protocol.SmallVariants.NeededIf(s.GetPrunePercent() > 0),
+	)
 }
 
 // algorithmNeeds returns the oldest protocol version that supports a job's algorithm.
@@ -313,10 +317,7 @@ func algorithmNeeds(settings []byte) uint32 {
 	return jobspec.Needs(&s)
 }
 
-// SchemaNeeds returns the oldest protocol version that supports a job's schema. V1 has no columns
-// of ids or texts in jobs, no parts of a time, and no images. V2 has no open categories, no
-// image columns, and no keys, which commands leave out. V3 has no zones, no kept texts or encoders,
-// and no recommenders whose rows hold their histories.
+// SchemaNeeds returns the oldest protocol version that supports a job's schema.
 func SchemaNeeds(schema []byte) uint32 {
 	var s struct {
 		Label   string
@@ -334,38 +335,28 @@ func SchemaNeeds(schema []byte) uint32 {
 		// a malformed schema is refused elsewhere
 		return protocol.Oldest
 	}
-	var written, gathered bool
+	version := protocol.RichInputs.NeededIf(s.Image != nil)
+	var inline, gathered bool
 	for _, c := range s.Columns {
-		if c.Zone != nil || c.Keep != nil || c.Encoder != nil {
-			return protocol.V4
-		}
-		written = written || c.Kind == schemas.Sequence && c.Of == ""
+		rich := slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind)
+		extended := c.Open != nil || c.Key != nil || c.Kind == schemas.Image
+		version = max(version,
+			protocol.RichInputs.NeededIf(rich || c.Hashed != nil || c.Part != nil),
+			protocol.ExtendedColumns.NeededIf(extended),
+			protocol.TimeZones.NeededIf(c.Zone != nil),
+			protocol.TextEncoders.NeededIf(c.Keep != nil || c.Encoder != nil),
+		)
+		inline = inline || c.Kind == schemas.Sequence && c.Of == ""
 		gathered = gathered || c.Of == s.Label
 	}
-	if written && !gathered && task.LabelKind(schema) == schemas.ID {
-		return protocol.V4
-	}
-	for _, c := range s.Columns {
-		if c.Open != nil || c.Key != nil || c.Kind == schemas.Image {
-			return protocol.V3
-		}
-	}
-	if s.Image != nil {
-		return protocol.V2
-	}
-	for _, c := range s.Columns {
-		if c.Hashed != nil || c.Part != nil ||
-			slices.Contains([]schemas.Kind{schemas.ID, schemas.Text, schemas.Sequence}, c.Kind) {
-			return protocol.V2
-		}
-	}
-	return protocol.V1
+	histories := inline && !gathered && task.LabelKind(schema) == schemas.ID
+	return max(version, protocol.InlineHistories.NeededIf(histories))
 }
 
 func needs(m protoreflect.Message) uint32 {
 	most := uint32(protocol.Oldest)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		most = max(most, fieldVersions[f.FullName()])
+		most = max(most, fieldFeatures[f.FullName()].Version())
 		switch {
 		case f.IsMap() || f.Message() == nil:
 		case f.IsList():
@@ -399,7 +390,7 @@ func (s *State) checkProtocol(c *choirv1.Command) error {
 }
 
 // readsContents reports whether Apply checks the contents of a job's schema and layers, as it did
-// before protocol V2.
+// before protocol.OpaqueSpecs.
 func (s *State) readsContents() bool { return !protocol.OpaqueSpecs.In(s.Speaks()) }
 
 // adoptProtocol brings a protocol version into force after all voters have said that they speak it.

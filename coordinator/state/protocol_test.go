@@ -45,13 +45,13 @@ func TestNewFieldsHaveAVersion(t *testing.T) {
 			name == "choir.v1.Command.adopt_protocol" {
 			continue
 		}
-		if v := fieldVersions[name]; v <= protocol.V1 || v > protocol.Current {
-			t.Errorf("%s is new: say in the table since with which protocol version it came", name)
+		if v := fieldFeatures[name].Version(); v <= protocol.V1 || v > protocol.Current {
+			t.Errorf("%s is new: list it in fieldFeatures", name)
 		}
 	}
-	for name := range fieldVersions {
+	for name := range fieldFeatures {
 		if !fields[name] || slices.Contains(first, string(name)) {
-			t.Errorf("%s is in the table since, and is no new field of a command", name)
+			t.Errorf("%s is in fieldFeatures, and is no new field of a command", name)
 		}
 	}
 }

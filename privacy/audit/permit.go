@@ -22,7 +22,7 @@ func (h *history) adopt(r *ProtocolAdopted) error {
 	switch {
 	case r.Version > protocol.Current:
 		return fmt.Errorf("the log follows protocol %d; %w", r.Version, errNewer)
-	case r.Version <= max(h.protocol, protocol.V2):
+	case r.Version <= h.protocol || !protocol.ProtocolRecords.In(r.Version):
 		return fmt.Errorf("protocol %d was adopted, which is no newer than the one in force", r.Version)
 	}
 	h.protocol = r.Version

@@ -41,26 +41,25 @@ func Encode(s *fedavg.Settings) ([]byte, error) {
 
 // Needs returns the oldest protocol version that has all keys of an algorithm's settings.
 func Needs(s *fedavg.Settings) uint32 {
-	least := max(s.Architecture.Protocol(), family.Part(s.Family(s.Architecture)).Protocol)
-	if s.Privacy.Clipping != "" || s.Compression.Histograms == family.CoarseHistograms ||
-		least == protocol.V4 {
-		return protocol.V4
-	}
 	layers := s.Architecture.Layers
-	if s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats {
-		return protocol.V3
-	}
-	if len(s.Running) > 0 || s.Inputs != "" || s.Init != "" ||
-		s.Compression.WithDefaults().Codec != "" ||
-		mechanism.OnlyMasks(s.Privacy) != (fedavg.Privacy{}) || s.Privacy.Noise != "" ||
-		s.Privacy.Window != 0 || len(s.ForTrainer) > 0 {
-		return protocol.V3
-	}
-	if s.Local.LogitAdjustment || s.Local.Negatives != 0 || s.Compression.Sparse ||
-		len(s.Quantiles) > 0 || s.Recommend != "" || s.Privacy.Protect != "" {
-		return max(least, protocol.V2)
-	}
-	return least
+	repeats := s.Repeats || len(layers) > 0 && layers[len(layers)-1].Repeats
+	masks := mechanism.OnlyMasks(s.Privacy) != fedavg.Privacy{}
+	return max(
+		s.Architecture.Protocol(),
+		family.Part(s.Family(s.Architecture)).Protocol,
+		protocol.TrainingOptions.NeededIf(
+			s.Local.LogitAdjustment || s.Compression.Sparse || len(s.Quantiles) > 0),
+		protocol.Recommenders.NeededIf(s.Recommend != "" || s.Local.Negatives != 0),
+		protocol.PrivacyBudgets.NeededIf(s.Privacy.Protect != ""),
+		protocol.ModelOptions.NeededIf(
+			repeats || len(s.Running) > 0 || s.Inputs != "" || s.Init != ""),
+		protocol.TrainerExchange.NeededIf(len(s.ForTrainer) > 0),
+		protocol.UpdateCodec.NeededIf(s.Compression.WithDefaults().Codec != ""),
+		protocol.SecureAggregation.NeededIf(masks || s.Privacy.Noise != ""),
+		protocol.PrivacyFilters.NeededIf(s.Privacy.Window != 0),
+		protocol.CalibratedClipping.NeededIf(s.Privacy.Clipping != ""),
+		protocol.CoarseHistograms.NeededIf(s.Compression.Histograms == family.CoarseHistograms),
+	)
 }
 
 // Settings returns a job's algorithm settings. It refuses any encoding but Encode's.

@@ -22,7 +22,7 @@ func (s *Submission) fitClipping(ctx context.Context, to Federation, talk io.Wri
 	if !mechanism.Calibrates(s.file.Privacy) {
 		return nil
 	}
-	why, err := whyNotV4(ctx, to, s.file.Protocol, "no calibrated clipping")
+	why, err := s.whyJobLacks(ctx, to, protocol.CalibratedClipping, "no calibrated clipping")
 	if why == "" || err != nil {
 		return err
 	}

@@ -47,10 +47,11 @@ func (s *Submission) fitCodec(ctx context.Context, to Federation, talk io.Writer
 	if err != nil || !job.HasCodec(settings) || s.namesCompression() {
 		return err
 	}
-	why, err := s.whyOlder(ctx, to)
+	why, err := s.whyOlder(ctx, to, protocol.UpdateCodec)
 	toldLater := why != "" && s.file.HasDefaultSettings() // fitProtocol gives the same reason
 	if why == "" && err == nil && settings.Privacy.Protects() {
-		why, err = whyOlderThanV4(ctx, to, s.file.Protocol, "no fine rounding for private updates")
+		why, err = whyUnsupported(ctx, to, protocol.PrivateCodec, s.file.Protocol,
+			"no fine rounding for private updates")
 	}
 	if why == "" || err != nil {
 		return err

@@ -77,7 +77,7 @@ func (s *Submission) fitImport(ctx context.Context, to Federation, talk io.Write
 	if !s.imported {
 		return nil
 	}
-	why, err := s.whyOlder(ctx, to)
+	why, err := s.whyOlder(ctx, to, protocol.ImportedModels)
 	if why == "" && err == nil && s.Spec.Start != nil {
 		var rel *choirv1.Release
 		if rel, err = to.Settings(ctx, s.Spec.Start); len(rel.GetVariants()) == 1 {

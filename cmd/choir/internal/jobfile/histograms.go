@@ -17,7 +17,7 @@ func (s *Submission) fitHistograms(ctx context.Context, to Federation, talk io.W
 	if !isCoarse(s.Spec) {
 		return nil
 	}
-	why, err := whyNotV4(ctx, to, s.file.Protocol, "no coarse histograms")
+	why, err := s.whyJobLacks(ctx, to, protocol.CoarseHistograms, "no coarse histograms")
 	if why == "" || err != nil {
 		return err
 	}

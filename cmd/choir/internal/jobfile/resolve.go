@@ -23,10 +23,11 @@ func (s *source) resolve() (*choirv1.JobSpec, error) { return s.resolveFor(proto
 
 // resolveFor is resolve with the defaults of a protocol version.
 func (s *source) resolveFor(version uint32) (*choirv1.JobSpec, error) {
+	named := s.file.Protocol
 	basis := job.Basis{Schema: s.schema, Start: s.start, Lines: s.lines,
 		Earlier:    !protocol.TunedDefaults.In(version),
 		SharedOnly: !protocol.PersonalModels.In(version),
-		Coarse:     s.coarse && (s.file.Protocol == 0 || protocol.CoarseHistograms.In(s.file.Protocol))}
+		Coarse:     s.coarse && (named == 0 || protocol.CoarseHistograms.In(named))}
 	if spec, ok := s.withDefaultCodec(basis); ok {
 		return spec, nil
 	}
@@ -128,12 +129,12 @@ func (s *Submission) fitProtocol(ctx context.Context, to Federation, talk io.Wri
 	if !s.file.HasDefaultSettings() || !protocol.TunedDefaults.In(s.Spec.Protocol) {
 		return nil
 	}
-	why, err := s.whyOlder(ctx, to)
+	why, err := s.whyOlder(ctx, to, protocol.TunedDefaults)
 	if why == "" || err != nil {
 		return err
 	}
 	s.codec = false
-	older, err := s.resolveFor(protocol.V2)
+	older, err := s.resolveFor(protocol.TunedDefaults.Version() - 1)
 	if err != nil || protocol.TunedDefaults.In(older.Protocol) {
 		if !protocol.TunedDefaults.In(s.file.Protocol) {
 			fmt.Fprintf(talk, "choir: the job needs protocol %d, but %s\n",
@@ -162,18 +163,20 @@ func (s *Submission) fitPersonal(ctx context.Context, to Federation, talk io.Wri
 	return err
 }
 
-// whyOlder says what keeps the job from protocol 3, with the cure, or returns "". Nodes outside
-// where count, too, because they serve the job's releases.
-func (s *Submission) whyOlder(ctx context.Context, to Federation) (string, error) {
+// whyOlder says what keeps the job from using a feature and how to fix that, or returns "". Nodes
+// outside where count, too, because they serve the job's releases.
+func (s *Submission) whyOlder(
+	ctx context.Context, to Federation, f protocol.Feature,
+) (string, error) {
 	named := s.file.Protocol
-	if named > 0 && !protocol.TunedDefaults.In(named) {
+	if named > 0 && !f.In(named) {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.Older(ctx, protocol.TunedDefaults.Version())
+	fleet, err := to.Older(ctx, f.Version())
 	switch {
 	case err != nil:
 		return "", err
-	case !protocol.TunedDefaults.In(fleet.Protocol):
+	case !f.In(fleet.Protocol):
 		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount == 0 || named > 0:
@@ -185,5 +188,5 @@ func (s *Submission) whyOlder(ctx context.Context, to Federation) (string, error
 	}
 	return fmt.Sprintf("these nodes were last seen with an older program: %s; "+
 		"upgrade or revoke them, or set protocol: %d to train and release without them",
-		names, protocol.TunedDefaults.Version()), nil
+		names, f.Version()), nil
 }

@@ -41,7 +41,8 @@ func (s *Submission) FitUpdate(
 	}
 	s.imported = s.imported && present.Imported || s.Spec.Start != nil && present.Imported
 	fewest := -1
-	for version := uint32(protocol.Current); version >= protocol.V2; version-- {
+	untuned := protocol.TunedDefaults.Version() - 1 // earlier versions have the same defaults
+	for version := uint32(protocol.Current); version >= untuned; version-- {
 		spec, err := s.resolveFor(version)
 		if err != nil && fewest < 0 {
 			return err

@@ -15,7 +15,7 @@ func (s *Submission) fitZone(ctx context.Context, to Federation, talk io.Writer)
 	if s.schema == nil || s.schema.Zone() == "" {
 		return nil
 	}
-	why, err := whyNotV4(ctx, to, s.file.Protocol, noZones)
+	why, err := s.whyJobLacks(ctx, to, protocol.TimeZones, noZones)
 	if why == "" || err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func (p *Pushed) FitZone(ctx context.Context, to Federation) error {
 	if p.Model.Schema.Zone() == "" {
 		return nil
 	}
-	why, err := whyOlderThanV4(ctx, to, 0, noZones)
+	why, err := whyUnsupported(ctx, to, protocol.TimeZones, 0, noZones)
 	if why == "" || err != nil {
 		return err
 	}
@@ -46,27 +46,31 @@ const (
 	olderNodes = "some nodes were last seen with a program that knows %s; upgrade or revoke them"
 )
 
-// whyNotV4 is whyOlderThanV4 for a job, which can also do without the older nodes.
-func whyNotV4(ctx context.Context, to Federation, named uint32, lack string) (string, error) {
-	why, err := whyOlderThanV4(ctx, to, named, lack)
+// whyJobLacks is whyUnsupported for a job, which can also do without the older nodes.
+func (s *Submission) whyJobLacks(
+	ctx context.Context, to Federation, f protocol.Feature, lack string,
+) (string, error) {
+	why, err := whyUnsupported(ctx, to, f, s.file.Protocol, lack)
 	if why == fmt.Sprintf(olderNodes, lack) {
-		why += fmt.Sprintf(", or set protocol: %d to train and release without them",
-			protocol.TimeZones.Version())
+		why += fmt.Sprintf(", or set protocol: %d to train and release without them", f.Version())
 	}
 	return why, err
 }
 
-// whyOlderThanV4 says what keeps a job or release from protocol 4, with the cure, or returns "".
-// named is the protocol that the job's file names, or 0. lack is what older programs know.
-func whyOlderThanV4(ctx context.Context, to Federation, named uint32, lack string) (string, error) {
-	if named > 0 && !protocol.TimeZones.In(named) {
+// whyUnsupported says what keeps a job or release from using a feature and how to fix that, or
+// returns "". named is the protocol that the job's file names, or 0. lack completes the sentence
+// "older programs know …".
+func whyUnsupported(
+	ctx context.Context, to Federation, f protocol.Feature, named uint32, lack string,
+) (string, error) {
+	if named > 0 && !f.In(named) {
 		return fmt.Sprintf("its file says protocol: %d; remove that key", named), nil
 	}
-	fleet, err := to.Older(ctx, protocol.TimeZones.Version())
+	fleet, err := to.Older(ctx, f.Version())
 	switch {
 	case err != nil:
 		return "", err
-	case !protocol.TimeZones.In(fleet.Protocol):
+	case !f.In(fleet.Protocol):
 		return fmt.Sprintf("the coordinators have agreed on protocol %d; upgrade all of them",
 			protocol.Of(fleet.Protocol)), nil
 	case fleet.OlderCount > 0 && named == 0:
