@@ -28,11 +28,11 @@ func BenchmarkVerify(b *testing.B) {
 		{"365-jobs", longlog.Config{Nodes: 100, Jobs: 365, Rounds: 2}},
 		{"3650-jobs", longlog.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
 		{"10000-rounds", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
-		{"10000-rounds-5-away", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Away: 5}},
-		{"1000-days-5-away", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Daily: 10, Window: 30, Away: 5}},
+		{"10000-rounds-5-away", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Absent: 5}},
+		{"1000-days-5-away", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			bundle, root := longlog.Make(b, c.Config)
+			bundle, root := longlog.Generate(b, c.Config)
 			file := bundle.Encode()
 			runtime.GC()
 			start := cpuTime()

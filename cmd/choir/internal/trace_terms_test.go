@@ -9,9 +9,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// updatedStory has release 1 from plain round 1, and release 2 from that and masked round 2. A
+// updatedRecords has release 1 from plain round 1, and release 2 from that and masked round 2. A
 // second update follows both.
-func updatedStory() []audit.Record {
+func updatedRecords() []audit.Record {
 	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: audit.Unprotected}
 	masked := plain
 	masked.Masks = audit.Masks{HideAmong: 2}
@@ -35,7 +35,7 @@ func updatedStory() []audit.Record {
 }
 
 func TestATraceHasTheTermsOfItsRounds(t *testing.T) {
-	l := trace.New(updatedStory())
+	l := trace.NewTracer(updatedRecords())
 	first, _ := l.Releases("m@1")
 	second, _ := l.Releases("m@2")
 	node, _ := l.Node("a")

@@ -27,54 +27,54 @@ func FailedChecks(r audit.Report) string {
 	return strings.Join(names, ", ")
 }
 
-// NewerHint is the cure for a log that this program cannot read to its end.
-const NewerHint = "the log has records that this program does not know; use the coordinators' " +
+// NewerLogHint is the cure for a log that this program cannot read to its end.
+const NewerLogHint = "the log has records that this program does not know; use the coordinators' " +
 	"release of choir, and rely on the log only if that verifies it"
 
-// Log is a coordinator's audit log, verified with the context's root.
-type Log struct {
+// AuditLog is a coordinator's audit log, verified with the context's root.
+type AuditLog struct {
 	Bundle  []byte
 	Records []audit.Record
 	Root    string // fingerprint of the root that verified it
 	AsOf    string // last day of the log, as in 2026-03-31
 }
 
-// Fetch fetches the log. It is an error if the log does not verify.
-func Fetch(
+// FetchAuditLog fetches the log. It is an error if the log does not verify.
+func FetchAuditLog(
 	ctx context.Context, t *cli.Terminal, c client.ContextFlag,
-) (*Log, error) {
+) (*AuditLog, error) {
 	f, err := c.Open(t)
 	if err != nil {
 		return nil, err
 	}
-	return FetchFrom(ctx, t, f)
+	return FetchAuditLogFrom(ctx, t, f)
 }
 
-// FetchFrom is Fetch for a federation that is open already.
-func FetchFrom(
+// FetchAuditLogFrom is Fetch for a federation that is open already.
+func FetchAuditLogFrom(
 	ctx context.Context, t *cli.Terminal, f *client.Federation,
-) (*Log, error) {
+) (*AuditLog, error) {
 	stream, err := f.Operators().GetBundle(ctx, &choirv1.BundleRequest{})
 	if err != nil {
 		return nil, client.Explain(err)
 	}
-	shown := cli.NewMeter(t.Err, "fetching the audit log")
-	b, err := client.ReadBlob(stream.Recv, shown.Bytes)
-	shown.Finish()
+	meter := cli.NewMeter(t.Err, "fetching the audit log")
+	b, err := client.ReadBlob(stream.Recv, meter.Bytes)
+	meter.Finish()
 	if err != nil {
 		return nil, err
 	}
 	f.LearnAddresses(ctx)
-	return Verify("the coordinator's audit log", b, f.Root)
+	return VerifyAuditLog("the coordinator's audit log", b, f.Root)
 }
 
-// Verify verifies and decodes a bundle. name is for errors.
-func Verify(name string, b []byte, root string) (*Log, error) {
+// VerifyAuditLog verifies and decodes a bundle. name is for errors.
+func VerifyAuditLog(name string, b []byte, root string) (*AuditLog, error) {
 	r := audit.Verify(b, root, clock.Now())
 	if !r.OK {
 		err := fmt.Errorf("%s does not verify: %s", name, FailedChecks(r))
 		if r.Newer {
-			err = usererr.WithHint(err, NewerHint)
+			err = usererr.WithHint(err, NewerLogHint)
 		}
 		return nil, err
 	}
@@ -83,5 +83,5 @@ func Verify(name string, b []byte, root string) (*Log, error) {
 		return nil, err
 	}
 	records, err := bundle.Decoded()
-	return &Log{b, records, root, r.AsOf.Format(time.DateOnly)}, err
+	return &AuditLog{b, records, root, r.AsOf.Format(time.DateOnly)}, err
 }

@@ -22,8 +22,8 @@ type Masking struct {
 // Maskings has the latest attempt of each masked job. An attempt goes on changing until it is over.
 type Maskings map[string]*Masking
 
-// pending begins the key that says whether a job's pending update has masks. No name has a space.
-const pending = "update of "
+// pendingKeyPrefix begins the key that says whether a job's pending update has masks. No name has a space.
+const pendingKeyPrefix = "update of "
 
 // Read takes the next record of a verified log.
 func (all Maskings) Read(record audit.Record) {
@@ -34,24 +34,24 @@ func (all Maskings) Read(record audit.Record) {
 		}
 	case *audit.JobUpdated:
 		_, masked := r.Terms.Masking()
-		all[pending+r.Terms.Job] = nil
+		all[pendingKeyPrefix+r.Terms.Job] = nil
 		if masked {
-			all[pending+r.Terms.Job] = &Masking{}
+			all[pendingKeyPrefix+r.Terms.Job] = &Masking{}
 		}
 	case *audit.UpdateSettled:
 		if !r.Withdrawn && all[r.Job] == nil {
-			all[r.Job] = all[pending+r.Job]
+			all[r.Job] = all[pendingKeyPrefix+r.Job]
 		}
-		delete(all, pending+r.Job)
+		delete(all, pendingKeyPrefix+r.Job)
 	case *audit.RoundOpened:
 		if all[r.Job] != nil {
 			all[r.Job] = &Masking{Attempt: groups.Attempt{Step: "keys", Groups: []groups.Group{}},
 				Members: [][]string{}, LeftOut: []string{}, cohort: r.Cohort}
 		}
 	case *audit.GroupsFixed:
-		all[r.Job].fix(r)
+		all[r.Job].setGroups(r)
 	case *audit.SharersFixed:
-		m := all.at(r.Job, "input")
+		m := all.advance(r.Job, "input")
 		for i, set := range r.Sharers {
 			m.Groups[i].Sharers = uint32(bits.OnesCount64(set))
 		}
@@ -60,24 +60,24 @@ func (all Maskings) Read(record audit.Record) {
 			m.Groups[m.group[r.Accepted[0].Node]].Survivors += uint32(len(r.Accepted))
 		}
 	case *audit.RoundCut:
-		all.at(r.Job, "confirm")
+		all.advance(r.Job, "confirm")
 	case *audit.GroupsConfirmed:
-		all.at(r.Job, "unmask")
+		all.advance(r.Job, "unmask")
 	case *audit.GroupsCounted:
-		m := all.at(r.Job, "")
+		m := all.advance(r.Job, "")
 		m.LeftOut = append(m.LeftOut, r.LeftOut...)
 		for _, number := range r.Groups {
 			m.Groups[number-1].Counted = true
 		}
 	case *audit.RoundAbandoned:
-		all.at(r.Job, "")
+		all.advance(r.Job, "")
 	case *audit.RoundVoid:
 		all[r.Job].Void = true
 	}
 }
 
-// at brings a job's attempt to a step, or to its end. It returns nil for a plain job.
-func (all Maskings) at(job, step string) *Masking {
+// advance brings a job's attempt to a step, or to its end. It returns nil for a plain job.
+func (all Maskings) advance(job, step string) *Masking {
 	m := all[job]
 	if m == nil {
 		return nil
@@ -89,7 +89,7 @@ func (all Maskings) at(job, step string) *Masking {
 	return m
 }
 
-func (m *Masking) fix(r *audit.GroupsFixed) {
+func (m *Masking) setGroups(r *audit.GroupsFixed) {
 	m.Step, m.Members, m.group = "shares", r.Members(m.cohort), map[string]int{}
 	for i, g := range r.Groups {
 		m.Groups = append(m.Groups, groups.Group{Threshold: g.Threshold, HideAmong: g.HideAmong,
@@ -116,7 +116,7 @@ func newGroups(j *Job, i int) (lines []string) {
 			continue
 		}
 		lines = append(lines,
-			fmt.Sprintf("group %d (%s): %s", k+1, thresholds(g), names(now.Members[k])))
+			fmt.Sprintf("group %d (%s): %s", k+1, thresholds(g), joinNames(now.Members[k])))
 	}
 	return lines
 }
@@ -126,8 +126,8 @@ func thresholds(g groups.Group) string {
 		g.Threshold, g.HideAmong, g.Colluders)
 }
 
-// faults words the incidents of masked rounds.
-var faults = map[string]string{
+// incidentFormats words the incidents of masked rounds.
+var incidentFormats = map[string]string{
 	audit.ReasonWrongShare:   "node %s returned a wrong share%s",
 	audit.ReasonWrongDealer:  "node %s dealt shares that do not give its seed%s",
 	audit.ReasonWrongMasks:   "node %s computed wrong masks%s",

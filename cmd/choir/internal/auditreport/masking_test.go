@@ -7,8 +7,8 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// maskedStory has two groups. The second fails in round 1, and round 2 is void.
-func maskedStory(rounds uint64) []audit.Record {
+// maskedRecords has two groups. The second fails in round 1, and round 2 is void.
+func maskedRecords(rounds uint64) []audit.Record {
 	records := []audit.Record{&audit.Genesis{Cluster: "shop"},
 		&audit.Decision{Action: audit.DecidePolicy, Masks: audit.Masks{HideAmong: 2, Colluders: 1}},
 		&audit.Decision{Action: audit.DecidePolicy, Required: true},
@@ -44,7 +44,7 @@ func maskedStory(rounds uint64) []audit.Record {
 }
 
 func TestPageShowsMaskedRounds(t *testing.T) {
-	page, err := New(maskedStory(100), "", "").HTML()
+	page, err := New(maskedRecords(100), "", "").HTML()
 	if err != nil {
 		t.Fatal(err)
 	}

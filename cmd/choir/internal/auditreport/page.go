@@ -13,7 +13,7 @@ import (
 )
 
 //go:embed page.html
-var page string
+var pageTemplate string
 
 // HTML returns the report as one page of at most 1 MB that loads nothing from elsewhere. Where that
 // needs it, the page sums up rounds and periods and leaves out old entries, and says so.
@@ -26,27 +26,27 @@ func (r *Report) HTML() ([]byte, error) {
 	return nil, errTooLong
 }
 
-func (r *Report) render(d detail) ([]byte, error) {
+func (r *Report) render(d detailLevel) ([]byte, error) {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"up": oversight.Epsilon, "curve": curve, "newGroups": newGroups,
+		"up": oversight.Epsilon, "curve": epsilonChart, "newGroups": newGroups,
 		"style": func() template.CSS { return plot.Style },
 
 		"names": d.names, "spending": d.spending, "jobs": d.jobs, "events": d.events, "acts": d.acts,
 		"nodes": d.nodes, "periods": d.periods, "orders": d.orders, "outstanding": d.outstanding,
 		"advice": advice, "spans": d.spans, "participants": d.participants, "earlier": d.earlier,
-	}).Parse(page)
+	}).Parse(pageTemplate)
 	if err != nil {
 		return nil, err
 	}
-	var s sheet
+	var s pageWriter
 	err = t.Execute(&s, r)
 	return s.b.Bytes(), err
 }
 
-func names(all []string) string { return strings.Join(all, ", ") }
+func joinNames(all []string) string { return strings.Join(all, ", ") }
 
 // spending lists a round's nodes by what they have spent.
-func (d detail) spending(r *Round) (lines []string) {
+func (d detailLevel) spending(r *Round) (lines []string) {
 	nodes := map[float64][]string{}
 	for _, node := range r.Invited {
 		nodes[r.Epsilon[node]] = append(nodes[r.Epsilon[node]], node)
@@ -61,20 +61,20 @@ func (d detail) spending(r *Round) (lines []string) {
 	return lines
 }
 
-// curve draws the most that a node has spent after each round of a private job.
-func curve(j *Job) template.HTML {
-	line, most := plot.Line{Name: "node that spent most", End: true}, 0.0
+// epsilonChart draws the most that a node has spent after each round of a private job.
+func epsilonChart(j *Job) template.HTML {
+	line, highest := plot.Line{Name: "node that spent most", End: true}, 0.0
 	const points = 200
 	step := len(j.Rounds)/points + 1
 	for i, r := range j.Rounds {
-		most = max(most, r.most)
+		highest = max(highest, r.maxEpsilon)
 		if i%step == 0 || i == len(j.Rounds)-1 {
-			line.X, line.Y = append(line.X, float64(r.Round)), append(line.Y, most)
+			line.X, line.Y = append(line.X, float64(r.Round)), append(line.Y, highest)
 		}
 	}
 	limit := j.Privacy.Epsilon
-	if j.Shared != nil {
-		limit = j.Shared.Epsilon
+	if j.SharedNoise != nil {
+		limit = j.SharedNoise.Epsilon
 	}
 	c := plot.Chart{Title: "epsilon", XLabel: "round", Lines: []plot.Line{line},
 		Levels: []plot.Level{{Name: "the job's limit", Y: limit}}}

@@ -70,22 +70,22 @@ type Event struct {
 
 // Job is a job that did something in the period.
 type Job struct {
-	Name       string           `json:"name"`
-	Purpose    string           `json:"purpose"`
-	Terms      *oversight.Terms `json:"terms"`   // at the period's end
-	Privacy    *fedavg.Privacy  `json:"privacy"` // nil without protection
-	Unit       string           `json:"unit,omitempty"`
-	Masks      *Masks           `json:"masks,omitempty"` // nil with plain updates
-	ApprovedBy []string         `json:"approved_by"`     // who approved these terms
-	Earlier    []*Earlier       `json:"earlier_terms,omitempty"`
-	Events     []Event          `json:"events"` // all up to the period's end
-	Rounds     []*Round         `json:"rounds"` // attempts that opened in the period
-	Shared     *Shared          `json:"shared_noise,omitempty"`
+	Name        string           `json:"name"`
+	Purpose     string           `json:"purpose"`
+	Terms       *oversight.Terms `json:"terms"`   // at the period's end
+	Privacy     *fedavg.Privacy  `json:"privacy"` // nil without protection
+	Unit        string           `json:"unit,omitempty"`
+	Masks       *Masks           `json:"masks,omitempty"` // nil with plain updates
+	ApprovedBy  []string         `json:"approved_by"`     // who approved these terms
+	Earlier     []*EarlierTerms  `json:"earlier_terms,omitempty"`
+	Events      []Event          `json:"events"` // all up to the period's end
+	Rounds      []*Round         `json:"rounds"` // attempts that opened in the period
+	SharedNoise *SharedNoise     `json:"shared_noise,omitempty"`
 
-	active  bool     // in the period
-	last    *Round   // in the period or not
-	present *Earlier // the period's rounds under its present terms; nil before the first
-	update  pendingUpdate
+	active       bool          // in the period
+	lastRound    *Round        // in the period or not
+	currentTerms *EarlierTerms // the period's rounds under its present terms; nil before the first
+	update       pendingUpdate
 
 	unmasked, unapproved bool // in some round of the period
 }
@@ -96,8 +96,8 @@ type Masks struct {
 	Colluders uint32 `json:"colluders"`
 }
 
-// Shared has the limits of a job with shared noise.
-type Shared struct {
+// SharedNoise has the limits of a job with shared noise.
+type SharedNoise struct {
 	HideAmong   int     `json:"hide_among"`
 	HonestPeers float64 `json:"epsilon_honest_peers"` // if each sum has so many honest nodes
 	Epsilon     float64 `json:"epsilon"`              // against everybody
@@ -105,12 +105,12 @@ type Shared struct {
 	entry, round dp.Price // with honest peers
 }
 
-func newShared(p fedavg.Privacy) *Shared {
+func newSharedNoise(p fedavg.Privacy) *SharedNoise {
 	if !mechanism.SharesNoise(p) {
 		return nil
 	}
 	_, _, budget := dp.Charges(p)
-	s := &Shared{HideAmong: mechanism.MasksOf(p).HideAmong, HonestPeers: p.Epsilon,
+	s := &SharedNoise{HideAmong: mechanism.MasksOf(p).HideAmong, HonestPeers: p.Epsilon,
 		Epsilon: budget.Epsilon(p.Delta)}
 	s.entry, s.round = dp.Prices(p)
 	return s
@@ -118,12 +118,12 @@ func newShared(p fedavg.Privacy) *Shared {
 
 // Round is one attempt at a round.
 type Round struct {
-	Round   uint64   `json:"round"`
-	Attempt uint32   `json:"attempt"`
-	Day     string   `json:"day,omitempty"`
-	State   string   `json:"state"`
-	Invited []string `json:"invited"`
-	Sent    []string `json:"accepted"` // nodes whose updates were accepted
+	Round    uint64   `json:"round"`
+	Attempt  uint32   `json:"attempt"`
+	Day      string   `json:"day,omitempty"`
+	State    string   `json:"state"`
+	Invited  []string `json:"invited"`
+	Accepted []string `json:"accepted"` // nodes whose updates were accepted
 	// what each invited node has spent in the job, this round included
 	Epsilon map[string]float64 `json:"epsilon,omitempty"`
 	// with shared noise, the same if peers were honest
@@ -131,30 +131,30 @@ type Round struct {
 	Masking     *Masking           `json:"masking,omitempty"`
 	Updates     int                `json:"updates,omitempty"` // of the job before it, as in its terms
 
-	most float64 // of Epsilon
+	maxEpsilon float64 // of Epsilon
 }
 
-// reader makes a report, record by record.
-type reader struct {
+// builder makes a report, record by record.
+type builder struct {
 	*Report
-	at       int    // number of the present record
-	day      string // and its day
-	inside   bool   // whether that is in the period
-	ledger   audit.Ledger
-	jobs     map[string]*Job
-	nodes    map[string]*Node
-	first    int // number of the records before the period
-	maskings Maskings
-	required audit.Masks     // by the policy
-	policy   *audit.Decision // in force; nil before the first
-	releases int             // that jobs made in the period
-	people
+	index         int    // number of the present record
+	day           string // and its day
+	inPeriod      bool   // whether that is in the period
+	ledger        audit.Ledger
+	jobs          map[string]*Job
+	nodes         map[string]*Node
+	firstInPeriod int // number of the records before the period
+	maskings      Maskings
+	requiredMasks audit.Masks     // by the policy
+	policy        *audit.Decision // in force; nil before the first
+	releases      int             // that jobs made in the period
+	actState
 }
 
 // New reports on the days from and to, both included. Either may be empty. Records that are older
 // than the log's first date count if they may be of the period.
 func New(records []audit.Record, from, to string) *Report {
-	r := reader{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
+	r := builder{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
 		Records: len(records), From: from, To: to, Delta: 1e-5,
 		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
 		Erasures: []oversight.Order{}, Recalls: []oversight.Order{},
@@ -162,15 +162,15 @@ func New(records []audit.Record, from, to string) *Report {
 		OutsideRounds: newOutsideRounds(),
 	}}
 	r.maskings = Maskings{}
-	r.beginPeople(records)
+	r.initActs(records)
 	genesis := records[0].(*audit.Genesis)
-	r.Cluster, r.inside = genesis.Cluster, true
+	r.Cluster, r.inPeriod = genesis.Cluster, true
 	end, day, dated := 0, dayOf(genesis.TimeMS), false
 	for i, record := range records { // a wrong clock may have put a later day in between
 		if d, ok := record.(*audit.Dated); ok {
 			day = dayOf(d.TimeMS)
 			if !dated {
-				r.inside, dated = from <= day, true
+				r.inPeriod, dated = from <= day, true
 			}
 		}
 		if restored, ok := record.(*audit.Restored); ok {
@@ -181,20 +181,20 @@ func New(records []audit.Record, from, to string) *Report {
 		}
 	}
 	for i, record := range records[:end] {
-		r.at = i
+		r.index = i
 		r.ledger.Read(record)
 		r.maskings.Read(record)
-		r.readPeople(record)
+		r.readActs(record)
 		r.readFederation(record)
-		r.readFleet(record)
+		r.readMembership(record)
 		r.readJob(record)
 		r.readOutsideRounds(record)
-		if !r.inside {
-			r.first++
+		if !r.inPeriod {
+			r.firstInPeriod++
 		}
 	}
 	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	r.OutsideRounds.notePolicy() // the period may have no record
+	r.OutsideRounds.recordPolicy() // the period may have no record
 	r.addNodes()
 	r.addOrders(records[:end])
 	r.Summary = r.summary()
@@ -203,61 +203,61 @@ func New(records []audit.Record, from, to string) *Report {
 
 func dayOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.DateOnly) }
 
-func (r *reader) readFederation(record audit.Record) {
+func (r *builder) readFederation(record audit.Record) {
 	switch x := record.(type) {
 	case *audit.Dated:
 		r.day = dayOf(x.TimeMS)
-		r.inside = r.From <= r.day
+		r.inPeriod = r.From <= r.day
 	case *audit.OfficerRequired:
 		r.requireOfficer()
 		r.add(&r.Policy, "officer: required, by the configuration of coordinator %s", x.Coordinator)
 	case *audit.OfficerAdmitted:
 		r.add(&r.Policy, "officer %s admitted (key %x)", x.Name, x.Key[:8])
 	case *audit.Decision:
-		r.decision(x)
+		r.readDecision(x)
 	case *audit.Incident:
 		where := ""
 		if x.Job != "" {
 			where = fmt.Sprintf(" in round %d of job %s", x.Round, x.Job)
 		}
-		if words, ok := faults[x.Reason]; ok {
-			r.addInside(&r.Incidents, words, x.Node, where)
+		if words, ok := incidentFormats[x.Reason]; ok {
+			r.addIfInPeriod(&r.Incidents, words, x.Node, where)
 		} else {
-			r.addInside(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
+			r.addIfInPeriod(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
 		}
 	case *audit.NodeRevoked:
-		r.addInside(&r.Incidents, "node %s was revoked", x.Node)
+		r.addIfInPeriod(&r.Incidents, "node %s was revoked", x.Node)
 	case *audit.Restored:
 		r.day = dayOf(x.TimeMS)
-		r.inside = r.From <= r.day
-		r.addInside(&r.Incidents, "restored from a backup on %s: later records are lost, "+
+		r.inPeriod = r.From <= r.day
+		r.addIfInPeriod(&r.Incidents, "restored from a backup on %s: later records are lost, "+
 			"and jobs submitted after the backup are not counted here", dayOf(x.TimeMS))
 	case *audit.ReleaseDeleted:
-		r.addInside(&r.Deleted, "the coordinators' files of release %d of model %s", x.Version, x.Model)
+		r.addIfInPeriod(&r.Deleted, "the coordinators' files of release %d of model %s", x.Version, x.Model)
 	}
 }
 
-func (r *reader) decision(d *audit.Decision) {
+func (r *builder) readDecision(d *audit.Decision) {
 	key := seal.KeyFingerprint(d.Key)
-	by := fmt.Sprintf("by officer %s (key %x)%s", d.Officer, key[:8], because(d.Reason))
+	by := fmt.Sprintf("by officer %s (key %x)%s", d.Officer, key[:8], reasonSuffix(d.Reason))
 	switch d.Action {
 	case audit.DecidePolicy:
 		if d.DecidesMasks() {
-			r.required = d.Masks
+			r.requiredMasks = d.Masks
 		}
 		inForce := *d
-		inForce.Masks, r.policy = r.required, &inForce
+		inForce.Masks, r.policy = r.requiredMasks, &inForce
 		r.add(&r.Policy, "%s; set %s", inForce.Policy(), by)
 		r.Delta = protect.TotalsDelta(d.Delta)
 	case audit.DecideApprove:
 		j := r.job(d.Job)
-		r.add(&j.Events, "approved%s%s %s", j.approve(d), until(d.Limits), by)
+		r.add(&j.Events, "approved%s%s %s", j.approve(d), untilSuffix(d.Limits), by)
 	case audit.DecideHalt:
 		r.add(&r.job(d.Job).Events, "halted %s", by)
 	}
 }
 
-func (r *reader) readJob(record audit.Record) {
+func (r *builder) readJob(record audit.Record) {
 	switch x := record.(type) {
 	case *audit.JobSubmitted:
 		r.jobs[x.Job] = &Job{Name: x.Job, Terms: r.terms[x.Job],
@@ -270,7 +270,7 @@ func (r *reader) readJob(record audit.Record) {
 			j.Masks = (*Masks)(&m)
 		}
 		if p, err := x.Mechanism(); err == nil && x.Protects() {
-			j.Privacy, j.Unit, j.Shared = &p, audit.Unit(p), newShared(p)
+			j.Privacy, j.Unit, j.SharedNoise = &p, audit.Unit(p), newSharedNoise(p)
 		}
 		if x.IsQuery() {
 			r.add(&j.Events, "asked by %s; minimum cohort: %d", x.By, x.MinimumCohort)
@@ -279,9 +279,9 @@ func (r *reader) readJob(record audit.Record) {
 		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
 			x.By, x.Rounds, x.MinimumCohort)
 	case *audit.JobUpdated:
-		r.update(r.job(x.Terms.Job), x)
+		r.readUpdate(r.job(x.Terms.Job), x)
 	case *audit.UpdateSettled:
-		r.settle(r.job(x.Job), x)
+		r.settleUpdate(r.job(x.Job), x)
 	case *audit.StartModel:
 		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
 	case *audit.Baseline:
@@ -293,19 +293,19 @@ func (r *reader) readJob(record audit.Record) {
 			r.add(&r.job(x.Job).Events, "began anew with round %d, and gathered new statistics", x.Began)
 		}
 	case *audit.RoundOpened:
-		r.open(r.job(x.Job), x)
+		r.openRound(r.job(x.Job), x)
 	case *audit.BatchAccepted:
 		j := r.job(x.Job)
 		for _, u := range x.Accepted {
-			j.last.Sent = including(j.last.Sent, u.Node)
+			j.lastRound.Accepted = insertSorted(j.lastRound.Accepted, u.Node)
 			if j.isQuery() {
 				r.node(u.Node).Queries++
 			}
 		}
 	case *audit.RoundClosed:
-		r.job(x.Job).last.State = "closed"
+		r.job(x.Job).lastRound.State = "closed"
 	case *audit.RoundAbandoned:
-		r.job(x.Job).last.State = "abandoned"
+		r.job(x.Job).lastRound.State = "abandoned"
 	case *audit.WrittenOff:
 		r.add(&r.job(x.Job).Events, "after a restore, %d nodes were charged up to round %d",
 			len(x.Nodes), x.To)
@@ -314,17 +314,17 @@ func (r *reader) readJob(record audit.Record) {
 			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
 			break
 		}
-		if r.inside {
+		if r.inPeriod {
 			r.releases++
 		}
 		r.add(&r.job(x.Job).Events, "made release %d of model %s from round %d",
 			x.Version, x.Model, x.Round)
 	case *audit.JobEnded:
-		r.add(&r.job(x.Job).Events, "%s%s", x.State, because(x.Reason))
+		r.add(&r.job(x.Job).Events, "%s%s", x.State, reasonSuffix(x.Reason))
 	case *audit.JobControlled:
 		switch x.Action {
 		case "delete":
-			r.addInside(&r.Deleted, "job %s and the models of its rounds", x.Job)
+			r.addIfInPeriod(&r.Deleted, "job %s and the models of its rounds", x.Job)
 		case audit.ActionRegroup:
 			r.add(&r.job(x.Job).Events, "regrouped: its sums before and after can be subtracted")
 		case "continue":
@@ -333,13 +333,13 @@ func (r *reader) readJob(record audit.Record) {
 	}
 }
 
-func (r *reader) open(j *Job, x *audit.RoundOpened) {
-	j.last = &Round{Round: x.Round, Attempt: x.Attempt, Day: r.day, State: "open",
-		Invited: x.Cohort, Sent: []string{}, Epsilon: map[string]float64{},
+func (r *builder) openRound(j *Job, x *audit.RoundOpened) {
+	j.lastRound = &Round{Round: x.Round, Attempt: x.Attempt, Day: r.day, State: "open",
+		Invited: x.Cohort, Accepted: []string{}, Epsilon: map[string]float64{},
 		HonestPeers: map[string]float64{}, Masking: r.maskings[j.Name]}
-	if r.inside {
-		j.Rounds = append(j.Rounds, j.last)
-		j.noteTerms(j.last)
+	if r.inPeriod {
+		j.Rounds = append(j.Rounds, j.lastRound)
+		j.recordTerms(j.lastRound)
 		j.unmasked = j.unmasked || j.Masks == nil
 		j.unapproved = j.unapproved || len(j.ApprovedBy) == 0
 	}
@@ -350,47 +350,47 @@ func (r *reader) open(j *Job, x *audit.RoundOpened) {
 			continue
 		}
 		if j.Privacy == nil {
-			invited.Unprotected = including(invited.Unprotected, j.Name)
+			invited.Unprotected = insertSorted(invited.Unprotected, j.Name)
 			continue
 		}
-		invited.Units = including(invited.Units, j.Unit)
+		invited.Units = insertSorted(invited.Units, j.Unit)
 		n := account.Paid[node].Rounds
 		if _, known := byRounds[n]; !known {
 			byRounds[n] = account.Cost(n).Epsilon(j.Privacy.Delta)
 		}
-		j.last.Epsilon[node], j.last.most = byRounds[n], max(j.last.most, byRounds[n])
-		if s := j.Shared; s != nil {
-			j.last.HonestPeers[node] = s.entry.Add(s.round.Times(n)).Epsilon(j.Privacy.Delta)
+		j.lastRound.Epsilon[node], j.lastRound.maxEpsilon = byRounds[n], max(j.lastRound.maxEpsilon, byRounds[n])
+		if s := j.SharedNoise; s != nil {
+			j.lastRound.HonestPeers[node] = s.entry.Add(s.round.Times(n)).Epsilon(j.Privacy.Delta)
 		}
 	}
 }
 
 // job returns the job of the present record.
-func (r *reader) job(name string) *Job {
+func (r *builder) job(name string) *Job {
 	j := r.jobs[name]
-	j.active = j.active || r.inside
+	j.active = j.active || r.inPeriod
 	return j
 }
 
-func (r *reader) add(to *[]Event, format string, args ...any) {
-	*to = append(*to, Event{r.day, r.at, fmt.Sprintf(format, args...), r.act.Time, r.act.By})
+func (r *builder) add(to *[]Event, format string, args ...any) {
+	*to = append(*to, Event{r.day, r.index, fmt.Sprintf(format, args...), r.act.Time, r.act.By})
 }
 
-func (r *reader) addInside(to *[]Event, format string, args ...any) {
-	if r.inside {
+func (r *builder) addIfInPeriod(to *[]Event, format string, args ...any) {
+	if r.inPeriod {
 		r.add(to, format, args...)
 	}
 }
 
-// including adds a name to a sorted set.
-func including(set []string, name string) []string {
+// insertSorted adds a name to a sorted set.
+func insertSorted(set []string, name string) []string {
 	if i, has := slices.BinarySearch(set, name); !has {
 		return slices.Insert(set, i, name)
 	}
 	return set
 }
 
-func because(reason string) string {
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}

@@ -9,8 +9,8 @@ import (
 	"choir.example/privacy/dp"
 )
 
-// story has an unprotected job on January 2, and a private one on January 3 and 4.
-func story() []audit.Record {
+// baseRecords has an unprotected job on January 2, and a private one on January 3 and 4.
+func baseRecords() []audit.Record {
 	january := func(day int64) audit.Record { return &audit.Dated{TimeMS: (day - 1) * 24 * 3600e3} }
 	price, budget := dp.Gaussian(10, 1), dp.Budget(3, 1e-5)
 	return []audit.Record{
@@ -37,20 +37,20 @@ func TestPeriods(t *testing.T) {
 		{"1970-01-03", "1970-01-03", "private 1, 0 incidents, 0 deleted", 2},
 		{"1970-01-04", "", "private 1, 0 incidents, 1 deleted", 3},
 	} {
-		r, got := New(story(), c.from, c.to), ""
+		r, got := New(baseRecords(), c.from, c.to), ""
 		for _, j := range r.Jobs {
 			got += fmt.Sprintf("%s %d, ", j.Name, len(j.Rounds))
 		}
 		got += fmt.Sprintf("%d incidents, %d deleted", len(r.Incidents), len(r.Deleted))
 		if got != c.want || r.Nodes[0].Epsilon != dp.Gaussian(10, 1).Times(c.charges).Epsilon(1e-5) ||
-			names(r.Nodes[1].Unprotected) != "plain" {
+			joinNames(r.Nodes[1].Unprotected) != "plain" {
 			t.Errorf("%+v: %s, nodes %v", c, got, r.Nodes)
 		}
 	}
 }
 
 func TestPageEscapesPurposes(t *testing.T) {
-	b, err := New(story(), "", "").HTML()
+	b, err := New(baseRecords(), "", "").HTML()
 	if err != nil || !strings.Contains(string(b), "&lt;script&gt;") {
 		t.Errorf("%v\n%s", err, b)
 	}
@@ -58,14 +58,14 @@ func TestPageEscapesPurposes(t *testing.T) {
 
 // An older log may have a cap at a delta at which every epsilon is 0.
 func TestLargeDeltaHidesNoSpending(t *testing.T) {
-	capped := append(story(), &audit.Decision{Action: audit.DecidePolicy, Epsilon: "8", Delta: "0.5"})
-	if got, want := New(capped, "", "").Nodes[0], New(story(), "", "").Nodes[0]; got.Epsilon != want.Epsilon {
+	capped := append(baseRecords(), &audit.Decision{Action: audit.DecidePolicy, Epsilon: "8", Delta: "0.5"})
+	if got, want := New(capped, "", "").Nodes[0], New(baseRecords(), "", "").Nodes[0]; got.Epsilon != want.Epsilon {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
 
 func TestTextsKeepTheirDirection(t *testing.T) {
-	page, err := New(append(story(), &audit.JobEnded{Job: "private", Reason: "a\u202eb"}), "", "").HTML()
+	page, err := New(append(baseRecords(), &audit.JobEnded{Job: "private", Reason: "a\u202eb"}), "", "").HTML()
 	if err != nil || !strings.Contains(string(page), "a[U+202E]b") {
 		t.Errorf("%v: %s", err, page)
 	}

@@ -20,24 +20,24 @@ type Finding struct {
 	Section string `json:"-"` // anchor of that section on the page
 }
 
-// mostNamed is how many jobs, officers or orders a finding names.
-const mostNamed = 3
+// maxNamed is how many jobs, officers or orders a finding names.
+const maxNamed = 3
 
 // summary sums up the report in a few lines, however long the log is.
-func (r *reader) summary() []Finding {
+func (r *builder) summary() []Finding {
 	return []Finding{
 		{Topic: "Policy", Section: "policy", Text: r.policyInForce()},
 		r.activity(), r.protection(), r.OutsideRounds.finding(), r.approvals(), r.spending(),
-		progress("Erasures", r.Erasures), progress("Recalls", r.Recalls),
+		orderProgress("Erasures", r.Erasures), orderProgress("Recalls", r.Recalls),
 		{Topic: "Incidents", Section: "incidents", Attention: len(r.Incidents) > 0,
-			Text: counted(tally{len(r.Incidents), "incident"})},
-		{Topic: "Changes", Section: "withdrawals", Text: counted(
+			Text: formatTallies(tally{len(r.Incidents), "incident"})},
+		{Topic: "Changes", Section: "withdrawals", Text: formatTallies(
 			tally{len(r.Withdrawals), "withdrawal"}, tally{len(r.Successions), "succession"},
 			tally{len(r.Deleted), "deletion"})},
 	}
 }
 
-func (r *reader) policyInForce() string {
+func (r *builder) policyInForce() string {
 	if r.policy == nil {
 		return "No officer has set one."
 	}
@@ -45,23 +45,23 @@ func (r *reader) policyInForce() string {
 }
 
 // requireOfficer notes that a coordinator's configuration demands approvals.
-func (r *reader) requireOfficer() {
+func (r *builder) requireOfficer() {
 	r.policy = cmp.Or(r.policy, &audit.Decision{})
 	r.policy.Required = true
 }
 
-func (r *reader) activity() Finding {
+func (r *builder) activity() Finding {
 	f := Finding{Topic: "Training", Section: "jobs", Text: "No job had a round."}
-	ran, tookPart := r.ran(func(j *Job) bool { return !j.isQuery() }), map[string]bool{}
+	ran, tookPart := r.jobsWithRounds(func(j *Job) bool { return !j.isQuery() }), map[string]bool{}
 	for _, j := range r.trainings() {
 		for _, round := range j.Rounds {
-			for _, node := range round.Sent {
+			for _, node := range round.Accepted {
 				tookPart[node] = true
 			}
 		}
 	}
 	if len(ran) > 0 {
-		f.Text = fmt.Sprintf("%s ran. %d of %s took part.", someJobs(ran), len(tookPart),
+		f.Text = fmt.Sprintf("%s ran. %d of %s took part.", describeJobs(ran), len(tookPart),
 			format.Count(len(r.Nodes), "node"))
 	}
 	if r.releases > 0 {
@@ -70,8 +70,8 @@ func (r *reader) activity() Finding {
 	return f
 }
 
-// ran names the jobs that had a round in the period and meet a condition.
-func (r *reader) ran(is func(*Job) bool) (names []string) {
+// jobsWithRounds names the jobs that had a round in the period and meet a condition.
+func (r *builder) jobsWithRounds(is func(*Job) bool) (names []string) {
 	for _, j := range r.Jobs {
 		if len(j.Rounds) > 0 && is(j) {
 			names = append(names, j.Name)
@@ -84,25 +84,25 @@ func (j *Job) isQuery() bool { return j.Terms != nil && j.Terms.Question != "" }
 
 // wasAnswered reports whether the job is a query that some node answered in the period.
 func (j *Job) wasAnswered() bool {
-	hasAnswers := func(r *Round) bool { return len(r.Sent) > 0 }
+	hasAnswers := func(r *Round) bool { return len(r.Accepted) > 0 }
 	return j.isQuery() && slices.ContainsFunc(j.Rounds, hasAnswers)
 }
 
-func (r *reader) trainings() []*Job {
+func (r *builder) trainings() []*Job {
 	return slices.DeleteFunc(slices.Clone(r.Jobs), (*Job).isQuery)
 }
 
-func (r *reader) queries() []*Job {
+func (r *builder) queries() []*Job {
 	return slices.DeleteFunc(slices.Clone(r.Jobs), func(j *Job) bool { return !j.isQuery() })
 }
 
 func countQueries(n int) string { return format.Plural(fmt.Sprint(n), "query", "queries") }
 
-func someJobs(names []string) string {
-	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.Some(names, mostNamed))
+func describeJobs(names []string) string {
+	return fmt.Sprintf("%s (%s)", format.Count(len(names), "job"), oversight.Some(names, maxNamed))
 }
 
-func (r *reader) protection() Finding {
+func (r *builder) protection() Finding {
 	f := Finding{Topic: "Protection", Section: "jobs"}
 	var sentences []string
 	for _, kind := range []struct {
@@ -116,17 +116,17 @@ func (r *reader) protection() Finding {
 		{func(j *Job) bool { return j.Privacy == nil && j.unmasked && !j.isQuery() },
 			"neither masks nor differential privacy: updates and models may reveal rows.", true},
 	} {
-		if jobs := r.ran(kind.is); len(jobs) > 0 {
-			sentences = append(sentences, someJobs(jobs)+" had "+kind.had)
+		if jobs := r.jobsWithRounds(kind.is); len(jobs) > 0 {
+			sentences = append(sentences, describeJobs(jobs)+" had "+kind.had)
 			f.Attention = f.Attention || kind.attention
 		}
 	}
 	if queries := r.queries(); len(queries) > 0 {
 		text := "Nodes answered none of " + countQueries(len(queries)) + "."
-		if answered := r.ran((*Job).wasAnswered); len(answered) > 0 {
+		if answered := r.jobsWithRounds((*Job).wasAnswered); len(answered) > 0 {
 			f.Attention = true
 			text = fmt.Sprintf("Nodes answered %d of %s (%s): differences of exact answers may reveal "+
-				"rows.", len(answered), countQueries(len(queries)), oversight.Some(answered, mostNamed))
+				"rows.", len(answered), countQueries(len(queries)), oversight.Some(answered, maxNamed))
 		}
 		sentences = append(sentences, text)
 	}
@@ -134,57 +134,57 @@ func (r *reader) protection() Finding {
 	return f
 }
 
-func (r *reader) approvals() Finding {
+func (r *builder) approvals() Finding {
 	f := Finding{Topic: "Approvals", Section: "jobs"}
 	trainings, queries := r.trainings(), r.queries()
-	sentences := whoApproved(trainings, format.Count(len(trainings), "job"))
-	if jobs := r.ran(func(j *Job) bool { return j.unapproved && !j.isQuery() }); len(jobs) > 0 {
+	sentences := describeApprovals(trainings, format.Count(len(trainings), "job"))
+	if jobs := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && !j.isQuery() }); len(jobs) > 0 {
 		f.Attention = true
-		sentences = append(sentences, someJobs(jobs)+" ran on terms that no officer had approved.")
+		sentences = append(sentences, describeJobs(jobs)+" ran on terms that no officer had approved.")
 	}
-	sentences = append(sentences, whoApproved(queries, countQueries(len(queries)))...)
+	sentences = append(sentences, describeApprovals(queries, countQueries(len(queries)))...)
 	// The finding on protection asks for attention to all answered queries.
-	if names := r.ran(func(j *Job) bool { return j.unapproved && j.wasAnswered() }); len(names) > 0 {
+	if names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() }); len(names) > 0 {
 		sentences = append(sentences, fmt.Sprintf("Nodes answered %s (%s) without an approval.",
-			countQueries(len(names)), oversight.Some(names, mostNamed)))
+			countQueries(len(names)), oversight.Some(names, maxNamed)))
 	}
 	f.Text = cmp.Or(strings.Join(sentences, " "), "None.")
 	return f
 }
 
-// whoApproved returns a sentence on the approvals of some jobs, if they have any. all counts them.
-func whoApproved(jobs []*Job, all string) []string {
+// describeApprovals returns a sentence on the approvals of some jobs, if they have any. all counts them.
+func describeApprovals(jobs []*Job, all string) []string {
 	var officers []string
 	approved := 0
 	for _, j := range jobs {
 		approved += min(1, len(j.ApprovedBy))
 		for _, officer := range j.ApprovedBy {
-			officers = including(officers, officer)
+			officers = insertSorted(officers, officer)
 		}
 	}
 	if approved == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s approved %d of %s.", oversight.Some(officers, mostNamed),
+	return []string{fmt.Sprintf("%s approved %d of %s.", oversight.Some(officers, maxNamed),
 		approved, all)}
 }
 
-func (r *reader) spending() Finding {
+func (r *builder) spending() Finding {
 	f := Finding{Topic: "Epsilon", Section: "nodes", Text: "No private job has charged a node."}
-	var most Node
+	var highest Node
 	uncovered, answering := 0, 0
 	for _, n := range r.Nodes {
-		if n.Epsilon > most.Epsilon {
-			most = n
+		if n.Epsilon > highest.Epsilon {
+			highest = n
 		}
 		uncovered += min(1, len(n.Unprotected))
 		answering += min(1, n.Queries)
 	}
-	if most.Epsilon > 0 {
+	if highest.Epsilon > 0 {
 		f.Text = fmt.Sprintf("The highest total since the founding is %s at delta %v, at node %s",
-			oversight.Epsilon(most.Epsilon), r.Delta, most.Name)
-		if len(most.Units) > 0 {
-			f.Text += ", for " + strings.Join(most.Units, " or ")
+			oversight.Epsilon(highest.Epsilon), r.Delta, highest.Name)
+		if len(highest.Units) > 0 {
+			f.Text += ", for " + strings.Join(highest.Units, " or ")
 		}
 		f.Text += "."
 	}
@@ -199,8 +199,8 @@ func (r *reader) spending() Finding {
 	return f
 }
 
-// progress says how far some orders are.
-func progress(topic string, orders []oversight.Order) Finding {
+// orderProgress says how far some orders are.
+func orderProgress(topic string, orders []oversight.Order) Finding {
 	f := Finding{Topic: topic, Section: strings.ToLower(topic), Text: "None."}
 	var open []uint64
 	for _, o := range orders {
@@ -212,7 +212,7 @@ func progress(topic string, orders []oversight.Order) Finding {
 	case len(open) > 0:
 		f.Attention = true
 		f.Text = fmt.Sprintf("Nodes are outstanding for %d of %s: number %s.", len(open), all,
-			oversight.Some(open, mostNamed))
+			oversight.Some(open, maxNamed))
 	case len(orders) > 0:
 		f.Text = all + ", confirmed by all nodes that were asked."
 	}
@@ -228,8 +228,8 @@ type tally struct {
 	noun string
 }
 
-// counted lists the tallies that are not zero.
-func counted(all ...tally) string {
+// formatTallies lists the tallies that are not zero.
+func formatTallies(all ...tally) string {
 	var parts []string
 	for _, t := range all {
 		if t.n > 0 {

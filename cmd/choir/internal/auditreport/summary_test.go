@@ -32,7 +32,7 @@ func wantInSummary(t *testing.T, r *Report, texts ...string) {
 }
 
 func TestSummaryComesFirst(t *testing.T) {
-	r := New(append(story(),
+	r := New(append(baseRecords(),
 		&audit.BatchAccepted{Job: "private", Accepted: []audit.Accepted{{Node: "a"}}},
 		&audit.Released{Job: "private", Model: "m", Version: 1},
 		&audit.OfficerRequired{Coordinator: "c1"},
@@ -56,13 +56,13 @@ func TestSummaryComesFirst(t *testing.T) {
 }
 
 func TestSummaryKeepsToItsPeriod(t *testing.T) {
-	wantInSummary(t, New(story(), "1970-01-03", "1970-01-03"), "1 job (private) ran",
+	wantInSummary(t, New(baseRecords(), "1970-01-03", "1970-01-03"), "1 job (private) ran",
 		"\nProtection: 1 job (private) had differential privacy.\n", "\nIncidents: None.")
-	wantInSummary(t, New(story(), "1971-01-01", ""), "No job had a round.\n", "Approvals: None.")
+	wantInSummary(t, New(baseRecords(), "1971-01-01", ""), "No job had a round.\n", "Approvals: None.")
 }
 
 func TestALateApprovalDoesNotHideEarlierRounds(t *testing.T) {
-	records := append(story(), &audit.Dated{TimeMS: 4 * 24 * 3600e3},
+	records := append(baseRecords(), &audit.Dated{TimeMS: 4 * 24 * 3600e3},
 		&audit.Decision{Action: audit.DecideApprove, Job: "private", Officer: "olga"},
 		&audit.RoundOpened{Job: "private", Round: 3, Cohort: []string{"a"}})
 	wantInSummary(t, New(records, "", ""),

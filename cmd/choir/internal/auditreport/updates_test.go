@@ -10,7 +10,7 @@ import (
 
 // A plain job has round 0. Its update brings masks, and goes beyond its approval.
 func TestPageShowsRoundsUnderTheirTerms(t *testing.T) {
-	story := maskedStory(1)
+	story := maskedRecords(1)
 	masked := *story[4].(*audit.JobTerms)
 	masked.Purpose, masked.Scope = "pricing", audit.Scope{Table: "t", Columns: []string{"x", "z"}}
 	plain := audit.JobTerms{Job: "j", Purpose: "offers", Privacy: audit.Unprotected,

@@ -23,29 +23,29 @@ import (
 // Config says what a log holds. Jobs begin on days of their own, as far as they fit into the
 // five years of the coordinator's certificate.
 type Config struct {
-	Nodes, Jobs int
-	Rounds      int // training rounds of each job
-	Daily       int // rounds of a job on each day; 0 means all
-	Window      int // days that a round reads; 0 means all rows
-	Away        int // nodes that miss each round, drawn at random
+	Nodes, Jobs  int
+	Rounds       int // training rounds of each job
+	RoundsPerDay int // rounds of a job on each day; 0 means all
+	Window       int // days that a round reads; 0 means all rows
+	Absent       int // nodes that miss each round, drawn at random
 }
 
 // Founded is when the federation was founded. Its certificates are valid an hour later.
 var Founded = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
-type story struct {
+type generator struct {
 	testing.TB
 	Config
-	chance  *rand.ChaCha8
+	rng     *rand.ChaCha8
 	records [][]byte
 	nodes   []string
 	now     time.Time
 }
 
-// Make returns a signed bundle, and the fingerprint of its root.
-func Make(t testing.TB, c Config) (*audit.Bundle, string) {
-	s := &story{TB: t, Config: c, chance: rand.NewChaCha8([32]byte{}), now: Founded}
-	root, err := seal.NewRoot("shop", Founded, s.chance)
+// Generate returns a signed bundle, and the fingerprint of its root.
+func Generate(t testing.TB, c Config) (*audit.Bundle, string) {
+	s := &generator{TB: t, Config: c, rng: rand.NewChaCha8([32]byte{}), now: Founded}
+	root, err := seal.NewRoot("shop", Founded, s.rng)
 	s.must(err)
 	key, officer := s.key(), s.key()
 	chain, err := root.Certify(seal.RoleCoordinator, "a", public(key), Founded, 24*time.Hour*1825)
@@ -79,44 +79,44 @@ func Make(t testing.TB, c Config) (*audit.Bundle, string) {
 		Chains: []audit.Chain{{Name: "a", Certificates: chain}}}, root.Fingerprint()
 }
 
-func (s *story) must(err error) {
+func (s *generator) must(err error) {
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s *story) key() ed25519.PrivateKey {
-	key, err := seal.NewKey(s.chance)
+func (s *generator) key() ed25519.PrivateKey {
+	key, err := seal.NewKey(s.rng)
 	s.must(err)
 	return key
 }
 
 func public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
 
-func (s *story) digest() (d [sha256.Size]byte) {
-	_, _ = s.chance.Read(d[:]) // it cannot fail
+func (s *generator) digest() (d [sha256.Size]byte) {
+	_, _ = s.rng.Read(d[:]) // it cannot fail
 	return d
 }
 
-func (s *story) add(records ...audit.Record) {
+func (s *generator) add(records ...audit.Record) {
 	for _, r := range records {
 		s.records = append(s.records, audit.Encode(r))
 	}
 }
 
-func (s *story) nextDay() {
+func (s *generator) nextDay() {
 	s.now = s.now.Add(24 * time.Hour)
 	s.add(&audit.Dated{TimeMS: s.now.UnixMilli()})
 }
 
 // terms returns those of a job of epsilon 1.
-func (s *story) terms() *audit.JobTerms {
-	ofRow := s.Rounds
-	if s.Window > 0 && s.Daily > 0 {
-		ofRow = min(ofRow, s.Window*s.Daily)
+func (s *generator) terms() *audit.JobTerms {
+	roundsPerRow := s.Rounds
+	if s.Window > 0 && s.RoundsPerDay > 0 {
+		roundsPerRow = min(roundsPerRow, s.Window*s.RoundsPerDay)
 	}
 	p, err := protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 1, Steps: 1, Window: s.Window},
-		ofRow)
+		roundsPerRow)
 	s.must(err)
 	text, err := json.Marshal(p)
 	s.must(err)
@@ -126,11 +126,11 @@ func (s *story) terms() *audit.JobTerms {
 		RoundPrice: round[:], Budget: budget[:]}
 }
 
-func (s *story) job(terms *audit.JobTerms) {
+func (s *generator) job(terms *audit.JobTerms) {
 	s.add(&audit.JobSubmitted{Job: terms.Job, Spec: terms.Spec}, terms)
 	var model [32]byte
 	for r := range s.Rounds + 1 {
-		if s.Daily > 0 && r > 1 && (r-1)%s.Daily == 0 {
+		if s.RoundsPerDay > 0 && r > 1 && (r-1)%s.RoundsPerDay == 0 {
 			s.nextDay()
 		}
 		model = s.round(terms.Job, uint64(r), model)
@@ -139,11 +139,11 @@ func (s *story) job(terms *audit.JobTerms) {
 }
 
 // round adds a round whose updates come in batches of 8, and returns the model that it makes.
-func (s *story) round(job string, r uint64, from [32]byte) [32]byte {
+func (s *generator) round(job string, r uint64, from [32]byte) [32]byte {
 	const statistics, training, weight = 1, 2, 1000
 	cohort := slices.Clone(s.nodes)
-	for range s.Away {
-		i := int(s.chance.Uint64() % uint64(len(cohort)))
+	for range s.Absent {
+		i := int(s.rng.Uint64() % uint64(len(cohort)))
 		cohort = slices.Delete(cohort, i, i+1)
 	}
 	n := uint64(len(cohort))

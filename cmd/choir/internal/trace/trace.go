@@ -17,36 +17,36 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// Log is an audit log, indexed for traces.
-type Log struct {
-	lineage   *audit.Lineage
-	ledger    audit.Ledger
-	capDelta  string // of the last policy; empty without a cap
-	terms     map[string]*audit.JobTerms
-	stated    oversight.Jobs
-	decisions map[string][]Decision   // by job
-	attempts  map[string][]attempt    // by job
-	released  map[*audit.Released]int // numbers of their records
-	nodes     map[string]bool
-	recalls   []*audit.Order
-	records   []audit.Record
+// Tracer is an audit log, indexed for traces.
+type Tracer struct {
+	lineage        *audit.Lineage
+	ledger         audit.Ledger
+	capDelta       string // of the last policy; empty without a cap
+	submitted      map[string]*audit.JobTerms
+	termsInForce   oversight.Jobs
+	decisions      map[string][]Decision   // by job
+	attempts       map[string][]attempt    // by job
+	releaseRecords map[*audit.Released]int // numbers of their records
+	nodes          map[string]bool
+	recalls        []*audit.Order
+	records        []audit.Record
 }
 
-// New indexes the records of a verified log.
-func New(records []audit.Record) *Log {
-	l := &Log{lineage: audit.LineageOf(records), terms: map[string]*audit.JobTerms{},
+// NewTracer indexes the records of a verified log.
+func NewTracer(records []audit.Record) *Tracer {
+	l := &Tracer{lineage: audit.LineageOf(records), submitted: map[string]*audit.JobTerms{},
 		decisions: map[string][]Decision{}, nodes: map[string]bool{}, records: records,
-		stated: oversight.Jobs{}, attempts: map[string][]attempt{}, released: map[*audit.Released]int{}}
+		termsInForce: oversight.Jobs{}, attempts: map[string][]attempt{}, releaseRecords: map[*audit.Released]int{}}
 	for i, record := range records {
 		l.ledger.Read(record)
-		l.stated.Read(record)
+		l.termsInForce.Read(record)
 		switch r := record.(type) {
 		case *audit.JobTerms:
-			l.terms[r.Job] = r
+			l.submitted[r.Job] = r
 		case *audit.RoundOpened:
-			l.open(i, r)
+			l.addAttempt(i, r)
 		case *audit.Released:
-			l.released[r] = i
+			l.releaseRecords[r] = i
 		case *audit.Enrolled:
 			l.nodes[r.Node] = true
 		case *audit.Order:
@@ -65,11 +65,11 @@ func New(records []audit.Record) *Log {
 	return l
 }
 
-// Job is what the log says about a job, for the traced rounds.
-type Job struct {
+// JobTrace is what the log says about a job, for the traced rounds.
+type JobTrace struct {
 	Name        string           `json:"job"`
 	Terms       *oversight.Terms `json:"terms"` // of the last of these rounds
-	Earlier     []Earlier        `json:"earlier_terms,omitempty"`
+	Earlier     []TracedTerms    `json:"earlier_terms,omitempty"`
 	SubmittedBy string           `json:"submitted_by,omitempty"`
 	Decisions   []Decision       `json:"decisions"`
 	Private     bool             `json:"private"`
@@ -78,9 +78,9 @@ type Job struct {
 	Delta   float64 `json:"delta,omitempty"`
 }
 
-func (l *Log) job(name string, nodes []string) Job {
-	j := Job{Name: name, Terms: l.stated[name], Decisions: append([]Decision{}, l.decisions[name]...)}
-	terms := l.terms[name]
+func (l *Tracer) job(name string, nodes []string) JobTrace {
+	j := JobTrace{Name: name, Terms: l.termsInForce[name], Decisions: append([]Decision{}, l.decisions[name]...)}
+	terms := l.submitted[name]
 	if terms == nil {
 		return j
 	}
@@ -94,56 +94,56 @@ func (l *Log) job(name string, nodes []string) Job {
 	return j
 }
 
-// Release is the trace of a release.
-type Release struct {
-	Name       string     `json:"release"` // MODEL@VERSION
-	Digest     string     `json:"digest"`  // of its first variant
-	RollbackTo uint64     `json:"rollback_to,omitempty"`
-	Recalled   bool       `json:"recalled"`
-	Trainings  []Training `json:"trainings"` // its own first
+// ReleaseTrace is the trace of a release.
+type ReleaseTrace struct {
+	Name       string          `json:"release"` // MODEL@VERSION
+	Digest     string          `json:"digest"`  // of its first variant
+	RollbackTo uint64          `json:"rollback_to,omitempty"`
+	Recalled   bool            `json:"recalled"`
+	Trainings  []TrainingTrace `json:"trainings"` // its own first
 }
 
-// Training is what one job has contributed to a release.
-type Training struct {
-	Job
+// TrainingTrace is what one job has contributed to a release.
+type TrainingTrace struct {
+	JobTrace
 	Rounds   []uint64       `json:"rounds"`
 	FirstDay string         `json:"first_day"`
 	LastDay  string         `json:"last_day"`
 	Nodes    map[string]int `json:"nodes"` // in how many of the rounds each counts
 	// what it began with: a release, the digest of an operator's file, or neither for a random model
-	StartRelease string `json:"start_release,omitempty"`
-	StartFile    string `json:"start_file,omitempty"`
-	CopyOf       *Copy  `json:"copy_of,omitempty"` // where the log had the weights of that file before
+	StartRelease string       `json:"start_release,omitempty"`
+	StartFile    string       `json:"start_file,omitempty"`
+	CopyOf       *OriginModel `json:"copy_of,omitempty"` // where the log had the weights of that file before
 	// the file may be a copy of an earlier model: the log lacks the weights that would tell
 	MayBeCopy bool `json:"may_be_copy,omitempty"`
 }
 
-// Copy names the model that an operator's file is a copy of.
-type Copy struct {
+// OriginModel names the model that an operator's file is a copy of.
+type OriginModel struct {
 	Release string `json:"release,omitempty"` // empty if only a round made it
 	Variant string `json:"variant,omitempty"`
 	Job     string `json:"job"`
 	Round   uint64 `json:"round"`
 }
 
-func copyOf(o *audit.Origin) *Copy {
+func originModel(o *audit.Origin) *OriginModel {
 	if o == nil {
 		return nil
 	}
-	c := &Copy{Variant: o.Variant, Job: o.Job, Round: o.Round}
+	c := &OriginModel{Variant: o.Variant, Job: o.Job, Round: o.Round}
 	if o.Release != nil {
-		c.Release = name(o.Release.Model, o.Release.Version)
+		c.Release = releaseName(o.Release.Model, o.Release.Version)
 	}
 	return c
 }
 
-func name(model string, version uint64) string { return fmt.Sprintf("%s@%d", model, version) }
+func releaseName(model string, version uint64) string { return fmt.Sprintf("%s@%d", model, version) }
 
 // Releases traces what a text names: MODEL@VERSION, a model for its newest release, the id of a
 // prediction, or the digest of a variant. Only a digest can name several releases.
-func (l *Log) Releases(text string) (found []Release, _ error) {
+func (l *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 	var named []*audit.Released
-	names := namedBy(text)
+	names := releaseMatcher(text)
 	for _, r := range l.lineage.Releases {
 		if r.Model == text {
 			named = []*audit.Released{r}
@@ -160,17 +160,17 @@ func (l *Log) Releases(text string) (found []Release, _ error) {
 	return found, nil
 }
 
-// predictionBytes is the length of a prediction's id.
-const predictionBytes = 16
+// predictionIDSize is the length of a prediction's id.
+const predictionIDSize = 16
 
-// namedBy returns a function that reports whether a text names a release.
-func namedBy(text string) func(*audit.Released) bool {
+// releaseMatcher returns a function that reports whether a text names a release.
+func releaseMatcher(text string) func(*audit.Released) bool {
 	model, number, _ := strings.Cut(text, "@")
 	version, _ := strconv.ParseUint(number, 10, 64)
 	b, err := hex.DecodeString(text)
 	return func(r *audit.Released) bool {
 		switch {
-		case err == nil && len(b) == predictionBytes:
+		case err == nil && len(b) == predictionIDSize:
 			return audit.Mark(r.Model, r.Version) == [audit.MarkSize]byte(b)
 		case err == nil && len(b) == 32:
 			return slices.ContainsFunc(r.Variants,
@@ -180,21 +180,21 @@ func namedBy(text string) func(*audit.Released) bool {
 	}
 }
 
-func (l *Log) release(r *audit.Released) Release {
-	out := Release{Name: name(r.Model, r.Version), RollbackTo: l.lineage.RolledBackTo(r),
-		Recalled: l.recalled(r), Trainings: []Training{}}
+func (l *Tracer) release(r *audit.Released) ReleaseTrace {
+	out := ReleaseTrace{Name: releaseName(r.Model, r.Version), RollbackTo: l.lineage.RolledBackTo(r),
+		Recalled: l.recalled(r), Trainings: []TrainingTrace{}}
 	if len(r.Variants) > 0 {
 		out.Digest = hex.EncodeToString(r.Variants[0].Blob[:])
 	}
 	for _, t := range l.lineage.Trainings(r) {
-		x := Training{Job: l.job(t.Job, slices.Collect(maps.Keys(t.Nodes))), Nodes: t.Nodes,
+		x := TrainingTrace{JobTrace: l.job(t.Job, slices.Collect(maps.Keys(t.Nodes))), Nodes: t.Nodes,
 			Rounds: append([]uint64{}, t.Rounds...), FirstDay: t.From.String(), LastDay: t.To.String()}
-		x.during(l.closed(t.Job, t.Rounds), l.released[r])
+		x.restrictTo(l.lastAttempts(t.Job, t.Rounds), l.releaseRecords[r])
 		if s := t.Start; s != nil && s.Model != "" {
-			x.StartRelease = name(s.Model, s.Version)
+			x.StartRelease = releaseName(s.Model, s.Version)
 		} else if s != nil {
 			x.StartFile, x.SubmittedBy = hex.EncodeToString(s.Blob[:]), cmp.Or(x.SubmittedBy, s.By)
-			x.CopyOf, x.MayBeCopy = copyOf(t.Origin), t.Doubtful
+			x.CopyOf, x.MayBeCopy = originModel(t.Origin), t.Doubtful
 		}
 		out.Trainings = append(out.Trainings, x)
 	}
@@ -202,56 +202,56 @@ func (l *Log) release(r *audit.Released) Release {
 }
 
 // recalled reports whether an order has recalled a release's files.
-func (l *Log) recalled(r *audit.Released) bool {
+func (l *Tracer) recalled(r *audit.Released) bool {
 	return len(r.Variants) > 0 && slices.ContainsFunc(l.recalls, func(o *audit.Order) bool {
 		return slices.Contains(o.Blobs, r.Variants[0].Blob)
 	})
 }
 
-// Node is the trace of a node.
-type Node struct {
+// NodeTrace is the trace of a node.
+type NodeTrace struct {
 	Name string `json:"node"`
 	// over all private jobs, for the period that has spent most
-	Epsilon  float64   `json:"epsilon"`
-	Delta    float64   `json:"delta"`
-	Jobs     []NodeJob `json:"jobs"`
-	Releases []string  `json:"releases"` // that have learnt from it, oldest first
-	Recalled []string  `json:"recalled"` // those of them that were recalled
+	Epsilon  float64        `json:"epsilon"`
+	Delta    float64        `json:"delta"`
+	Jobs     []NodeJobTrace `json:"jobs"`
+	Releases []string       `json:"releases"` // that have learnt from it, oldest first
+	Recalled []string       `json:"recalled"` // those of them that were recalled
 	// further releases that may have: they may be copies of models whose weights the log lacks
-	Doubtful []string `json:"doubtful,omitempty"`
+	PossibleReleases []string `json:"doubtful,omitempty"`
 }
 
-// NodeJob is a job that has accepted a node's updates.
-type NodeJob struct {
-	Job
+// NodeJobTrace is a job that has accepted a node's updates.
+type NodeJobTrace struct {
+	JobTrace
 	Rounds []uint64 `json:"rounds"`
 }
 
 // Node traces a node.
-func (l *Log) Node(node string) (*Node, error) {
+func (l *Tracer) Node(node string) (*NodeTrace, error) {
 	if !l.nodes[node] {
 		return nil, fmt.Errorf("the audit log has no node %.80q", node)
 	}
 	delta := mechanism.TotalsDelta(l.capDelta)
-	n := &Node{Name: node, Epsilon: l.ledger.Of(node).Epsilon(delta), Delta: delta,
+	n := &NodeTrace{Name: node, Epsilon: l.ledger.Of(node).Epsilon(delta), Delta: delta,
 		Jobs: l.jobsOf(node), Releases: []string{}, Recalled: []string{}}
-	taught := l.lineage.Taught(node)
-	for _, r := range taught.Releases {
-		n.Releases = append(n.Releases, name(r.Model, r.Version))
+	influenced := l.lineage.Taught(node)
+	for _, r := range influenced.Releases {
+		n.Releases = append(n.Releases, releaseName(r.Model, r.Version))
 		if l.recalled(r.Released) {
-			n.Recalled = append(n.Recalled, name(r.Model, r.Version))
+			n.Recalled = append(n.Recalled, releaseName(r.Model, r.Version))
 		}
 	}
-	for _, r := range taught.Doubtful {
-		if !slices.Contains(n.Releases, name(r.Model, r.Version)) {
-			n.Doubtful = append(n.Doubtful, name(r.Model, r.Version))
+	for _, r := range influenced.Doubtful {
+		if !slices.Contains(n.Releases, releaseName(r.Model, r.Version)) {
+			n.PossibleReleases = append(n.PossibleReleases, releaseName(r.Model, r.Version))
 		}
 	}
 	return n, nil
 }
 
-func (l *Log) jobsOf(node string) []NodeJob {
-	jobs, index := []NodeJob{}, map[string]int{}
+func (l *Tracer) jobsOf(node string) []NodeJobTrace {
+	jobs, index := []NodeJobTrace{}, map[string]int{}
 	open, accepted := map[string]int{}, map[string][]attempt{} // by job
 	for _, record := range l.records {
 		if r, ok := record.(*audit.RoundOpened); ok {
@@ -263,7 +263,7 @@ func (l *Log) jobsOf(node string) []NodeJob {
 			continue
 		}
 		if _, known := index[b.Job]; !known {
-			index[b.Job], jobs = len(jobs), append(jobs, NodeJob{Job: l.job(b.Job, []string{node})})
+			index[b.Job], jobs = len(jobs), append(jobs, NodeJobTrace{JobTrace: l.job(b.Job, []string{node})})
 		}
 		if j := &jobs[index[b.Job]]; len(j.Rounds) == 0 || j.Rounds[len(j.Rounds)-1] != b.Round {
 			j.Rounds = append(j.Rounds, b.Round)
@@ -271,7 +271,7 @@ func (l *Log) jobsOf(node string) []NodeJob {
 		accepted[b.Job] = append(accepted[b.Job], l.attempts[b.Job][open[b.Job]-1])
 	}
 	for i := range jobs {
-		jobs[i].during(accepted[jobs[i].Name], 0)
+		jobs[i].restrictTo(accepted[jobs[i].Name], 0)
 	}
 	return jobs
 }

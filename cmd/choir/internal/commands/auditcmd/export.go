@@ -27,7 +27,7 @@ Example: choir audit export run.bundle`
 
 // Run exports the log.
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	log, err := auditlog.Fetch(ctx, t, c.ContextFlag)
+	log, err := auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
 	if err != nil {
 		return err
 	}

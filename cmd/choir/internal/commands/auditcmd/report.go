@@ -39,7 +39,7 @@ func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := checkDays(c.From, c.To); err != nil {
 		return err
 	}
-	log, err := c.log(ctx, t)
+	log, err := c.load(ctx, t)
 	if err != nil {
 		return err
 	}

@@ -31,33 +31,33 @@ round.
 Example: choir audit rounds --job purchase`
 }
 
-// auditedRound is one attempt at a round, gathered from its records.
-type auditedRound struct {
-	Job     string `json:"job"`
-	Round   uint64 `json:"round"`
-	Attempt uint32 `json:"attempt"`
-	Kind    string `json:"kind"`
-	State   string `json:"state"`
-	Cohort  int    `json:"cohort"`
-	Count   uint64 `json:"accepted"`
-	Weight  int64  `json:"weight"`
-	Model   string `json:"model,omitempty"`
-	Reason  string `json:"reason,omitempty"`
-	First   int    `json:"record"` // number of its first record
+// roundAttempt is one attempt at a round, gathered from its records.
+type roundAttempt struct {
+	Job         string `json:"job"`
+	Round       uint64 `json:"round"`
+	Attempt     uint32 `json:"attempt"`
+	Kind        string `json:"kind"`
+	State       string `json:"state"`
+	Cohort      int    `json:"cohort"`
+	Accepted    uint64 `json:"accepted"`
+	Weight      int64  `json:"weight"`
+	Model       string `json:"model,omitempty"`
+	Reason      string `json:"reason,omitempty"`
+	FirstRecord int    `json:"record"` // number of its first record
 
 	Masking *groups.Attempt `json:"masking,omitempty"`
 }
 
-// rounds gathers attempts in the order in which they were opened.
-func rounds(records []audit.Record, job string) []*auditedRound {
-	out := []*auditedRound{}
-	find := func(job string, round uint64, attempt uint32) *auditedRound {
+// collectAttempts gathers attempts in the order in which they were opened.
+func collectAttempts(records []audit.Record, job string) []*roundAttempt {
+	out := []*roundAttempt{}
+	find := func(job string, round uint64, attempt uint32) *roundAttempt {
 		for _, r := range slices.Backward(out) {
 			if r.Job == job && r.Round == round && r.Attempt == attempt {
 				return r
 			}
 		}
-		return &auditedRound{} // of another job
+		return &roundAttempt{} // of another job
 	}
 	maskings := auditreport.Maskings{}
 	for i, r := range records {
@@ -65,18 +65,18 @@ func rounds(records []audit.Record, job string) []*auditedRound {
 		switch r := r.(type) {
 		case *audit.RoundOpened:
 			if job == "" || r.Job == job {
-				out = append(out, &auditedRound{Job: r.Job, Round: r.Round, Attempt: r.Attempt, State: "open",
-					Cohort: len(r.Cohort), First: i, Kind: view.RoundKind(choirv1.RoundKind(r.RoundKind))})
+				out = append(out, &roundAttempt{Job: r.Job, Round: r.Round, Attempt: r.Attempt, State: "open",
+					Cohort: len(r.Cohort), FirstRecord: i, Kind: view.RoundKind(choirv1.RoundKind(r.RoundKind))})
 				if m := maskings[r.Job]; m != nil {
 					out[len(out)-1].Masking = &m.Attempt
 				}
 			}
 		case *audit.RoundCut:
 			a := find(r.Job, r.Round, r.Attempt)
-			a.State, a.Count, a.Weight = "cut", r.Count, r.Weight
+			a.State, a.Accepted, a.Weight = "cut", r.Count, r.Weight
 		case *audit.RoundClosed:
 			a := find(r.Job, r.Round, r.Attempt)
-			a.State, a.Count, a.Weight = "closed", r.Count, r.Weight
+			a.State, a.Accepted, a.Weight = "closed", r.Count, r.Weight
 			if r.Model != [32]byte{} {
 				a.Model = hex.EncodeToString(r.Model[:])
 			}
@@ -90,22 +90,22 @@ func rounds(records []audit.Record, job string) []*auditedRound {
 
 // Run lists rounds.
 func (c *roundsCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	log, err := auditlog.Fetch(ctx, t, c.ContextFlag)
+	log, err := auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
 	if err != nil {
 		return err
 	}
-	all := rounds(log.Records, c.Job)
+	all := collectAttempts(log.Records, c.Job)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{"records": len(log.Records), "rounds": all})
 	}
 	head := strings.Fields("JOB ROUND ATTEMPT KIND STATE COHORT ACCEPTED WEIGHT MODEL")
-	masked := slices.ContainsFunc(all, func(r *auditedRound) bool { return r.Masking != nil })
+	masked := slices.ContainsFunc(all, func(r *roundAttempt) bool { return r.Masking != nil })
 	if masked {
 		head = append(head, "GROUPS")
 	}
 	tab := cli.NewTable(append(head, "REASON")...)
 	for _, r := range all {
-		row := []any{r.Job, r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Cohort, r.Count,
+		row := []any{r.Job, r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Cohort, r.Accepted,
 			r.Weight, r.Model[:min(len(r.Model), 12)]}
 		if masked {
 			row = append(row, r.Masking.Summary())

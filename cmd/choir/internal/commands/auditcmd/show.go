@@ -43,11 +43,11 @@ Example: choir audit show 7 --job purchase`
 
 // Run shows a round's records.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	log, err := auditlog.Fetch(ctx, t, c.ContextFlag)
+	log, err := auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
 	if err != nil {
 		return err
 	}
-	job, err := c.job(rounds(log.Records, c.Job))
+	job, err := c.jobOfRound(collectAttempts(log.Records, c.Job))
 	if err != nil {
 		return err
 	}
@@ -85,8 +85,8 @@ func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-// job returns the only job that has the round.
-func (c *showCommand) job(all []*auditedRound) (string, error) {
+// jobOfRound returns the only job that has the round.
+func (c *showCommand) jobOfRound(all []*roundAttempt) (string, error) {
 	var jobs []string
 	for _, r := range all {
 		if r.Round == c.Round && !slices.Contains(jobs, r.Job) {

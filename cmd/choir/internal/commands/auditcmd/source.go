@@ -19,17 +19,17 @@ type logSource struct {
 	Root   string `help:"With --bundle: the fingerprint of the federation's root." placeholder:"FINGERPRINT"`
 }
 
-// log returns the verified log.
-func (c *logSource) log(ctx context.Context, t *cli.Terminal) (*auditlog.Log, error) {
+// load returns the verified log.
+func (c *logSource) load(ctx context.Context, t *cli.Terminal) (*auditlog.AuditLog, error) {
 	if (c.Bundle == "") != (c.Root == "") {
 		return nil, usererr.Usage("--bundle and --root go together", "choir audit export prints the root")
 	}
 	if c.Bundle == "" {
-		return auditlog.Fetch(ctx, t, c.ContextFlag)
+		return auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
 	}
 	b, err := os.ReadFile(c.Bundle)
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
-	return auditlog.Verify(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
+	return auditlog.VerifyAuditLog(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
 }

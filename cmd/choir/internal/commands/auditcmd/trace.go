@@ -32,14 +32,14 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if (c.What == "") == (c.Node == "") {
 		return usererr.Usage("name either a prediction or release, or a node with --node", "")
 	}
-	log, err := c.log(ctx, t)
+	log, err := c.load(ctx, t)
 	if err != nil {
 		return err
 	}
 	if c.Node != "" {
-		return c.traceNode(t, trace.New(log.Records))
+		return c.traceNode(t, trace.NewTracer(log.Records))
 	}
-	releases, err := trace.New(log.Records).Releases(c.What)
+	releases, err := trace.NewTracer(log.Records).Releases(c.What)
 	if err != nil {
 		return usererr.WithHint(err, "choir model list shows the releases. Ids from nodes before protocol 3 "+
 			"name no release: use model_name and model_version of the reply")
@@ -58,7 +58,7 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-func (c *traceCommand) traceNode(t *cli.Terminal, log *trace.Log) error {
+func (c *traceCommand) traceNode(t *cli.Terminal, log *trace.Tracer) error {
 	n, err := log.Node(c.Node)
 	switch {
 	case err != nil:

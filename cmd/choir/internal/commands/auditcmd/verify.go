@@ -54,14 +54,14 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	if err != nil {
 		return usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
-	since, failed, err := c.compare(&r)
+	since, failed, err := c.compareHeads(&r)
 	if err != nil {
 		return err
 	}
 	if c.Output == "json" {
-		err = c.json(t, r, since)
+		err = c.printJSON(t, r, since)
 	} else {
-		err = c.table(t, r)
+		err = c.printTable(t, r)
 	}
 	switch {
 	case err != nil || r.OK:
@@ -80,7 +80,7 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	hint := "do not rely on this bundle: export it again, and compare the root's fingerprint with " +
 		"one from another source"
 	if r.Newer {
-		hint = auditlog.NewerHint
+		hint = auditlog.NewerLogHint
 	}
 	return usererr.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)), hint)
 }
@@ -94,9 +94,9 @@ func (c *verifyCommand) verify(root string) (audit.Report, error) {
 	return audit.VerifyFile(file, root, clock.Now())
 }
 
-// compare adds a check for each head in the files of --since, if the bundle itself has passed.
+// compareHeads adds a check for each head in the files of --since, if the bundle itself has passed.
 // failed names a file for each verdict that fails.
-func (c *verifyCommand) compare(
+func (c *verifyCommand) compareHeads(
 	r *audit.Report,
 ) (all []audit.Comparison, failed map[string]string, _ error) {
 	if len(c.Since) == 0 || !r.OK && !r.Self {
@@ -108,11 +108,11 @@ func (c *verifyCommand) compare(
 	}
 	failed = map[string]string{}
 	for _, path := range c.Since {
-		some, err := compareWith(bundle, path)
+		comparisons, err := compareWith(bundle, path)
 		if err != nil {
 			return nil, nil, err
 		}
-		for _, x := range some {
+		for _, x := range comparisons {
 			if len(c.Since) > 1 {
 				x.Detail += " (" + path + ")"
 			}
@@ -139,7 +139,7 @@ func compareWith(bundle []byte, path string) (all []audit.Comparison, _ error) {
 	return all, nil
 }
 
-func (c *verifyCommand) table(t *cli.Terminal, r audit.Report) error {
+func (c *verifyCommand) printTable(t *cli.Terminal, r audit.Report) error {
 	for _, check := range r.Checks {
 		word := "ok"
 		if !check.OK {
@@ -157,7 +157,7 @@ func (c *verifyCommand) table(t *cli.Terminal, r audit.Report) error {
 	return err
 }
 
-func (c *verifyCommand) json(t *cli.Terminal, r audit.Report, since []audit.Comparison) error {
+func (c *verifyCommand) printJSON(t *cli.Terminal, r audit.Report, since []audit.Comparison) error {
 	type check struct {
 		Name   string `json:"name"`
 		OK     bool   `json:"ok"`

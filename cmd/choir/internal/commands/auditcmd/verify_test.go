@@ -16,7 +16,7 @@ import (
 )
 
 func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
-	b, root := longlog.Make(t, longlog.Config{Nodes: 2, Jobs: 1, Rounds: 5, Daily: 1, Window: 2})
+	b, root := longlog.Generate(t, longlog.Config{Nodes: 2, Jobs: 1, Rounds: 5, RoundsPerDay: 1, Window: 2})
 	path := filepath.Join(t.TempDir(), "bundle")
 	if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
 		t.Fatal(err)
@@ -37,17 +37,17 @@ func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
 
 func TestABundleOfALaterReleaseAsksForThatRelease(t *testing.T) {
 	for _, record := range [][]byte{audit.Encode(&audit.ProtocolAdopted{Version: 99}), {1, 127}} {
-		b, root := longlog.Make(t, longlog.Config{Nodes: 1})
+		b, root := longlog.Generate(t, longlog.Config{Nodes: 1})
 		b.Records = append(b.Records, record)
 		path := filepath.Join(t.TempDir(), "bundle")
 		if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		term := &cli.Terminal{Out: io.Discard, Err: io.Discard}
-		_, reading := (&logSource{Bundle: path, Root: root}).log(t.Context(), term)
+		_, reading := (&logSource{Bundle: path, Root: root}).load(t.Context(), term)
 		for _, err := range []error{(&verifyCommand{Bundle: path, Root: root}).Run(term), reading} {
 			var hinted *usererr.Hinted
-			if !errors.As(err, &hinted) || hinted.Hint != auditlog.NewerHint {
+			if !errors.As(err, &hinted) || hinted.Hint != auditlog.NewerLogHint {
 				t.Errorf("record %x: %#v", record, err)
 			}
 		}

@@ -45,7 +45,7 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	log, err := auditlog.FetchFrom(ctx, t, o.Federation)
+	log, err := auditlog.FetchAuditLogFrom(ctx, t, o.Federation)
 	if err != nil {
 		return err
 	}

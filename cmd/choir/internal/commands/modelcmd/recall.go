@@ -207,7 +207,7 @@ type recallLog struct {
 func readRecallLog(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) *recallLog {
-	log, err := auditlog.FetchFrom(ctx, t, f)
+	log, err := auditlog.FetchAuditLogFrom(ctx, t, f)
 	if err != nil {
 		return &recallLog{err: err}
 	}

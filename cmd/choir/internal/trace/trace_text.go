@@ -9,7 +9,7 @@ import (
 )
 
 // String returns the trace as lines for people.
-func (r Release) String() string {
+func (r ReleaseTrace) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "release %s, digest %s\n", r.Name, r.Digest)
 	if r.RollbackTo > 0 {
@@ -21,8 +21,8 @@ func (r Release) String() string {
 	for _, t := range r.Trainings {
 		t.write(&b)
 		if len(t.Rounds) > 0 {
-			fmt.Fprintf(&b, "  rounds %s, from %s to %s\n", ranges(t.Rounds), t.FirstDay, t.LastDay)
-			fmt.Fprintf(&b, "  nodes, with their rounds: %s\n", counts(t.Nodes))
+			fmt.Fprintf(&b, "  rounds %s, from %s to %s\n", formatRanges(t.Rounds), t.FirstDay, t.LastDay)
+			fmt.Fprintf(&b, "  nodes, with their rounds: %s\n", formatNodeCounts(t.Nodes))
 		}
 		switch {
 		case t.StartRelease != "":
@@ -44,7 +44,7 @@ func (r Release) String() string {
 }
 
 // String names the model for people.
-func (c *Copy) String() string {
+func (c *OriginModel) String() string {
 	if c.Release == "" {
 		return fmt.Sprintf("round %d of job %s", c.Round, c.Job)
 	}
@@ -52,24 +52,24 @@ func (c *Copy) String() string {
 }
 
 // String returns the trace as lines for people.
-func (n *Node) String() string {
+func (n *NodeTrace) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "node %s has spent epsilon %.2f at delta %g in private jobs\n", n.Name, n.Epsilon,
 		n.Delta)
 	for _, j := range n.Jobs {
 		j.write(&b)
-		fmt.Fprintf(&b, "  updates in rounds %s\n", ranges(j.Rounds))
+		fmt.Fprintf(&b, "  updates in rounds %s\n", formatRanges(j.Rounds))
 	}
 	b.WriteString("\n")
-	if len(n.Releases)+len(n.Doubtful) == 0 {
+	if len(n.Releases)+len(n.PossibleReleases) == 0 {
 		b.WriteString("no release has learnt from it\n")
 	}
 	if len(n.Releases) > 0 {
 		fmt.Fprintf(&b, "releases that have learnt from it: %s\n", strings.Join(n.Releases, ", "))
 	}
-	if len(n.Doubtful) > 0 {
+	if len(n.PossibleReleases) > 0 {
 		fmt.Fprintf(&b, "releases that may have, as copies of older models whose weights the log "+
-			"lacks: %s\n", strings.Join(n.Doubtful, ", "))
+			"lacks: %s\n", strings.Join(n.PossibleReleases, ", "))
 	}
 	if len(n.Recalled) > 0 {
 		fmt.Fprintf(&b, "recalled: %s\n", strings.Join(n.Recalled, ", "))
@@ -77,7 +77,7 @@ func (n *Node) String() string {
 	return b.String()
 }
 
-func (j Job) write(b *strings.Builder) {
+func (j JobTrace) write(b *strings.Builder) {
 	fmt.Fprintf(b, "\njob %s", j.Name)
 	if j.SubmittedBy != "" {
 		fmt.Fprintf(b, ", submitted by %q", j.SubmittedBy)
@@ -91,7 +91,7 @@ func (j Job) write(b *strings.Builder) {
 	for _, e := range j.Earlier {
 		changes := e.Terms.Changes(j.Terms)
 		if len(changes) > 0 {
-			fmt.Fprintf(b, "  rounds %s had earlier terms:\n", ranges(e.Rounds))
+			fmt.Fprintf(b, "  rounds %s had earlier terms:\n", formatRanges(e.Rounds))
 		}
 		for _, c := range changes {
 			fmt.Fprintf(b, "    %-12s %s\n", c.Name+":", c.From)
@@ -122,8 +122,8 @@ func (j Job) write(b *strings.Builder) {
 	}
 }
 
-// ranges writes ascending numbers as "0-4, 7".
-func ranges(numbers []uint64) string {
+// formatRanges writes ascending numbers as "0-4, 7".
+func formatRanges(numbers []uint64) string {
 	var parts []string
 	for i := 0; i < len(numbers); i++ {
 		part, first := fmt.Sprint(numbers[i]), i
@@ -138,15 +138,15 @@ func ranges(numbers []uint64) string {
 	return strings.Join(parts, ", ")
 }
 
-// counts names the first nodes. JSON has all.
-func counts(nodes map[string]int) string {
-	const most = 20
+// formatNodeCounts names the first nodes. JSON has all.
+func formatNodeCounts(nodes map[string]int) string {
+	const maxShown = 20
 	var parts []string
-	for _, node := range slices.Sorted(maps.Keys(nodes))[:min(len(nodes), most)] {
+	for _, node := range slices.Sorted(maps.Keys(nodes))[:min(len(nodes), maxShown)] {
 		parts = append(parts, fmt.Sprintf("%s %d", node, nodes[node]))
 	}
-	if len(nodes) > most {
-		parts = append(parts, fmt.Sprintf("and %d more (-o json has all)", len(nodes)-most))
+	if len(nodes) > maxShown {
+		parts = append(parts, fmt.Sprintf("and %d more (-o json has all)", len(nodes)-maxShown))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -12,8 +12,8 @@ import (
 // An update gives a job other terms, and officers go on deciding. A trace shows what held for the
 // rounds that it lists.
 
-// Earlier are rounds that a job had before an update, with the terms of that time.
-type Earlier struct {
+// TracedTerms are rounds that a job had before an update, with the terms of that time.
+type TracedTerms struct {
 	Rounds []uint64         `json:"rounds"`
 	Terms  *oversight.Terms `json:"terms"`
 }
@@ -41,17 +41,17 @@ type attempt struct {
 	terms  *oversight.Terms
 }
 
-// open notes the terms of an attempt. Attempts share them while they stay the same.
-func (l *Log) open(record int, r *audit.RoundOpened) {
-	a, before := attempt{r.Round, record, l.stated[r.Job].InForce()}, l.attempts[r.Job]
+// addAttempt notes the terms of an attempt. Attempts share them while they stay the same.
+func (l *Tracer) addAttempt(record int, r *audit.RoundOpened) {
+	a, before := attempt{r.Round, record, l.termsInForce[r.Job].InForce()}, l.attempts[r.Job]
 	if n := len(before); n > 0 && reflect.DeepEqual(before[n-1].terms, a.terms) {
 		a.terms = before[n-1].terms
 	}
 	l.attempts[r.Job] = append(before, a)
 }
 
-// closed returns the last attempts at some closed rounds of a job. The numbers ascend.
-func (l *Log) closed(job string, rounds []uint64) (last []attempt) {
+// lastAttempts returns the last attempts at some closed rounds of a job. The numbers ascend.
+func (l *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	for _, a := range l.attempts[job] {
 		if _, wanted := slices.BinarySearch(rounds, a.round); !wanted {
 			continue
@@ -64,9 +64,9 @@ func (l *Log) closed(job string, rounds []uint64) (last []attempt) {
 	return last
 }
 
-// during gives a job the terms of some attempts, and the decisions that bear on them. Their work
+// restrictTo gives a job the terms of some attempts, and the decisions that bear on them. Their work
 // ended with the record of number end, or with the last of them if that is later.
-func (j *Job) during(attempts []attempt, end int) {
+func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return
 	}
@@ -77,7 +77,7 @@ func (j *Job) during(attempts []attempt, end int) {
 			break
 		}
 		if n := len(j.Earlier); n == 0 || j.Earlier[n-1].Terms.Updates != a.terms.Updates {
-			j.Earlier = append(j.Earlier, Earlier{})
+			j.Earlier = append(j.Earlier, TracedTerms{})
 		}
 		e := &j.Earlier[len(j.Earlier)-1]
 		e.Terms, e.Rounds = a.terms, slices.Compact(append(e.Rounds, a.round))

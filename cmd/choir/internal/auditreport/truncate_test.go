@@ -12,7 +12,7 @@ import (
 )
 
 func longReport(t testing.TB, c longlog.Config) *Report {
-	bundle, _ := longlog.Make(t, c)
+	bundle, _ := longlog.Generate(t, c)
 	records := make([]audit.Record, len(bundle.Records))
 	for i, raw := range bundle.Records {
 		var err error
@@ -26,11 +26,11 @@ func longReport(t testing.TB, c longlog.Config) *Report {
 // In full, each of these pages would have more than 1 MB.
 func TestLongPagesAreShortened(t *testing.T) {
 	tier.Long.Require(t)
-	r := longReport(t, longlog.Config{Nodes: 100, Jobs: 1, Rounds: 599, Daily: 3, Window: 30})
+	r := longReport(t, longlog.Config{Nodes: 100, Jobs: 1, Rounds: 599, RoundsPerDay: 3, Window: 30})
 	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
 		`<td>shop-0099<td class="word">`+oversight.Epsilon(r.Nodes[99].Epsilon))
 	rounds := r.Jobs[0].Rounds
-	if len(page) > 1e6 || len(rounds) != 600 || len(rounds[7].Sent) != 100 {
+	if len(page) > 1e6 || len(rounds) != 600 || len(rounds[7].Accepted) != 100 {
 		t.Errorf("%d bytes; the report keeps %d rounds", len(page), len(rounds))
 	}
 
@@ -45,14 +45,14 @@ func TestLongPagesAreShortened(t *testing.T) {
 func TestShortPagesKeepOpenOrdersAndTheMostSpent(t *testing.T) {
 	orders, nodes := make([]oversight.Order, 9), make([]Node, 33)
 	orders[0].Outstanding, nodes[0].Epsilon = make([]oversight.Outstanding, 1), 3
-	if e := detail(1).orders(orders); e.Missing != 1 || len(e.Rows[7].Outstanding) != 1 {
+	if e := detailLevel(1).orders(orders); e.Missing != 1 || len(e.Rows[7].Outstanding) != 1 {
 		t.Errorf("%+v", e)
 	}
 	most := 0.0
-	for _, n := range detail(1).nodes(nodes).Rows {
+	for _, n := range detailLevel(1).nodes(nodes).Rows {
 		most = max(most, n.Epsilon)
 	}
-	merged := detail(1).periods(
+	merged := detailLevel(1).periods(
 		Node{Periods: []oversight.Period{{Epsilon: 1}, {Epsilon: 3}, {Epsilon: 2}}})
 	if most != 3 || len(merged) != 1 || merged[0].Spent() != "up to 3.000" {
 		t.Errorf("the most spent node has %v; periods %v", most, merged)
@@ -67,7 +67,7 @@ func BenchmarkPage(b *testing.B) {
 	}{
 		{"10000-rounds", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
 		{"1000-days",
-			longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Daily: 10, Window: 30, Away: 5}},
+			longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
 		{"3650-jobs", longlog.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
 	} {
 		b.Run(c.name, func(b *testing.B) {

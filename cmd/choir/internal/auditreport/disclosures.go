@@ -69,9 +69,9 @@ func newOutsideRounds() OutsideRounds {
 }
 
 // readOutsideRounds follows the policy and the nodes. The other readers must have seen the record.
-func (r *reader) readOutsideRounds(record audit.Record) {
+func (r *builder) readOutsideRounds(record audit.Record) {
 	o := &r.OutsideRounds
-	forbids := r.policy != nil && r.policy.Epsilon != "" || r.required != audit.Masks{}
+	forbids := r.policy != nil && r.policy.Epsilon != "" || r.requiredMasks != audit.Masks{}
 	switch {
 	case forbids && !o.forbids:
 		r.add(&o.Changes, "switched off by the policy")
@@ -79,8 +79,8 @@ func (r *reader) readOutsideRounds(record audit.Record) {
 		r.add(&o.Changes, "allowed again by the policy")
 	}
 	o.forbids = forbids
-	if r.inside {
-		o.notePolicy()
+	if r.inPeriod {
+		o.recordPolicy()
 	}
 	batch, ok := record.(*audit.BatchAccepted)
 	if !ok {
@@ -88,13 +88,13 @@ func (r *reader) readOutsideRounds(record audit.Record) {
 	}
 	if j := r.jobs[batch.Job]; j.Masks != nil || j.Privacy != nil {
 		for _, u := range batch.Accepted {
-			o.ProtectedNodes = including(o.ProtectedNodes, u.Node)
+			o.ProtectedNodes = insertSorted(o.ProtectedNodes, u.Node)
 		}
 	}
 }
 
-// notePolicy notes that the present policy was in force at some time of the period.
-func (o *OutsideRounds) notePolicy() {
+// recordPolicy notes that the present policy was in force at some time of the period.
+func (o *OutsideRounds) recordPolicy() {
 	o.Allowed, o.Forbidden = o.Allowed || !o.forbids, o.Forbidden || o.forbids
 }
 

@@ -32,7 +32,7 @@ func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 		return &audit.OrdersConfirmed{Confirmations: []audit.Confirmation{
 			{Node: node, Order: order, Outcome: audit.OutcomeDone, TimeMS: ms}}}
 	}
-	records := append(story(), &audit.Dated{TimeMS: 4 * dayMS},
+	records := append(baseRecords(), &audit.Dated{TimeMS: 4 * dayMS},
 		&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: []string{"a"}, TimeMS: 4 * dayMS},
 		&audit.Order{Number: 2, Action: audit.OrderErase, Nodes: []string{"a", "b"}, TimeMS: 4 * dayMS},
 		done("a", 1, 4*dayMS), &audit.Dated{TimeMS: 5 * dayMS}, done("a", 2, 5*dayMS),
@@ -55,14 +55,14 @@ func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 }
 
 func TestWithdrawalsAndSuccessionsAreNoIncidents(t *testing.T) {
-	r := New(append(story(), &audit.Enrolled{Node: "c"}, &audit.Withdrawn{Node: "a"},
+	r := New(append(baseRecords(), &audit.Enrolled{Node: "c"}, &audit.Withdrawn{Node: "a"},
 		&audit.Succeeded{Succession: audit.Succession{Node: "c", From: "b", Basis: audit.BasisFinal}}),
 		"1970-01-04", "")
 	if len(r.Incidents) != 0 || len(r.Withdrawals) != 1 || len(r.Successions) != 1 {
 		t.Errorf("%v; %v; %v", r.Incidents, r.Withdrawals, r.Successions)
 	}
 	b, c := r.Nodes[1], r.Nodes[2]
-	if c.Epsilon != b.Epsilon || names(c.Unprotected) != "plain" || names(c.Units) != "one row" {
+	if c.Epsilon != b.Epsilon || joinNames(c.Unprotected) != "plain" || joinNames(c.Units) != "one row" {
 		t.Errorf("%+v succeeded %+v", c, b)
 	}
 	wantOnPage(t, r, "node a withdrew", "node c succeeded b")

@@ -13,26 +13,26 @@ import (
 	"choir.example/internal/present/oversight"
 )
 
-// mostBytes is the size of the largest page.
-const mostBytes = 1_000_000
+// maxPageBytes is the size of the largest page.
+const maxPageBytes = 1_000_000
 
 var errTooLong = errors.New("the page is too long; narrow the period, or use -o json")
 
-// sheet is a page being written. It refuses to grow past mostBytes.
-type sheet struct{ b bytes.Buffer }
+// pageWriter is a page being written. It refuses to grow past maxPageBytes.
+type pageWriter struct{ b bytes.Buffer }
 
-func (s *sheet) Write(p []byte) (int, error) {
+func (s *pageWriter) Write(p []byte) (int, error) {
 	s.b.Write(format.ShowBidi(p))
-	if s.b.Len() > mostBytes {
+	if s.b.Len() > maxPageBytes {
 		return 0, errTooLong
 	}
 	return len(p), nil
 }
 
-// detail scales the length of all lists on a page. HTML halves it until the page fits.
-type detail int
+// detailLevel scales the length of all lists on a page. HTML halves it until the page fits.
+type detailLevel int
 
-const fullDetail detail = 4096
+const fullDetail detailLevel = 4096
 
 // An excerpt is a part of a list. The page says how much is missing.
 type excerpt[T any] struct {
@@ -40,52 +40,52 @@ type excerpt[T any] struct {
 	Missing int
 }
 
-func newest[T any](all []T, n detail) excerpt[T] {
+func newest[T any](all []T, n detailLevel) excerpt[T] {
 	missing := max(0, len(all)-int(n))
 	return excerpt[T]{all[missing:], missing}
 }
 
-func (d detail) jobs(all []*Job) excerpt[*Job] { return newest(all, d) }
+func (d detailLevel) jobs(all []*Job) excerpt[*Job] { return newest(all, d) }
 
-func (d detail) events(all []Event) excerpt[Event] { return newest(all, 8*d) }
+func (d detailLevel) events(all []Event) excerpt[Event] { return newest(all, 8*d) }
 
-func (d detail) acts(all []oversight.Act) excerpt[oversight.Act] { return newest(all, 8*d) }
+func (d detailLevel) acts(all []oversight.Act) excerpt[oversight.Act] { return newest(all, 8*d) }
 
-func (d detail) names(all []string) string { return oversight.Some(all, 8*int(d)) }
+func (d detailLevel) names(all []string) string { return oversight.Some(all, 8*int(d)) }
 
-func (d detail) outstanding(o oversight.Order) string {
+func (d detailLevel) outstanding(o oversight.Order) string {
 	return oversight.Some(o.Outstanding, 8*int(d))
 }
 
 func advice(orders []oversight.Order) []string { return oversight.Advice(orders...) }
 
 // orders puts open orders last, so that finished ones are left out first.
-func (d detail) orders(all []oversight.Order) excerpt[oversight.Order] {
+func (d detailLevel) orders(all []oversight.Order) excerpt[oversight.Order] {
 	return newest(slices.SortedStableFunc(slices.Values(all), func(a, b oversight.Order) int {
 		return min(len(a.Outstanding), 1) - min(len(b.Outstanding), 1)
 	}), 8*d)
 }
 
 // nodes leaves out those that have spent least.
-func (d detail) nodes(all []Node) excerpt[Node] {
+func (d detailLevel) nodes(all []Node) excerpt[Node] {
 	e := newest(slices.SortedStableFunc(slices.Values(all),
 		func(a, b Node) int { return cmp.Compare(a.Epsilon, b.Epsilon) }), 32*d)
 	slices.SortFunc(e.Rows, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 	return e
 }
 
-func (d detail) periods(n Node) []oversight.Period {
+func (d detailLevel) periods(n Node) []oversight.Period {
 	return oversight.Merge(n.Periods, max(1, int(d)/4))
 }
 
 // A span sums up consecutive attempts of a job.
 type span struct {
-	Rounds, Days, States, Sent string
-	Epsilon                    float64
+	Rounds, Days, States, Accepted string
+	Epsilon                        float64
 }
 
 // spans sums up a job's attempts. It returns nil if the page has room for each of them.
-func (d detail) spans(j *Job) (spans []span) {
+func (d detailLevel) spans(j *Job) (spans []span) {
 	if len(j.Rounds) <= int(d) {
 		return nil
 	}
@@ -98,27 +98,27 @@ func (d detail) spans(j *Job) (spans []span) {
 
 func spanOf(run []*Round) (s span) {
 	first, last := run[0], run[len(run)-1]
-	states, fewest, most := map[string]int{}, len(first.Sent), 0
+	states, minAccepted, maxAccepted := map[string]int{}, len(first.Accepted), 0
 	for _, r := range run {
 		if r.Masking != nil {
 			states[r.Masking.State(r.State)]++
 		} else {
 			states[r.State]++
 		}
-		fewest, most = min(fewest, len(r.Sent)), max(most, len(r.Sent))
-		s.Epsilon = max(s.Epsilon, r.most)
+		minAccepted, maxAccepted = min(minAccepted, len(r.Accepted)), max(maxAccepted, len(r.Accepted))
+		s.Epsilon = max(s.Epsilon, r.maxEpsilon)
 	}
 	var counts []string
 	for _, state := range slices.Sorted(maps.Keys(states)) {
 		counts = append(counts, fmt.Sprintf("%d %s", states[state], state))
 	}
-	s.Rounds, s.States = between(first.Round, last.Round), strings.Join(counts, ", ")
-	s.Days = between(cmp.Or(first.Day, "undated"), cmp.Or(last.Day, "undated"))
-	s.Sent = between(fewest, most)
+	s.Rounds, s.States = formatRange(first.Round, last.Round), strings.Join(counts, ", ")
+	s.Days = formatRange(cmp.Or(first.Day, "undated"), cmp.Or(last.Day, "undated"))
+	s.Accepted = formatRange(minAccepted, maxAccepted)
 	return s
 }
 
-func between[T comparable](from, to T) string {
+func formatRange[T comparable](from, to T) string {
 	if from == to {
 		return fmt.Sprint(from)
 	}
@@ -126,16 +126,16 @@ func between[T comparable](from, to T) string {
 }
 
 // participants names the nodes that took part in a job, each with its number of attempts.
-func (d detail) participants(j *Job) string {
-	sent := map[string]int{}
+func (d detailLevel) participants(j *Job) string {
+	accepted := map[string]int{}
 	for _, r := range j.Rounds {
-		for _, node := range r.Sent {
-			sent[node]++
+		for _, node := range r.Accepted {
+			accepted[node]++
 		}
 	}
 	var all []string
-	for _, node := range slices.Sorted(maps.Keys(sent)) {
-		all = append(all, fmt.Sprintf("%s (%d)", node, sent[node]))
+	for _, node := range slices.Sorted(maps.Keys(accepted)) {
+		all = append(all, fmt.Sprintf("%s (%d)", node, accepted[node]))
 	}
 	return d.names(all)
 }

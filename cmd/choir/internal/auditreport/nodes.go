@@ -21,34 +21,34 @@ type Node struct {
 	Periods []oversight.Period `json:"periods"`
 	Units   []string           `json:"units"` // that its private jobs protect
 
-	gone bool // revoked, retired or withdrawn
+	departed bool // revoked, retired or withdrawn
 }
 
-// readFleet follows who is a member.
-func (r *reader) readFleet(record audit.Record) {
+// readMembership follows who is a member.
+func (r *builder) readMembership(record audit.Record) {
 	switch x := record.(type) {
 	case *audit.Enrolled:
 		r.node(x.Node)
 	case *audit.NodeRevoked:
-		r.node(x.Node).gone = true
+		r.node(x.Node).departed = true
 	case *audit.Withdrawn:
-		r.node(x.Node).gone = true
-		r.addInside(&r.Withdrawals, "node %s withdrew, by its own signature", x.Node)
+		r.node(x.Node).departed = true
+		r.addIfInPeriod(&r.Withdrawals, "node %s withdrew, by its own signature", x.Node)
 	case *audit.Succeeded:
-		heir, from := r.node(x.Node), r.node(x.From)
-		from.gone = from.gone || x.Basis == audit.BasisFinal
-		heir.Queries += from.Queries
+		successor, from := r.node(x.Node), r.node(x.From)
+		from.departed = from.departed || x.Basis == audit.BasisFinal
+		successor.Queries += from.Queries
 		for _, job := range from.Unprotected { // they have read the same rows
-			heir.Unprotected = including(heir.Unprotected, job)
+			successor.Unprotected = insertSorted(successor.Unprotected, job)
 		}
 		for _, unit := range from.Units {
-			heir.Units = including(heir.Units, unit)
+			successor.Units = insertSorted(successor.Units, unit)
 		}
-		r.addInside(&r.Successions, "%v", x.Succession)
+		r.addIfInPeriod(&r.Successions, "%v", x.Succession)
 	}
 }
 
-func (r *reader) node(name string) *Node {
+func (r *builder) node(name string) *Node {
 	if r.nodes[name] == nil {
 		r.nodes[name] = &Node{Name: name, Unprotected: []string{}, Units: []string{}}
 	}
@@ -56,7 +56,7 @@ func (r *reader) node(name string) *Node {
 }
 
 // addNodes adds what each node has spent after the last record.
-func (r *reader) addNodes() {
+func (r *builder) addNodes() {
 	for _, s := range r.ledger.Spending(slices.Sorted(maps.Keys(r.nodes)), r.Delta) {
 		n := *r.nodes[s.Node]
 		n.Epsilon, n.Base, n.Periods = s.Epsilon, s.Base, oversight.Periods(s.Periods)
@@ -65,15 +65,15 @@ func (r *reader) addNodes() {
 }
 
 // addOrders adds the orders that were open at some time of the period, as of its end.
-func (r *reader) addOrders(records []audit.Record) {
+func (r *builder) addOrders(records []audit.Record) {
 	for _, s := range audit.OrdersOf(records) {
 		last := s.Order.TimeMS
 		for _, answer := range s.Answers {
 			last = max(last, answer.TimeMS)
 		}
-		o := oversight.OrderOf(s, func(node string) bool { return r.node(node).gone })
+		o := oversight.OrderOf(s, func(node string) bool { return r.node(node).departed })
 		switch {
-		case len(o.Outstanding) == 0 && dayOf(last) < r.From && int(s.Leaf) < r.first:
+		case len(o.Outstanding) == 0 && dayOf(last) < r.From && int(s.Leaf) < r.firstInPeriod:
 		case s.Order.Action == audit.OrderRecall:
 			r.Recalls = append(r.Recalls, o)
 		default:

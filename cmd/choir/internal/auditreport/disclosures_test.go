@@ -11,7 +11,7 @@ import (
 // The policy forbids metrics from January 5 to 9: first by a cap, then by required masks.
 func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 	january := func(day int64) audit.Record { return &audit.Dated{TimeMS: (day - 1) * 24 * 3600e3} }
-	records := append(story(),
+	records := append(baseRecords(),
 		&audit.BatchAccepted{Job: "plain", Accepted: []audit.Accepted{{Node: "b"}}},
 		&audit.BatchAccepted{Job: "private", Accepted: []audit.Accepted{{Node: "a"}}},
 		january(5), &audit.Decision{Action: audit.DecidePolicy, Epsilon: "3", Delta: "1e-05"},
