@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/longlog"
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
+	"choir.example/internal/testutil/audittest"
 	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -44,8 +44,8 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 	dir := t.TempDir()
 	report, long := filepath.Join(dir, "report.html"), filepath.Join(dir, "long.html")
 	mustChoir("audit", "report", "--out", report, "--context", olga)
-	bundle, root := longlog.Generate(t,
-		longlog.Config{Nodes: 3, Jobs: 1, Rounds: 4200, RoundsPerDay: 50, Window: 30})
+	bundle, root := audittest.Generate(t,
+		audittest.Config{Nodes: 3, Jobs: 1, Rounds: 4200, RoundsPerDay: 50, Window: 30})
 	if err := os.WriteFile(long+".bundle", bundle.Encode(), 0o600); err != nil {
 		t.Fatal(err)
 	}

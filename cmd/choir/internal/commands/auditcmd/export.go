@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 )
@@ -27,7 +26,7 @@ Example: choir audit export run.bundle`
 
 // Run exports the log.
 func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	log, err := auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
+	log, err := client.FetchAuditLog(ctx, t, c.ContextFlag)
 	if err != nil {
 		return err
 	}

@@ -6,11 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/auditlog"
-	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/auditreport"
 	"choir.example/internal/present/groups"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -90,7 +89,7 @@ func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 
 // Run lists rounds.
 func (c *roundsCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	log, err := auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
+	log, err := client.FetchAuditLog(ctx, t, c.ContextFlag)
 	if err != nil {
 		return err
 	}

@@ -10,11 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/auditlog"
-	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/auditreport"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/oversight"
@@ -43,7 +42,7 @@ Example: choir audit show 7 --job purchase`
 
 // Run shows a round's records.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	log, err := auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
+	log, err := client.FetchAuditLog(ctx, t, c.ContextFlag)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"strings"
 
-	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/usererr"
@@ -20,16 +19,16 @@ type logSource struct {
 }
 
 // load returns the verified log.
-func (c *logSource) load(ctx context.Context, t *cli.Terminal) (*auditlog.AuditLog, error) {
+func (c *logSource) load(ctx context.Context, t *cli.Terminal) (*client.AuditLog, error) {
 	if (c.Bundle == "") != (c.Root == "") {
 		return nil, usererr.Usage("--bundle and --root go together", "choir audit export prints the root")
 	}
 	if c.Bundle == "" {
-		return auditlog.FetchAuditLog(ctx, t, c.ContextFlag)
+		return client.FetchAuditLog(ctx, t, c.ContextFlag)
 	}
 	b, err := os.ReadFile(c.Bundle)
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("read bundle: %w", err), "choir audit export FILE writes one")
 	}
-	return auditlog.VerifyAuditLog(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
+	return client.VerifyAuditLog(c.Bundle, b, strings.ToLower(strings.TrimSpace(c.Root)))
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/trace"
+	"choir.example/internal/auditreport"
 	"choir.example/internal/usererr"
 )
 
@@ -37,9 +37,9 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	if c.Node != "" {
-		return c.traceNode(t, trace.NewTracer(log.Records))
+		return c.traceNode(t, auditreport.NewTracer(log.Records))
 	}
-	releases, err := trace.NewTracer(log.Records).Releases(c.What)
+	releases, err := auditreport.NewTracer(log.Records).Releases(c.What)
 	if err != nil {
 		return usererr.WithHint(err, "choir model list shows the releases. Ids from nodes before protocol 3 "+
 			"name no release: use model_name and model_version of the reply")
@@ -58,7 +58,7 @@ func (c *traceCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	return nil
 }
 
-func (c *traceCommand) traceNode(t *cli.Terminal, log *trace.Tracer) error {
+func (c *traceCommand) traceNode(t *cli.Terminal, log *auditreport.Tracer) error {
 	n, err := log.Node(c.Node)
 	switch {
 	case err != nil:

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/auditlog"
-	"choir.example/cmd/choir/internal/auditreport"
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/auditreport"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 )
@@ -80,9 +80,9 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	hint := "do not rely on this bundle: export it again, and compare the root's fingerprint with " +
 		"one from another source"
 	if r.Newer {
-		hint = auditlog.NewerLogHint
+		hint = client.NewerLogHint
 	}
-	return usererr.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, auditlog.FailedChecks(r)), hint)
+	return usererr.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, client.FailedChecks(r)), hint)
 }
 
 func (c *verifyCommand) verify(root string) (audit.Report, error) {

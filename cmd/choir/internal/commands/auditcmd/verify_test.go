@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/testutil/audittest"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
 )
 
 func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
-	b, root := longlog.Generate(t, longlog.Config{Nodes: 2, Jobs: 1, Rounds: 5, RoundsPerDay: 1, Window: 2})
+	b, root := audittest.Generate(t, audittest.Config{Nodes: 2, Jobs: 1, Rounds: 5, RoundsPerDay: 1, Window: 2})
 	path := filepath.Join(t.TempDir(), "bundle")
 	if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
 
 func TestABundleOfALaterReleaseAsksForThatRelease(t *testing.T) {
 	for _, record := range [][]byte{audit.Encode(&audit.ProtocolAdopted{Version: 99}), {1, 127}} {
-		b, root := longlog.Generate(t, longlog.Config{Nodes: 1})
+		b, root := audittest.Generate(t, audittest.Config{Nodes: 1})
 		b.Records = append(b.Records, record)
 		path := filepath.Join(t.TempDir(), "bundle")
 		if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
@@ -47,7 +47,7 @@ func TestABundleOfALaterReleaseAsksForThatRelease(t *testing.T) {
 		_, reading := (&logSource{Bundle: path, Root: root}).load(t.Context(), term)
 		for _, err := range []error{(&verifyCommand{Bundle: path, Root: root}).Run(term), reading} {
 			var hinted *usererr.Hinted
-			if !errors.As(err, &hinted) || hinted.Hint != auditlog.NewerLogHint {
+			if !errors.As(err, &hinted) || hinted.Hint != client.NewerLogHint {
 				t.Errorf("record %x: %#v", record, err)
 			}
 		}

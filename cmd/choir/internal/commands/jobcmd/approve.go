@@ -6,7 +6,6 @@ import (
 	"os"
 	"time"
 
-	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
@@ -45,7 +44,7 @@ func (c *approveCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	log, err := auditlog.FetchAuditLogFrom(ctx, t, o.Federation)
+	log, err := client.FetchAuditLogFrom(ctx, t, o.Federation)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/auditlog"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/platform/pause"
@@ -207,7 +206,7 @@ type recallLog struct {
 func readRecallLog(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order,
 ) *recallLog {
-	log, err := auditlog.FetchAuditLogFrom(ctx, t, f)
+	log, err := client.FetchAuditLogFrom(ctx, t, f)
 	if err != nil {
 		return &recallLog{err: err}
 	}

@@ -1,6 +1,6 @@
-// Package longlog makes up valid audit logs of years, for tests and benchmarks of the verifier and
+// Package audittest makes up valid audit logs of years, for tests and benchmarks of the verifier and
 // the report. One coordinator runs private jobs under an officer's cap.
-package longlog
+package audittest
 
 import (
 	"crypto/ed25519"

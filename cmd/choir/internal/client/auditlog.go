@@ -1,6 +1,4 @@
-// Package auditlog fetches a federation's audit log and verifies it, so that commands act only on
-// verified records.
-package auditlog
+package client
 
 import (
 	"context"
@@ -9,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/audit"
@@ -41,7 +38,7 @@ type AuditLog struct {
 
 // FetchAuditLog fetches the log. It is an error if the log does not verify.
 func FetchAuditLog(
-	ctx context.Context, t *cli.Terminal, c client.ContextFlag,
+	ctx context.Context, t *cli.Terminal, c ContextFlag,
 ) (*AuditLog, error) {
 	f, err := c.Open(t)
 	if err != nil {
@@ -52,14 +49,14 @@ func FetchAuditLog(
 
 // FetchAuditLogFrom is Fetch for a federation that is open already.
 func FetchAuditLogFrom(
-	ctx context.Context, t *cli.Terminal, f *client.Federation,
+	ctx context.Context, t *cli.Terminal, f *Federation,
 ) (*AuditLog, error) {
 	stream, err := f.Operators().GetBundle(ctx, &choirv1.BundleRequest{})
 	if err != nil {
-		return nil, client.Explain(err)
+		return nil, Explain(err)
 	}
 	meter := cli.NewMeter(t.Err, "fetching the audit log")
-	b, err := client.ReadBlob(stream.Recv, meter.Bytes)
+	b, err := ReadBlob(stream.Recv, meter.Bytes)
 	meter.Finish()
 	if err != nil {
 		return nil, err

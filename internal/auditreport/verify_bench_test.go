@@ -1,6 +1,6 @@
 //go:build unix
 
-package internal_test
+package auditreport
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/internal/testutil/audittest"
 	"choir.example/privacy/audit"
 )
 
@@ -23,21 +23,21 @@ func cpuTime() time.Duration {
 func BenchmarkVerify(b *testing.B) {
 	for _, c := range []struct {
 		name string
-		longlog.Config
+		audittest.Config
 	}{
-		{"365-jobs", longlog.Config{Nodes: 100, Jobs: 365, Rounds: 2}},
-		{"3650-jobs", longlog.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
-		{"10000-rounds", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
-		{"10000-rounds-5-away", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Absent: 5}},
-		{"1000-days-5-away", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
+		{"365-jobs", audittest.Config{Nodes: 100, Jobs: 365, Rounds: 2}},
+		{"3650-jobs", audittest.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
+		{"10000-rounds", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
+		{"10000-rounds-5-away", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Absent: 5}},
+		{"1000-days-5-away", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			bundle, root := longlog.Generate(b, c.Config)
+			bundle, root := audittest.Generate(b, c.Config)
 			file := bundle.Encode()
 			runtime.GC()
 			start := cpuTime()
 			for b.Loop() {
-				r, err := audit.VerifyFile(bytes.NewReader(file), root, longlog.Founded.Add(time.Hour))
+				r, err := audit.VerifyFile(bytes.NewReader(file), root, audittest.Founded.Add(time.Hour))
 				if err != nil || !r.OK {
 					b.Fatal(err, r.Checks)
 				}

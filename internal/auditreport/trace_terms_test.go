@@ -1,11 +1,10 @@
-package internal_test
+package auditreport
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/trace"
 	"choir.example/privacy/audit"
 )
 
@@ -35,7 +34,7 @@ func updatedRecords() []audit.Record {
 }
 
 func TestATraceHasTheTermsOfItsRounds(t *testing.T) {
-	l := trace.NewTracer(updatedRecords())
+	l := NewTracer(updatedRecords())
 	first, _ := l.Releases("m@1")
 	second, _ := l.Releases("m@2")
 	node, _ := l.Node("a")

@@ -1,17 +1,17 @@
-package internal_test
+package auditreport
 
 import (
 	"runtime"
 	"testing"
 	"time"
 
-	"choir.example/cmd/choir/internal/longlog"
+	"choir.example/internal/testutil/audittest"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 )
 
 func verify(t testing.TB, file []byte, root string) audit.Report {
-	r := audit.Verify(file, root, longlog.Founded.Add(time.Hour))
+	r := audit.Verify(file, root, audittest.Founded.Add(time.Hour))
 	if !r.OK {
 		t.Fatal(r.Checks)
 	}
@@ -23,7 +23,7 @@ func verify(t testing.TB, file []byte, root string) audit.Report {
 func TestVerifyAllocatesInProportionToJobs(t *testing.T) {
 	tier.Long.Require(t)
 	perJob := func(jobs int) uint64 {
-		b, root := longlog.Generate(t, longlog.Config{Nodes: 2, Jobs: jobs, Rounds: 2})
+		b, root := audittest.Generate(t, audittest.Config{Nodes: 2, Jobs: jobs, Rounds: 2})
 		file := b.Encode()
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -37,7 +37,7 @@ func TestVerifyAllocatesInProportionToJobs(t *testing.T) {
 }
 
 func TestDailyJobVerifiesWithItsPeriods(t *testing.T) {
-	b, root := longlog.Generate(t, longlog.Config{Nodes: 3, Jobs: 1, Rounds: 200, RoundsPerDay: 2, Window: 7})
+	b, root := audittest.Generate(t, audittest.Config{Nodes: 3, Jobs: 1, Rounds: 200, RoundsPerDay: 2, Window: 7})
 	r := verify(t, b.Encode(), root)
 	if len(r.Spending) != 3 || r.Delta != 1e-5 {
 		t.Fatalf("spending at delta %v: %v", r.Delta, r.Spending)

@@ -1,6 +1,4 @@
-// Package trace answers choir audit trace from the records of a verified log: it leads from a
-// prediction, a release or a node to rounds, starting models, terms, approvals and epsilon.
-package trace
+package auditreport
 
 import (
 	"cmp"

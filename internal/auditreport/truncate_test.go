@@ -5,14 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/longlog"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/testutil/audittest"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/audit"
 )
 
-func longReport(t testing.TB, c longlog.Config) *Report {
-	bundle, _ := longlog.Generate(t, c)
+func longReport(t testing.TB, c audittest.Config) *Report {
+	bundle, _ := audittest.Generate(t, c)
 	records := make([]audit.Record, len(bundle.Records))
 	for i, raw := range bundle.Records {
 		var err error
@@ -26,7 +26,7 @@ func longReport(t testing.TB, c longlog.Config) *Report {
 // In full, each of these pages would have more than 1 MB.
 func TestLongPagesAreShortened(t *testing.T) {
 	tier.Long.Require(t)
-	r := longReport(t, longlog.Config{Nodes: 100, Jobs: 1, Rounds: 599, RoundsPerDay: 3, Window: 30})
+	r := longReport(t, audittest.Config{Nodes: 100, Jobs: 1, Rounds: 599, RoundsPerDay: 3, Window: 30})
 	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
 		`<td>shop-0099<td class="word">`+oversight.Epsilon(r.Nodes[99].Epsilon))
 	rounds := r.Jobs[0].Rounds
@@ -34,7 +34,7 @@ func TestLongPagesAreShortened(t *testing.T) {
 		t.Errorf("%d bytes; the report keeps %d rounds", len(page), len(rounds))
 	}
 
-	r = longReport(t, longlog.Config{Nodes: 2, Jobs: 400, Rounds: 1})
+	r = longReport(t, audittest.Config{Nodes: 2, Jobs: 400, Rounds: 1})
 	page = wantOnPage(t, r, "<h3>job-399</h3>", "<td>shop-0001<td")
 	missing := fmt.Sprintf("This page leaves out %d ", 400-strings.Count(page, "<h3>"))
 	if len(page) > 1e6 || len(r.Jobs) != 400 || !strings.Contains(page, missing) {
@@ -63,12 +63,12 @@ func TestShortPagesKeepOpenOrdersAndTheMostSpent(t *testing.T) {
 func BenchmarkPage(b *testing.B) {
 	for _, c := range []struct {
 		name string
-		longlog.Config
+		audittest.Config
 	}{
-		{"10000-rounds", longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
+		{"10000-rounds", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
 		{"1000-days",
-			longlog.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
-		{"3650-jobs", longlog.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
+			audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
+		{"3650-jobs", audittest.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			r := longReport(b, c.Config)

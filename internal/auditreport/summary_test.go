@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/longlog"
 	"choir.example/internal/present/oversight"
+	"choir.example/internal/testutil/audittest"
 	"choir.example/privacy/audit"
 )
 
@@ -71,7 +71,7 @@ func TestALateApprovalDoesNotHideEarlierRounds(t *testing.T) {
 }
 
 func TestSummaryIsShort(t *testing.T) {
-	text := summaryOf(longReport(t, longlog.Config{Nodes: 30, Jobs: 30, Rounds: 1}))
+	text := summaryOf(longReport(t, audittest.Config{Nodes: 30, Jobs: 30, Rounds: 1}))
 	if words := len(strings.Fields(text)); words > 200 {
 		t.Errorf("%d words:\n%s", words, text)
 	}
