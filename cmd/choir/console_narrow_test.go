@@ -76,7 +76,7 @@ func (b *tab) fitTelephone(page string, short bool) {
 
 // serve serves the console, and the privacy report as /report.html. It returns their address.
 func (f *troubledFleet) serve(t *testing.T) string {
-	report, err := auditreport.New(f.records, "", "").HTML()
+	report, err := auditreport.New(f.records, auditreport.Config{}).HTML()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,14 +36,14 @@ func TestOutsideRoundsFollowsThePolicy(t *testing.T) {
 		{"1970-01-09", "", sent + " for part of the period." + one, 2},
 		{"1970-01-10", "", sent + "." + one, 2},
 	} {
-		r := New(records, c.from, c.to)
+		r := New(records, Config{From: c.from, To: c.to})
 		wantInSummary(t, r, c.want)
 		if got := r.OutsideRounds.Changes; len(got) != c.changes {
 			t.Errorf("%s to %s: %v, want %d changes", c.from, c.to, got, c.changes)
 		}
 	}
 
-	r := New(records, "", "")
+	r := New(records, Config{})
 	encoded, err := json.Marshal(r)
 	if err != nil || !strings.Contains(string(encoded), `"protected_nodes":["a"]`) {
 		t.Errorf("%v: %s", err, encoded)

@@ -22,7 +22,8 @@ type Masking struct {
 // Maskings has the latest attempt of each masked job. An attempt goes on changing until it is over.
 type Maskings map[string]*Masking
 
-// pendingKeyPrefix begins the key that says whether a job's pending update has masks. No name has a space.
+// pendingKeyPrefix begins the key that says whether a job's pending update has masks. It cannot
+// collide with a job, because names have no spaces.
 const pendingKeyPrefix = "update of "
 
 // Read takes the next record of a verified log.

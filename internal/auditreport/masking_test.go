@@ -44,7 +44,7 @@ func maskedRecords(rounds uint64) []audit.Record {
 }
 
 func TestPageShowsMaskedRounds(t *testing.T) {
-	page, err := New(maskedRecords(100), "", "").HTML()
+	page, err := New(maskedRecords(100), Config{}).HTML()
 	if err != nil {
 		t.Fatal(err)
 	}

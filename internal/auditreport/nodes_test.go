@@ -43,7 +43,7 @@ func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 		{"", "1970-01-05", "1 [] 2 [a (no answer yet) b (no answer yet)] "},
 		{"1970-01-07", "", "2 [b (no longer a member)] 3 [a (no answer yet) b (no longer a member)] "},
 	} {
-		r, got := New(records, c.from, c.to), ""
+		r, got := New(records, Config{From: c.from, To: c.to}), ""
 		for _, o := range append(r.Erasures, r.Recalls...) {
 			got += fmt.Sprintf("%d %v ", o.Number, o.Outstanding)
 		}
@@ -51,18 +51,20 @@ func TestOrdersAsOfThePeriodsEnd(t *testing.T) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
-	wantOnPage(t, New(records, "", ""), "1 of 2<td>b (no longer a member)", "recall release 2 of m")
+	wantOnPage(t, New(records, Config{}), "1 of 2<td>b (no longer a member)",
+		"recall release 2 of m")
 }
 
 func TestWithdrawalsAndSuccessionsAreNoIncidents(t *testing.T) {
 	r := New(append(baseRecords(), &audit.Enrolled{Node: "c"}, &audit.Withdrawn{Node: "a"},
 		&audit.Succeeded{Succession: audit.Succession{Node: "c", From: "b", Basis: audit.BasisFinal}}),
-		"1970-01-04", "")
+		Config{From: "1970-01-04"})
 	if len(r.Incidents) != 0 || len(r.Withdrawals) != 1 || len(r.Successions) != 1 {
 		t.Errorf("%v; %v; %v", r.Incidents, r.Withdrawals, r.Successions)
 	}
 	b, c := r.Nodes[1], r.Nodes[2]
-	if c.Epsilon != b.Epsilon || joinNames(c.Unprotected) != "plain" || joinNames(c.Units) != "one row" {
+	if c.Epsilon != b.Epsilon || joinNames(c.Unprotected) != "plain" ||
+		joinNames(c.Units) != "one row" {
 		t.Errorf("%+v succeeded %+v", c, b)
 	}
 	wantOnPage(t, r, "node a withdrew", "node c succeeded b")
@@ -76,7 +78,7 @@ func TestEpsilonByPeriod(t *testing.T) {
 		&audit.JobTerms{Job: "j", EntryPrice: price[:], RoundPrice: price[:], Budget: budget[:],
 			Privacy: `{"protect":"example","epsilon":3,"delta":1e-5,"user":"buyer","window":2}`},
 		&audit.RoundOpened{Job: "j", Round: 1, Cohort: []string{"a"}}, &audit.Dated{TimeMS: 5 * dayMS},
-		&audit.RoundOpened{Job: "j", Round: 2, Cohort: []string{"a"}}}, "", "")
+		&audit.RoundOpened{Job: "j", Round: 2, Cohort: []string{"a"}}}, Config{})
 	once, twice := price.Epsilon(1e-5), price.Times(2).Epsilon(1e-5)
 	if a := r.Nodes[0]; a.Base != 0 || oversight.Epsilon(a.Epsilon) != oversight.Epsilon(twice) {
 		t.Errorf("%+v", a)

@@ -1,35 +1,43 @@
-// Package auditreport tells a lawyer what an audit log says about a period: which jobs ran and why,
-// who approved them, who took part, what that cost in privacy, what went wrong, what was deleted.
+// Package auditreport explains an audit log to privacy officers and auditors.
 //
-//	r := auditreport.New(records, "2026-01-01", "2026-03-31")
+// A Report covers a period: which jobs ran and why, who approved them, which nodes took part, how
+// much privacy budget they spent, and which incidents and deletions there were.
+//
+//	r := auditreport.New(records, auditreport.Config{From: "2026-01-01", To: "2026-03-31"})
 //	page, err := r.HTML()
 //
-// It checks nothing: the records must be those of a verified bundle.
+// A Tracer gives the lineage of a prediction, a release or a node: rounds, initial models, terms,
+// approvals and epsilon.
+//
+//	traces, err := auditreport.NewTracer(records).Releases("purchase@3")
+//
+// The package verifies nothing: the records must come from a verified bundle.
 package auditreport
 
 import (
-	"fmt"
-	"slices"
-	"time"
-
 	"choir.example/fedavg"
 	"choir.example/internal/job/mechanism"
-	"choir.example/internal/job/protect"
 	"choir.example/internal/present/oversight"
-	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
-	"choir.example/privacy/seal"
 )
+
+// Config selects the period of a report, and says how its log was verified. Days are in UTC, and
+// written as 2026-03-31.
+type Config struct {
+	From, To string // first and last day; empty for the start and the end of the log
+	Root     string // fingerprint of the root that verified the log
+	AsOf     string // last day of the log, according to its signers; may be empty
+}
 
 // Report describes a period. Days are in UTC, written as 2026-03-31, and empty if unknown.
 type Report struct {
 	Cluster string `json:"cluster"`
-	Root    string `json:"root"` // fingerprint that the log was verified with; the caller sets it
+	Root    string `json:"root"` // fingerprint that the log was verified with
 	Records int    `json:"records"`
 	From    string `json:"from,omitempty"`
 	To      string `json:"to,omitempty"`
 
-	AsOf      string `json:"as_of,omitempty"`       // the log's last day; the caller sets it
+	AsOf      string `json:"as_of,omitempty"`       // the log's last day
 	AsOfBasis string `json:"as_of_basis,omitempty"` // what that day rests on
 
 	Summary []Finding `json:"summary"`
@@ -129,270 +137,7 @@ type Round struct {
 	// with shared noise, the same if peers were honest
 	HonestPeers map[string]float64 `json:"epsilon_honest_peers,omitempty"`
 	Masking     *Masking           `json:"masking,omitempty"`
-	Updates     int                `json:"updates,omitempty"` // of the job before it, as in its terms
+	Updates     int                `json:"updates,omitempty"` // earlier updates of the job
 
 	maxEpsilon float64 // of Epsilon
-}
-
-// builder makes a report, record by record.
-type builder struct {
-	*Report
-	index         int    // number of the present record
-	day           string // and its day
-	inPeriod      bool   // whether that is in the period
-	ledger        audit.Ledger
-	jobs          map[string]*Job
-	nodes         map[string]*Node
-	firstInPeriod int // number of the records before the period
-	maskings      Maskings
-	requiredMasks audit.Masks     // by the policy
-	policy        *audit.Decision // in force; nil before the first
-	releases      int             // that jobs made in the period
-	actState
-}
-
-// New reports on the days from and to, both included. Either may be empty. Records that are older
-// than the log's first date count if they may be of the period.
-func New(records []audit.Record, from, to string) *Report {
-	r := builder{jobs: map[string]*Job{}, nodes: map[string]*Node{}, Report: &Report{
-		Records: len(records), From: from, To: to, Delta: 1e-5,
-		Policy: []Event{}, Jobs: []*Job{}, Nodes: []Node{}, Incidents: []Event{}, Deleted: []Event{},
-		Erasures: []oversight.Order{}, Recalls: []oversight.Order{},
-		Withdrawals: []Event{}, Successions: []Event{}, Unit: oversight.Unit,
-		OutsideRounds: newOutsideRounds(),
-	}}
-	r.maskings = Maskings{}
-	r.initActs(records)
-	genesis := records[0].(*audit.Genesis)
-	r.Cluster, r.inPeriod = genesis.Cluster, true
-	end, day, dated := 0, dayOf(genesis.TimeMS), false
-	for i, record := range records { // a wrong clock may have put a later day in between
-		if d, ok := record.(*audit.Dated); ok {
-			day = dayOf(d.TimeMS)
-			if !dated {
-				r.inPeriod, dated = from <= day, true
-			}
-		}
-		if restored, ok := record.(*audit.Restored); ok {
-			day = dayOf(restored.TimeMS)
-		}
-		if to == "" || day <= to {
-			end = i + 1
-		}
-	}
-	for i, record := range records[:end] {
-		r.index = i
-		r.ledger.Read(record)
-		r.maskings.Read(record)
-		r.readActs(record)
-		r.readFederation(record)
-		r.readMembership(record)
-		r.readJob(record)
-		r.readOutsideRounds(record)
-		if !r.inPeriod {
-			r.firstInPeriod++
-		}
-	}
-	r.Jobs = slices.DeleteFunc(r.Jobs, func(j *Job) bool { return !j.active })
-	r.OutsideRounds.recordPolicy() // the period may have no record
-	r.addNodes()
-	r.addOrders(records[:end])
-	r.Summary = r.summary()
-	return r.Report
-}
-
-func dayOf(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.DateOnly) }
-
-func (r *builder) readFederation(record audit.Record) {
-	switch x := record.(type) {
-	case *audit.Dated:
-		r.day = dayOf(x.TimeMS)
-		r.inPeriod = r.From <= r.day
-	case *audit.OfficerRequired:
-		r.requireOfficer()
-		r.add(&r.Policy, "officer: required, by the configuration of coordinator %s", x.Coordinator)
-	case *audit.OfficerAdmitted:
-		r.add(&r.Policy, "officer %s admitted (key %x)", x.Name, x.Key[:8])
-	case *audit.Decision:
-		r.readDecision(x)
-	case *audit.Incident:
-		where := ""
-		if x.Job != "" {
-			where = fmt.Sprintf(" in round %d of job %s", x.Round, x.Job)
-		}
-		if words, ok := incidentFormats[x.Reason]; ok {
-			r.addIfInPeriod(&r.Incidents, words, x.Node, where)
-		} else {
-			r.addIfInPeriod(&r.Incidents, "node %s was refused%s: %s", x.Node, where, x.Reason)
-		}
-	case *audit.NodeRevoked:
-		r.addIfInPeriod(&r.Incidents, "node %s was revoked", x.Node)
-	case *audit.Restored:
-		r.day = dayOf(x.TimeMS)
-		r.inPeriod = r.From <= r.day
-		r.addIfInPeriod(&r.Incidents, "restored from a backup on %s: later records are lost, "+
-			"and jobs submitted after the backup are not counted here", dayOf(x.TimeMS))
-	case *audit.ReleaseDeleted:
-		r.addIfInPeriod(&r.Deleted, "the coordinators' files of release %d of model %s", x.Version, x.Model)
-	}
-}
-
-func (r *builder) readDecision(d *audit.Decision) {
-	key := seal.KeyFingerprint(d.Key)
-	by := fmt.Sprintf("by officer %s (key %x)%s", d.Officer, key[:8], reasonSuffix(d.Reason))
-	switch d.Action {
-	case audit.DecidePolicy:
-		if d.DecidesMasks() {
-			r.requiredMasks = d.Masks
-		}
-		inForce := *d
-		inForce.Masks, r.policy = r.requiredMasks, &inForce
-		r.add(&r.Policy, "%s; set %s", inForce.Policy(), by)
-		r.Delta = protect.TotalsDelta(d.Delta)
-	case audit.DecideApprove:
-		j := r.job(d.Job)
-		r.add(&j.Events, "approved%s%s %s", j.approve(d), untilSuffix(d.Limits), by)
-	case audit.DecideHalt:
-		r.add(&r.job(d.Job).Events, "halted %s", by)
-	}
-}
-
-func (r *builder) readJob(record audit.Record) {
-	switch x := record.(type) {
-	case *audit.JobSubmitted:
-		r.jobs[x.Job] = &Job{Name: x.Job, Terms: r.terms[x.Job],
-			ApprovedBy: []string{}, Events: []Event{}, Rounds: []*Round{}}
-		r.Jobs = append(r.Jobs, r.job(x.Job))
-	case *audit.JobTerms:
-		j := r.job(x.Job)
-		j.Purpose = x.Purpose
-		if m, masked := x.Masking(); masked {
-			j.Masks = (*Masks)(&m)
-		}
-		if p, err := x.Mechanism(); err == nil && x.Protects() {
-			j.Privacy, j.Unit, j.SharedNoise = &p, audit.Unit(p), newSharedNoise(p)
-		}
-		if x.IsQuery() {
-			r.add(&j.Events, "asked by %s; minimum cohort: %d", x.By, x.MinimumCohort)
-			break
-		}
-		r.add(&j.Events, "submitted by %s; rounds: %d, minimum cohort: %d",
-			x.By, x.Rounds, x.MinimumCohort)
-	case *audit.JobUpdated:
-		r.readUpdate(r.job(x.Terms.Job), x)
-	case *audit.UpdateSettled:
-		r.settleUpdate(r.job(x.Job), x)
-	case *audit.StartModel:
-		r.add(&r.job(x.Job).Events, audit.UncoveredStart)
-	case *audit.Baseline:
-		if x.Start != [32]byte{} {
-			r.add(&r.job(x.Job).Events, "trained on from release %d of model %s", x.Version, x.Model)
-		}
-	case *audit.RunPlanned:
-		if x.Anew {
-			r.add(&r.job(x.Job).Events, "began anew with round %d, and gathered new statistics", x.Began)
-		}
-	case *audit.RoundOpened:
-		r.openRound(r.job(x.Job), x)
-	case *audit.BatchAccepted:
-		j := r.job(x.Job)
-		for _, u := range x.Accepted {
-			j.lastRound.Accepted = insertSorted(j.lastRound.Accepted, u.Node)
-			if j.isQuery() {
-				r.node(u.Node).Queries++
-			}
-		}
-	case *audit.RoundClosed:
-		r.job(x.Job).lastRound.State = "closed"
-	case *audit.RoundAbandoned:
-		r.job(x.Job).lastRound.State = "abandoned"
-	case *audit.WrittenOff:
-		r.add(&r.job(x.Job).Events, "after a restore, %d nodes were charged up to round %d",
-			len(x.Nodes), x.To)
-	case *audit.Released:
-		if r.act.Text != "" { // a rollback
-			r.add(&r.job(x.Job).Events, "%s", r.act.Text)
-			break
-		}
-		if r.inPeriod {
-			r.releases++
-		}
-		r.add(&r.job(x.Job).Events, "made release %d of model %s from round %d",
-			x.Version, x.Model, x.Round)
-	case *audit.JobEnded:
-		r.add(&r.job(x.Job).Events, "%s%s", x.State, reasonSuffix(x.Reason))
-	case *audit.JobControlled:
-		switch x.Action {
-		case "delete":
-			r.addIfInPeriod(&r.Deleted, "job %s and the models of its rounds", x.Job)
-		case audit.ActionRegroup:
-			r.add(&r.job(x.Job).Events, "regrouped: its sums before and after can be subtracted")
-		case "continue":
-			r.add(&r.job(x.Job).Events, "continued; extra rounds: %d", x.Rounds)
-		}
-	}
-}
-
-func (r *builder) openRound(j *Job, x *audit.RoundOpened) {
-	j.lastRound = &Round{Round: x.Round, Attempt: x.Attempt, Day: r.day, State: "open",
-		Invited: x.Cohort, Accepted: []string{}, Epsilon: map[string]float64{},
-		HonestPeers: map[string]float64{}, Masking: r.maskings[j.Name]}
-	if r.inPeriod {
-		j.Rounds = append(j.Rounds, j.lastRound)
-		j.recordTerms(j.lastRound)
-		j.unmasked = j.unmasked || j.Masks == nil
-		j.unapproved = j.unapproved || len(j.ApprovedBy) == 0
-	}
-	account, byRounds := r.ledger.Accounts[j.Name], map[int64]float64{}
-	for _, node := range x.Cohort {
-		invited := r.node(node)
-		if j.isQuery() {
-			continue
-		}
-		if j.Privacy == nil {
-			invited.Unprotected = insertSorted(invited.Unprotected, j.Name)
-			continue
-		}
-		invited.Units = insertSorted(invited.Units, j.Unit)
-		n := account.Paid[node].Rounds
-		if _, known := byRounds[n]; !known {
-			byRounds[n] = account.Cost(n).Epsilon(j.Privacy.Delta)
-		}
-		j.lastRound.Epsilon[node], j.lastRound.maxEpsilon = byRounds[n], max(j.lastRound.maxEpsilon, byRounds[n])
-		if s := j.SharedNoise; s != nil {
-			j.lastRound.HonestPeers[node] = s.entry.Add(s.round.Times(n)).Epsilon(j.Privacy.Delta)
-		}
-	}
-}
-
-// job returns the job of the present record.
-func (r *builder) job(name string) *Job {
-	j := r.jobs[name]
-	j.active = j.active || r.inPeriod
-	return j
-}
-
-func (r *builder) add(to *[]Event, format string, args ...any) {
-	*to = append(*to, Event{r.day, r.index, fmt.Sprintf(format, args...), r.act.Time, r.act.By})
-}
-
-func (r *builder) addIfInPeriod(to *[]Event, format string, args ...any) {
-	if r.inPeriod {
-		r.add(to, format, args...)
-	}
-}
-
-// insertSorted adds a name to a sorted set.
-func insertSorted(set []string, name string) []string {
-	if i, has := slices.BinarySearch(set, name); !has {
-		return slices.Insert(set, i, name)
-	}
-	return set
-}
-
-func reasonSuffix(reason string) string {
-	if reason == "" {
-		return ""
-	}
-	return ": " + reason
 }

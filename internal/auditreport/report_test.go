@@ -37,7 +37,7 @@ func TestPeriods(t *testing.T) {
 		{"1970-01-03", "1970-01-03", "private 1, 0 incidents, 0 deleted", 2},
 		{"1970-01-04", "", "private 1, 0 incidents, 1 deleted", 3},
 	} {
-		r, got := New(baseRecords(), c.from, c.to), ""
+		r, got := New(baseRecords(), Config{From: c.from, To: c.to}), ""
 		for _, j := range r.Jobs {
 			got += fmt.Sprintf("%s %d, ", j.Name, len(j.Rounds))
 		}
@@ -50,7 +50,7 @@ func TestPeriods(t *testing.T) {
 }
 
 func TestPageEscapesPurposes(t *testing.T) {
-	b, err := New(baseRecords(), "", "").HTML()
+	b, err := New(baseRecords(), Config{}).HTML()
 	if err != nil || !strings.Contains(string(b), "&lt;script&gt;") {
 		t.Errorf("%v\n%s", err, b)
 	}
@@ -58,15 +58,26 @@ func TestPageEscapesPurposes(t *testing.T) {
 
 // An older log may have a cap at a delta at which every epsilon is 0.
 func TestLargeDeltaHidesNoSpending(t *testing.T) {
-	capped := append(baseRecords(), &audit.Decision{Action: audit.DecidePolicy, Epsilon: "8", Delta: "0.5"})
-	if got, want := New(capped, "", "").Nodes[0], New(baseRecords(), "", "").Nodes[0]; got.Epsilon != want.Epsilon {
+	capped := append(baseRecords(),
+		&audit.Decision{Action: audit.DecidePolicy, Epsilon: "8", Delta: "0.5"})
+	got, want := New(capped, Config{}).Nodes[0], New(baseRecords(), Config{}).Nodes[0]
+	if got.Epsilon != want.Epsilon {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
 
 func TestTextsKeepTheirDirection(t *testing.T) {
-	page, err := New(append(baseRecords(), &audit.JobEnded{Job: "private", Reason: "a\u202eb"}), "", "").HTML()
+	page, err := New(append(baseRecords(), &audit.JobEnded{Job: "private", Reason: "a\u202eb"}),
+		Config{}).HTML()
 	if err != nil || !strings.Contains(string(page), "a[U+202E]b") {
 		t.Errorf("%v: %s", err, page)
 	}
+}
+
+func TestReportSaysHowItsLogWasVerified(t *testing.T) {
+	r := New(baseRecords(), Config{Root: "ab12", AsOf: "1970-01-05"})
+	if r.AsOfBasis != SignersClaim {
+		t.Errorf("the date rests on %q", r.AsOfBasis)
+	}
+	wantOnPage(t, r, "<code>ab12</code>, as of 1970-01-05")
 }

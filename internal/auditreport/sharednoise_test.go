@@ -26,7 +26,7 @@ func TestPageGivesBothEpsilonsOfSharedNoise(t *testing.T) {
 	page, err := New([]audit.Record{&audit.Genesis{}, &audit.Enrolled{Node: "a"},
 		&audit.JobSubmitted{Job: "j"}, &audit.JobTerms{Job: "j", Privacy: string(text),
 			EntryPrice: entry[:], RoundPrice: round[:], Budget: budget[:]}, attempt, attempt},
-		"", "").HTML()
+		Config{}).HTML()
 	alone := oversight.Epsilon(budget.Epsilon(p.Delta))
 	for _, want := range []string{"if each sum has 4 honest nodes", alone + " without honest peers",
 		alone + " (" + oversight.Epsilon(honest) + " with honest peers): a",

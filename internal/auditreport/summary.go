@@ -126,7 +126,8 @@ func (r *builder) protection() Finding {
 		if answered := r.jobsWithRounds((*Job).wasAnswered); len(answered) > 0 {
 			f.Attention = true
 			text = fmt.Sprintf("Nodes answered %d of %s (%s): differences of exact answers may reveal "+
-				"rows.", len(answered), countQueries(len(queries)), oversight.Some(answered, maxNamed))
+				"rows.", len(answered), countQueries(len(queries)),
+				oversight.Some(answered, maxNamed))
 		}
 		sentences = append(sentences, text)
 	}
@@ -138,13 +139,16 @@ func (r *builder) approvals() Finding {
 	f := Finding{Topic: "Approvals", Section: "jobs"}
 	trainings, queries := r.trainings(), r.queries()
 	sentences := describeApprovals(trainings, format.Count(len(trainings), "job"))
-	if jobs := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && !j.isQuery() }); len(jobs) > 0 {
+	jobs := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && !j.isQuery() })
+	if len(jobs) > 0 {
 		f.Attention = true
-		sentences = append(sentences, describeJobs(jobs)+" ran on terms that no officer had approved.")
+		sentences = append(sentences,
+			describeJobs(jobs)+" ran on terms that no officer had approved.")
 	}
 	sentences = append(sentences, describeApprovals(queries, countQueries(len(queries)))...)
 	// The finding on protection asks for attention to all answered queries.
-	if names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() }); len(names) > 0 {
+	names := r.jobsWithRounds(func(j *Job) bool { return j.unapproved && j.wasAnswered() })
+	if len(names) > 0 {
 		sentences = append(sentences, fmt.Sprintf("Nodes answered %s (%s) without an approval.",
 			countQueries(len(names)), oversight.Some(names, maxNamed)))
 	}
@@ -152,7 +156,8 @@ func (r *builder) approvals() Finding {
 	return f
 }
 
-// describeApprovals returns a sentence on the approvals of some jobs, if they have any. all counts them.
+// describeApprovals returns a sentence on the approvals of the jobs, if they have any. all is the
+// formatted number of jobs.
 func describeApprovals(jobs []*Job, all string) []string {
 	var officers []string
 	approved := 0

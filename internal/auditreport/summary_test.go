@@ -36,7 +36,7 @@ func TestSummaryComesFirst(t *testing.T) {
 		&audit.BatchAccepted{Job: "private", Accepted: []audit.Accepted{{Node: "a"}}},
 		&audit.Released{Job: "private", Model: "m", Version: 1},
 		&audit.OfficerRequired{Coordinator: "c1"},
-		&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: []string{"a"}}), "", "")
+		&audit.Order{Number: 1, Action: audit.OrderErase, Nodes: []string{"a"}}), Config{})
 	wantInSummary(t, r, "Policy: At the end of the period: officer: required",
 		"\nTraining: 2 jobs (plain, private) ran. 1 of 2 nodes took part. Jobs made 1 release.",
 		"!Protection: 1 job (private) had differential privacy. 1 job (plain) had neither",
@@ -56,18 +56,21 @@ func TestSummaryComesFirst(t *testing.T) {
 }
 
 func TestSummaryKeepsToItsPeriod(t *testing.T) {
-	wantInSummary(t, New(baseRecords(), "1970-01-03", "1970-01-03"), "1 job (private) ran",
+	wantInSummary(t, New(baseRecords(), Config{From: "1970-01-03", To: "1970-01-03"}),
+		"1 job (private) ran",
 		"\nProtection: 1 job (private) had differential privacy.\n", "\nIncidents: None.")
-	wantInSummary(t, New(baseRecords(), "1971-01-01", ""), "No job had a round.\n", "Approvals: None.")
+	wantInSummary(t, New(baseRecords(), Config{From: "1971-01-01"}),
+		"No job had a round.\n", "Approvals: None.")
 }
 
 func TestALateApprovalDoesNotHideEarlierRounds(t *testing.T) {
 	records := append(baseRecords(), &audit.Dated{TimeMS: 4 * 24 * 3600e3},
 		&audit.Decision{Action: audit.DecideApprove, Job: "private", Officer: "olga"},
 		&audit.RoundOpened{Job: "private", Round: 3, Cohort: []string{"a"}})
-	wantInSummary(t, New(records, "", ""),
+	wantInSummary(t, New(records, Config{}),
 		"!Approvals: olga approved 1 of 2 jobs. 2 jobs (plain, private) ran on terms that no officer")
-	wantInSummary(t, New(records, "1970-01-05", ""), "\nApprovals: olga approved 1 of 1 job.\n")
+	wantInSummary(t, New(records, Config{From: "1970-01-05"}),
+		"\nApprovals: olga approved 1 of 1 job.\n")
 }
 
 func TestSummaryIsShort(t *testing.T) {

@@ -32,35 +32,37 @@ type Tracer struct {
 
 // NewTracer indexes the records of a verified log.
 func NewTracer(records []audit.Record) *Tracer {
-	l := &Tracer{lineage: audit.LineageOf(records), submitted: map[string]*audit.JobTerms{},
+	tr := &Tracer{lineage: audit.LineageOf(records), submitted: map[string]*audit.JobTerms{},
 		decisions: map[string][]Decision{}, nodes: map[string]bool{}, records: records,
-		termsInForce: oversight.Jobs{}, attempts: map[string][]attempt{}, releaseRecords: map[*audit.Released]int{}}
+		termsInForce: oversight.Jobs{}, attempts: map[string][]attempt{},
+		releaseRecords: map[*audit.Released]int{}}
 	for i, record := range records {
-		l.ledger.Read(record)
-		l.termsInForce.Read(record)
+		tr.ledger.Read(record)
+		tr.termsInForce.Read(record)
 		switch r := record.(type) {
 		case *audit.JobTerms:
-			l.submitted[r.Job] = r
+			tr.submitted[r.Job] = r
 		case *audit.RoundOpened:
-			l.addAttempt(i, r)
+			tr.addAttempt(i, r)
 		case *audit.Released:
-			l.releaseRecords[r] = i
+			tr.releaseRecords[r] = i
 		case *audit.Enrolled:
-			l.nodes[r.Node] = true
+			tr.nodes[r.Node] = true
 		case *audit.Order:
 			if r.Action == audit.OrderRecall {
-				l.recalls = append(l.recalls, r)
+				tr.recalls = append(tr.recalls, r)
 			}
 		case *audit.Decision:
 			if r.Action == audit.DecidePolicy {
-				l.capDelta = r.Delta
+				tr.capDelta = r.Delta
 			}
-			l.decisions[r.Job] = append(l.decisions[r.Job], Decision{Action: r.Action, Officer: r.Officer,
-				Time: time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second), Reason: r.Reason,
+			tr.decisions[r.Job] = append(tr.decisions[r.Job], Decision{
+				Action: r.Action, Officer: r.Officer, Reason: r.Reason,
+				Time:  time.UnixMilli(r.TimeMS).UTC().Truncate(time.Second),
 				Until: r.Limits.LastDay(), record: i, terms: r.Terms})
 		}
 	}
-	return l
+	return tr
 }
 
 // JobTrace is what the log says about a job, for the traced rounds.
@@ -76,17 +78,18 @@ type JobTrace struct {
 	Delta   float64 `json:"delta,omitempty"`
 }
 
-func (l *Tracer) job(name string, nodes []string) JobTrace {
-	j := JobTrace{Name: name, Terms: l.termsInForce[name], Decisions: append([]Decision{}, l.decisions[name]...)}
-	terms := l.submitted[name]
+func (tr *Tracer) job(name string, nodes []string) JobTrace {
+	j := JobTrace{Name: name, Terms: tr.termsInForce[name],
+		Decisions: append([]Decision{}, tr.decisions[name]...)}
+	terms := tr.submitted[name]
 	if terms == nil {
 		return j
 	}
 	j.SubmittedBy = terms.By
-	if p, err := terms.Mechanism(); err == nil && l.ledger.Accounts[name] != nil {
+	if p, err := terms.Mechanism(); err == nil && tr.ledger.Accounts[name] != nil {
 		j.Private, j.Delta = true, p.Delta
 		for _, node := range nodes {
-			j.Epsilon = max(j.Epsilon, l.ledger.Accounts[name].Of(node).Epsilon(p.Delta))
+			j.Epsilon = max(j.Epsilon, tr.ledger.Accounts[name].Of(node).Epsilon(p.Delta))
 		}
 	}
 	return j
@@ -109,9 +112,10 @@ type TrainingTrace struct {
 	LastDay  string         `json:"last_day"`
 	Nodes    map[string]int `json:"nodes"` // in how many of the rounds each counts
 	// what it began with: a release, the digest of an operator's file, or neither for a random model
-	StartRelease string       `json:"start_release,omitempty"`
-	StartFile    string       `json:"start_file,omitempty"`
-	CopyOf       *OriginModel `json:"copy_of,omitempty"` // where the log had the weights of that file before
+	StartRelease string `json:"start_release,omitempty"`
+	StartFile    string `json:"start_file,omitempty"`
+	// where the log had the weights of that file before
+	CopyOf *OriginModel `json:"copy_of,omitempty"`
 	// the file may be a copy of an earlier model: the log lacks the weights that would tell
 	MayBeCopy bool `json:"may_be_copy,omitempty"`
 }
@@ -135,14 +139,16 @@ func originModel(o *audit.Origin) *OriginModel {
 	return c
 }
 
-func releaseName(model string, version uint64) string { return fmt.Sprintf("%s@%d", model, version) }
+func releaseName(model string, version uint64) string {
+	return fmt.Sprintf("%s@%d", model, version)
+}
 
 // Releases traces what a text names: MODEL@VERSION, a model for its newest release, the id of a
 // prediction, or the digest of a variant. Only a digest can name several releases.
-func (l *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
+func (tr *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 	var named []*audit.Released
 	names := releaseMatcher(text)
-	for _, r := range l.lineage.Releases {
+	for _, r := range tr.lineage.Releases {
 		if r.Model == text {
 			named = []*audit.Released{r}
 		} else if names(r) {
@@ -153,7 +159,7 @@ func (l *Tracer) Releases(text string) (found []ReleaseTrace, _ error) {
 		return nil, fmt.Errorf("no release in the audit log matches %.80q", text)
 	}
 	for _, r := range named {
-		found = append(found, l.release(r))
+		found = append(found, tr.release(r))
 	}
 	return found, nil
 }
@@ -178,16 +184,17 @@ func releaseMatcher(text string) func(*audit.Released) bool {
 	}
 }
 
-func (l *Tracer) release(r *audit.Released) ReleaseTrace {
-	out := ReleaseTrace{Name: releaseName(r.Model, r.Version), RollbackTo: l.lineage.RolledBackTo(r),
-		Recalled: l.recalled(r), Trainings: []TrainingTrace{}}
+func (tr *Tracer) release(r *audit.Released) ReleaseTrace {
+	out := ReleaseTrace{Name: releaseName(r.Model, r.Version), Recalled: tr.recalled(r),
+		RollbackTo: tr.lineage.RolledBackTo(r), Trainings: []TrainingTrace{}}
 	if len(r.Variants) > 0 {
 		out.Digest = hex.EncodeToString(r.Variants[0].Blob[:])
 	}
-	for _, t := range l.lineage.Trainings(r) {
-		x := TrainingTrace{JobTrace: l.job(t.Job, slices.Collect(maps.Keys(t.Nodes))), Nodes: t.Nodes,
-			Rounds: append([]uint64{}, t.Rounds...), FirstDay: t.From.String(), LastDay: t.To.String()}
-		x.restrictTo(l.lastAttempts(t.Job, t.Rounds), l.releaseRecords[r])
+	for _, t := range tr.lineage.Trainings(r) {
+		x := TrainingTrace{JobTrace: tr.job(t.Job, slices.Collect(maps.Keys(t.Nodes))),
+			Nodes: t.Nodes, Rounds: append([]uint64{}, t.Rounds...),
+			FirstDay: t.From.String(), LastDay: t.To.String()}
+		x.restrictTo(tr.lastAttempts(t.Job, t.Rounds), tr.releaseRecords[r])
 		if s := t.Start; s != nil && s.Model != "" {
 			x.StartRelease = releaseName(s.Model, s.Version)
 		} else if s != nil {
@@ -200,8 +207,8 @@ func (l *Tracer) release(r *audit.Released) ReleaseTrace {
 }
 
 // recalled reports whether an order has recalled a release's files.
-func (l *Tracer) recalled(r *audit.Released) bool {
-	return len(r.Variants) > 0 && slices.ContainsFunc(l.recalls, func(o *audit.Order) bool {
+func (tr *Tracer) recalled(r *audit.Released) bool {
+	return len(r.Variants) > 0 && slices.ContainsFunc(tr.recalls, func(o *audit.Order) bool {
 		return slices.Contains(o.Blobs, r.Variants[0].Blob)
 	})
 }
@@ -226,17 +233,17 @@ type NodeJobTrace struct {
 }
 
 // Node traces a node.
-func (l *Tracer) Node(node string) (*NodeTrace, error) {
-	if !l.nodes[node] {
+func (tr *Tracer) Node(node string) (*NodeTrace, error) {
+	if !tr.nodes[node] {
 		return nil, fmt.Errorf("the audit log has no node %.80q", node)
 	}
-	delta := mechanism.TotalsDelta(l.capDelta)
-	n := &NodeTrace{Name: node, Epsilon: l.ledger.Of(node).Epsilon(delta), Delta: delta,
-		Jobs: l.jobsOf(node), Releases: []string{}, Recalled: []string{}}
-	influenced := l.lineage.Taught(node)
+	delta := mechanism.TotalsDelta(tr.capDelta)
+	n := &NodeTrace{Name: node, Epsilon: tr.ledger.Of(node).Epsilon(delta), Delta: delta,
+		Jobs: tr.jobsOf(node), Releases: []string{}, Recalled: []string{}}
+	influenced := tr.lineage.Taught(node)
 	for _, r := range influenced.Releases {
 		n.Releases = append(n.Releases, releaseName(r.Model, r.Version))
-		if l.recalled(r.Released) {
+		if tr.recalled(r.Released) {
 			n.Recalled = append(n.Recalled, releaseName(r.Model, r.Version))
 		}
 	}
@@ -248,10 +255,10 @@ func (l *Tracer) Node(node string) (*NodeTrace, error) {
 	return n, nil
 }
 
-func (l *Tracer) jobsOf(node string) []NodeJobTrace {
+func (tr *Tracer) jobsOf(node string) []NodeJobTrace {
 	jobs, index := []NodeJobTrace{}, map[string]int{}
 	open, accepted := map[string]int{}, map[string][]attempt{} // by job
-	for _, record := range l.records {
+	for _, record := range tr.records {
 		if r, ok := record.(*audit.RoundOpened); ok {
 			open[r.Job]++
 		}
@@ -261,12 +268,13 @@ func (l *Tracer) jobsOf(node string) []NodeJobTrace {
 			continue
 		}
 		if _, known := index[b.Job]; !known {
-			index[b.Job], jobs = len(jobs), append(jobs, NodeJobTrace{JobTrace: l.job(b.Job, []string{node})})
+			index[b.Job] = len(jobs)
+			jobs = append(jobs, NodeJobTrace{JobTrace: tr.job(b.Job, []string{node})})
 		}
 		if j := &jobs[index[b.Job]]; len(j.Rounds) == 0 || j.Rounds[len(j.Rounds)-1] != b.Round {
 			j.Rounds = append(j.Rounds, b.Round)
 		}
-		accepted[b.Job] = append(accepted[b.Job], l.attempts[b.Job][open[b.Job]-1])
+		accepted[b.Job] = append(accepted[b.Job], tr.attempts[b.Job][open[b.Job]-1])
 	}
 	for i := range jobs {
 		jobs[i].restrictTo(accepted[jobs[i].Name], 0)

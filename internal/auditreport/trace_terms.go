@@ -42,17 +42,17 @@ type attempt struct {
 }
 
 // addAttempt notes the terms of an attempt. Attempts share them while they stay the same.
-func (l *Tracer) addAttempt(record int, r *audit.RoundOpened) {
-	a, before := attempt{r.Round, record, l.termsInForce[r.Job].InForce()}, l.attempts[r.Job]
+func (tr *Tracer) addAttempt(record int, r *audit.RoundOpened) {
+	a, before := attempt{r.Round, record, tr.termsInForce[r.Job].InForce()}, tr.attempts[r.Job]
 	if n := len(before); n > 0 && reflect.DeepEqual(before[n-1].terms, a.terms) {
 		a.terms = before[n-1].terms
 	}
-	l.attempts[r.Job] = append(before, a)
+	tr.attempts[r.Job] = append(before, a)
 }
 
 // lastAttempts returns the last attempts at some closed rounds of a job. The numbers ascend.
-func (l *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
-	for _, a := range l.attempts[job] {
+func (tr *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
+	for _, a := range tr.attempts[job] {
 		if _, wanted := slices.BinarySearch(rounds, a.round); !wanted {
 			continue
 		}
@@ -64,8 +64,8 @@ func (l *Tracer) lastAttempts(job string, rounds []uint64) (last []attempt) {
 	return last
 }
 
-// restrictTo gives a job the terms of some attempts, and the decisions that bear on them. Their work
-// ended with the record of number end, or with the last of them if that is later.
+// restrictTo keeps the terms and decisions that apply to the attempts. Decisions after both the
+// record with number end and the last attempt are marked as later.
 func (j *JobTrace) restrictTo(attempts []attempt, end int) {
 	if len(attempts) == 0 {
 		return

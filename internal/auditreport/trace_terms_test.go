@@ -34,10 +34,10 @@ func updatedRecords() []audit.Record {
 }
 
 func TestATraceHasTheTermsOfItsRounds(t *testing.T) {
-	l := NewTracer(updatedRecords())
-	first, _ := l.Releases("m@1")
-	second, _ := l.Releases("m@2")
-	node, _ := l.Node("a")
+	tr := NewTracer(updatedRecords())
+	first, _ := tr.Releases("m@1")
+	second, _ := tr.Releases("m@2")
+	node, _ := tr.Node("a")
 	both := []string{"offers", "masked updates", "\n  approve by \"for update 1\"",
 		"for other terms: approve by \"olga\"",
 		"rounds 1 had earlier terms:\n    Protection:  no differential privacy; plain updates"}

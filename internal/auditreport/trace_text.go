@@ -21,7 +21,8 @@ func (r ReleaseTrace) String() string {
 	for _, t := range r.Trainings {
 		t.write(&b)
 		if len(t.Rounds) > 0 {
-			fmt.Fprintf(&b, "  rounds %s, from %s to %s\n", formatRanges(t.Rounds), t.FirstDay, t.LastDay)
+			fmt.Fprintf(&b, "  rounds %s, from %s to %s\n", formatRanges(t.Rounds),
+				t.FirstDay, t.LastDay)
 			fmt.Fprintf(&b, "  nodes, with their rounds: %s\n", formatNodeCounts(t.Nodes))
 		}
 		switch {

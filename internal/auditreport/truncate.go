@@ -105,7 +105,8 @@ func spanOf(run []*Round) (s span) {
 		} else {
 			states[r.State]++
 		}
-		minAccepted, maxAccepted = min(minAccepted, len(r.Accepted)), max(maxAccepted, len(r.Accepted))
+		minAccepted = min(minAccepted, len(r.Accepted))
+		maxAccepted = max(maxAccepted, len(r.Accepted))
 		s.Epsilon = max(s.Epsilon, r.maxEpsilon)
 	}
 	var counts []string

@@ -20,13 +20,14 @@ func longReport(t testing.TB, c audittest.Config) *Report {
 			t.Fatal(err)
 		}
 	}
-	return New(records, "", "")
+	return New(records, Config{})
 }
 
 // In full, each of these pages would have more than 1 MB.
 func TestLongPagesAreShortened(t *testing.T) {
 	tier.Long.Require(t)
-	r := longReport(t, audittest.Config{Nodes: 100, Jobs: 1, Rounds: 599, RoundsPerDay: 3, Window: 30})
+	r := longReport(t,
+		audittest.Config{Nodes: 100, Jobs: 1, Rounds: 599, RoundsPerDay: 3, Window: 30})
 	page := wantOnPage(t, r, "<td>594 to 599<td>", "6 closed<td>100<td>", "shop-0099 (600)",
 		`<td>shop-0099<td class="word">`+oversight.Epsilon(r.Nodes[99].Epsilon))
 	rounds := r.Jobs[0].Rounds
@@ -67,7 +68,8 @@ func BenchmarkPage(b *testing.B) {
 	}{
 		{"10000-rounds", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
 		{"1000-days",
-			audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
+			audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30,
+				Absent: 5}},
 		{"3650-jobs", audittest.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
 	} {
 		b.Run(c.name, func(b *testing.B) {

@@ -7,7 +7,7 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// EarlierTerms are attempts of the period that a job had before an update, with the terms of that time.
+// EarlierTerms are the terms of a job before an update, and the rounds that ran under them.
 type EarlierTerms struct {
 	FirstRound uint64           `json:"first_round"`
 	LastRound  uint64           `json:"last_round"`

@@ -20,7 +20,7 @@ func TestPageShowsRoundsUnderTheirTerms(t *testing.T) {
 		&audit.RoundOpened{Job: "j", Cohort: []string{"a"}}, &audit.RoundClosed{Job: "j"},
 		&audit.JobUpdated{Terms: masked},
 		&audit.Decision{Action: audit.DecideApprove, Job: "j", Officer: "oleg", Terms: masked.Digest()},
-		&audit.UpdateSettled{Job: "j"}}...), "", "")
+		&audit.UpdateSettled{Job: "j"}}...), Config{})
 	page, err := r.HTML()
 	if err != nil {
 		t.Fatal(err)

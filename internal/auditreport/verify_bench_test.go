@@ -29,7 +29,8 @@ func BenchmarkVerify(b *testing.B) {
 		{"3650-jobs", audittest.Config{Nodes: 100, Jobs: 3650, Rounds: 2}},
 		{"10000-rounds", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000}},
 		{"10000-rounds-5-away", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, Absent: 5}},
-		{"1000-days-5-away", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10, Window: 30, Absent: 5}},
+		{"1000-days-5-away", audittest.Config{Nodes: 100, Jobs: 1, Rounds: 10000, RoundsPerDay: 10,
+			Window: 30, Absent: 5}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			bundle, root := audittest.Generate(b, c.Config)
@@ -37,7 +38,8 @@ func BenchmarkVerify(b *testing.B) {
 			runtime.GC()
 			start := cpuTime()
 			for b.Loop() {
-				r, err := audit.VerifyFile(bytes.NewReader(file), root, audittest.Founded.Add(time.Hour))
+				r, err := audit.VerifyFile(bytes.NewReader(file), root,
+					audittest.Founded.Add(time.Hour))
 				if err != nil || !r.OK {
 					b.Fatal(err, r.Checks)
 				}

@@ -37,7 +37,8 @@ func TestVerifyAllocatesInProportionToJobs(t *testing.T) {
 }
 
 func TestDailyJobVerifiesWithItsPeriods(t *testing.T) {
-	b, root := audittest.Generate(t, audittest.Config{Nodes: 3, Jobs: 1, Rounds: 200, RoundsPerDay: 2, Window: 7})
+	b, root := audittest.Generate(t,
+		audittest.Config{Nodes: 3, Jobs: 1, Rounds: 200, RoundsPerDay: 2, Window: 7})
 	r := verify(t, b.Encode(), root)
 	if len(r.Spending) != 3 || r.Delta != 1e-5 {
 		t.Fatalf("spending at delta %v: %v", r.Delta, r.Spending)

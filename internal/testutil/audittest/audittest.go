@@ -1,5 +1,5 @@
-// Package audittest makes up valid audit logs of years, for tests and benchmarks of the verifier and
-// the report. One coordinator runs private jobs under an officer's cap.
+// Package audittest generates valid audit logs that span years, for tests and benchmarks of the
+// verifier and the report. One coordinator runs private jobs under an officer's cap.
 package audittest
 
 import (
@@ -44,126 +44,127 @@ type generator struct {
 
 // Generate returns a signed bundle, and the fingerprint of its root.
 func Generate(t testing.TB, c Config) (*audit.Bundle, string) {
-	s := &generator{TB: t, Config: c, rng: rand.NewChaCha8([32]byte{}), now: Founded}
-	root, err := seal.NewRoot("shop", Founded, s.rng)
-	s.must(err)
-	key, officer := s.key(), s.key()
+	g := &generator{TB: t, Config: c, rng: rand.NewChaCha8([32]byte{}), now: Founded}
+	root, err := seal.NewRoot("shop", Founded, g.rng)
+	g.must(err)
+	key, officer := g.key(), g.key()
 	chain, err := root.Certify(seal.RoleCoordinator, "a", public(key), Founded, 24*time.Hour*1825)
-	s.must(err)
+	g.must(err)
 	policy := &audit.Decision{Cluster: "shop", Number: 1, Officer: "olga", Action: audit.DecidePolicy}
 	policy.SetCap(1000, 1e-5)
 	policy.Sign(officer)
-	s.add(&audit.Genesis{Cluster: "shop", Root: root.Certificate().Raw, TimeMS: Founded.UnixMilli(),
+	g.add(&audit.Genesis{Cluster: "shop", Root: root.Certificate().Raw, TimeMS: Founded.UnixMilli(),
 		Coordinators: []audit.Coordinator{{Name: "a", Address: "a:1", Chain: chain}},
 		Officers:     [][32]byte{seal.KeyFingerprint(public(officer))}},
 		&audit.ProtocolAdopted{Version: protocol.ProtocolRecords.Version()}, policy)
 	for i := range c.Nodes {
 		name := fmt.Sprintf("shop-%04d", i)
-		s.nodes = append(s.nodes, name)
-		s.add(&audit.TokenCreated{ID: name, Role: "node"},
-			&audit.Enrolled{Node: name, Key: public(s.key()), Token: name})
+		g.nodes = append(g.nodes, name)
+		g.add(&audit.TokenCreated{ID: name, Role: "node"},
+			&audit.Enrolled{Node: name, Key: public(g.key()), Token: name})
 	}
-	terms := s.terms()
+	terms := g.terms()
 	for i := range c.Jobs {
 		terms.Job = fmt.Sprint("job-", i)
 		if i%(1+c.Jobs/1800) == 0 {
-			s.nextDay()
+			g.nextDay()
 		}
-		s.job(terms)
+		g.job(terms)
 	}
-	head := audit.Head{Cluster: "shop", Size: uint64(len(s.records)),
-		Root: audit.NewLog(s.records).Root()}
+	head := audit.Head{Cluster: "shop", Size: uint64(len(g.records)),
+		Root: audit.NewLog(g.records).Root()}
 	head.Signatures = []audit.Signature{
 		{Signer: "a", Signature: seal.Sign(key, audit.DomainHead, head.Message())}}
-	return &audit.Bundle{Root: root.Certificate().Raw, Records: s.records, Head: head,
+	return &audit.Bundle{Root: root.Certificate().Raw, Records: g.records, Head: head,
 		Chains: []audit.Chain{{Name: "a", Certificates: chain}}}, root.Fingerprint()
 }
 
-func (s *generator) must(err error) {
+func (g *generator) must(err error) {
 	if err != nil {
-		s.Fatal(err)
+		g.Fatal(err)
 	}
 }
 
-func (s *generator) key() ed25519.PrivateKey {
-	key, err := seal.NewKey(s.rng)
-	s.must(err)
+func (g *generator) key() ed25519.PrivateKey {
+	key, err := seal.NewKey(g.rng)
+	g.must(err)
 	return key
 }
 
 func public(key ed25519.PrivateKey) ed25519.PublicKey { return key.Public().(ed25519.PublicKey) }
 
-func (s *generator) digest() (d [sha256.Size]byte) {
-	_, _ = s.rng.Read(d[:]) // it cannot fail
+func (g *generator) digest() (d [sha256.Size]byte) {
+	_, _ = g.rng.Read(d[:]) // it cannot fail
 	return d
 }
 
-func (s *generator) add(records ...audit.Record) {
+func (g *generator) add(records ...audit.Record) {
 	for _, r := range records {
-		s.records = append(s.records, audit.Encode(r))
+		g.records = append(g.records, audit.Encode(r))
 	}
 }
 
-func (s *generator) nextDay() {
-	s.now = s.now.Add(24 * time.Hour)
-	s.add(&audit.Dated{TimeMS: s.now.UnixMilli()})
+func (g *generator) nextDay() {
+	g.now = g.now.Add(24 * time.Hour)
+	g.add(&audit.Dated{TimeMS: g.now.UnixMilli()})
 }
 
 // terms returns those of a job of epsilon 1.
-func (s *generator) terms() *audit.JobTerms {
-	roundsPerRow := s.Rounds
-	if s.Window > 0 && s.RoundsPerDay > 0 {
-		roundsPerRow = min(roundsPerRow, s.Window*s.RoundsPerDay)
+func (g *generator) terms() *audit.JobTerms {
+	roundsPerRow := g.Rounds
+	if g.Window > 0 && g.RoundsPerDay > 0 {
+		roundsPerRow = min(roundsPerRow, g.Window*g.RoundsPerDay)
 	}
-	p, err := protect.Plan(fedavg.Privacy{Protect: "example", Epsilon: 1, Steps: 1, Window: s.Window},
-		roundsPerRow)
-	s.must(err)
+	p, err := protect.Plan(
+		fedavg.Privacy{Protect: "example", Epsilon: 1, Steps: 1, Window: g.Window}, roundsPerRow)
+	g.must(err)
 	text, err := json.Marshal(p)
-	s.must(err)
+	g.must(err)
 	entry, round, budget := dp.Charges(p)
-	return &audit.JobTerms{Spec: s.digest(), Purpose: "forecast returns", By: "otto",
-		Rounds: uint64(s.Rounds), MinimumCohort: 1, Privacy: string(text), EntryPrice: entry[:],
+	return &audit.JobTerms{Spec: g.digest(), Purpose: "forecast returns", By: "otto",
+		Rounds: uint64(g.Rounds), MinimumCohort: 1, Privacy: string(text), EntryPrice: entry[:],
 		RoundPrice: round[:], Budget: budget[:]}
 }
 
-func (s *generator) job(terms *audit.JobTerms) {
-	s.add(&audit.JobSubmitted{Job: terms.Job, Spec: terms.Spec}, terms)
+func (g *generator) job(terms *audit.JobTerms) {
+	g.add(&audit.JobSubmitted{Job: terms.Job, Spec: terms.Spec}, terms)
 	var model [32]byte
-	for r := range s.Rounds + 1 {
-		if s.RoundsPerDay > 0 && r > 1 && (r-1)%s.RoundsPerDay == 0 {
-			s.nextDay()
+	for r := range g.Rounds + 1 {
+		if g.RoundsPerDay > 0 && r > 1 && (r-1)%g.RoundsPerDay == 0 {
+			g.nextDay()
 		}
-		model = s.round(terms.Job, uint64(r), model)
+		model = g.round(terms.Job, uint64(r), model)
 	}
-	s.add(&audit.JobEnded{Job: terms.Job, State: "finished"})
+	g.add(&audit.JobEnded{Job: terms.Job, State: "finished"})
 }
 
 // round adds a round whose updates come in batches of 8, and returns the model that it makes.
-func (s *generator) round(job string, r uint64, from [32]byte) [32]byte {
+func (g *generator) round(job string, r uint64, from [32]byte) [32]byte {
 	const statistics, training, weight = 1, 2, 1000
-	cohort := slices.Clone(s.nodes)
-	for range s.Absent {
-		i := int(s.rng.Uint64() % uint64(len(cohort)))
+	cohort := slices.Clone(g.nodes)
+	for range g.Absent {
+		i := int(g.rng.Uint64() % uint64(len(cohort)))
 		cohort = slices.Delete(cohort, i, i+1)
 	}
 	n := uint64(len(cohort))
-	open := &audit.RoundOpened{Job: job, Round: r, Attempt: 1, RoundKind: training, Plan: s.digest(),
-		Model: from, Cohort: cohort, MinimumCohort: 1, Goal: uint32(n)}
-	end := &audit.RoundClosed{Job: job, Round: r, Attempt: 1, Sum: s.digest(), Count: n,
-		Weight: int64(n) * weight, Model: s.digest()}
+	open := &audit.RoundOpened{Job: job, Round: r, Attempt: 1, RoundKind: training,
+		Plan: g.digest(), Model: from, Cohort: cohort, MinimumCohort: 1, Goal: uint32(n)}
+	end := &audit.RoundClosed{Job: job, Round: r, Attempt: 1, Sum: g.digest(), Count: n,
+		Weight: int64(n) * weight, Model: g.digest()}
 	if r == 0 {
-		open.RoundKind, end.Statistics = statistics, s.digest()
+		open.RoundKind, end.Statistics = statistics, g.digest()
 	}
-	s.add(open)
+	g.add(open)
 	for nodes := range slices.Chunk(cohort, 8) {
-		b := &audit.BatchAccepted{Job: job, Round: r, Attempt: 1, Batch: s.digest(), Sum: end.Sum,
+		b := &audit.BatchAccepted{Job: job, Round: r, Attempt: 1, Batch: g.digest(), Sum: end.Sum,
 			Coordinator: "a"}
 		for _, node := range nodes {
-			b.Accepted = append(b.Accepted, audit.Accepted{Node: node, Update: s.digest(), Weight: weight})
+			b.Accepted = append(b.Accepted,
+				audit.Accepted{Node: node, Update: g.digest(), Weight: weight})
 		}
-		s.add(b)
+		g.add(b)
 	}
-	s.add(&audit.RoundCut{Job: job, Round: r, Attempt: 1, Count: n, Weight: end.Weight},
+	g.add(&audit.RoundCut{Job: job, Round: r, Attempt: 1, Count: n, Weight: end.Weight},
 		&audit.Charged{Job: job, Round: r, Attempt: 1, Mechanism: "gaussian", Nodes: n}, end)
 	return end.Model
 }

@@ -24,7 +24,7 @@ func FailedChecks(r audit.Report) string {
 	return strings.Join(names, ", ")
 }
 
-// NewerLogHint is the cure for a log that this program cannot read to its end.
+// NewerLogHint is the hint for a log that this program cannot read to its end.
 const NewerLogHint = "the log has records that this program does not know; use the coordinators' " +
 	"release of choir, and rely on the log only if that verifies it"
 
@@ -37,9 +37,7 @@ type AuditLog struct {
 }
 
 // FetchAuditLog fetches the log. It is an error if the log does not verify.
-func FetchAuditLog(
-	ctx context.Context, t *cli.Terminal, c ContextFlag,
-) (*AuditLog, error) {
+func FetchAuditLog(ctx context.Context, t *cli.Terminal, c ContextFlag) (*AuditLog, error) {
 	f, err := c.Open(t)
 	if err != nil {
 		return nil, err
@@ -47,10 +45,8 @@ func FetchAuditLog(
 	return FetchAuditLogFrom(ctx, t, f)
 }
 
-// FetchAuditLogFrom is Fetch for a federation that is open already.
-func FetchAuditLogFrom(
-	ctx context.Context, t *cli.Terminal, f *Federation,
-) (*AuditLog, error) {
+// FetchAuditLogFrom is FetchAuditLog for an open federation.
+func FetchAuditLogFrom(ctx context.Context, t *cli.Terminal, f *Federation) (*AuditLog, error) {
 	stream, err := f.Operators().GetBundle(ctx, &choirv1.BundleRequest{})
 	if err != nil {
 		return nil, Explain(err)

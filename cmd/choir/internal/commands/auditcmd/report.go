@@ -43,8 +43,8 @@ func (c *reportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	r := auditreport.New(log.Records, c.From, c.To)
-	r.Root, r.AsOf, r.AsOfBasis = log.Root, log.AsOf, auditreport.SignersClaim
+	r := auditreport.New(log.Records,
+		auditreport.Config{From: c.From, To: c.To, Root: log.Root, AsOf: log.AsOf})
 	path := cmp.Or(c.Out, "privacy-report.html")
 	if c.Out != "" || !c.JSON() {
 		page, err := r.HTML()

@@ -64,8 +64,9 @@ func collectAttempts(records []audit.Record, job string) []*roundAttempt {
 		switch r := r.(type) {
 		case *audit.RoundOpened:
 			if job == "" || r.Job == job {
-				out = append(out, &roundAttempt{Job: r.Job, Round: r.Round, Attempt: r.Attempt, State: "open",
-					Cohort: len(r.Cohort), FirstRecord: i, Kind: view.RoundKind(choirv1.RoundKind(r.RoundKind))})
+				out = append(out, &roundAttempt{Job: r.Job, Round: r.Round, Attempt: r.Attempt,
+					State: "open", Cohort: len(r.Cohort), FirstRecord: i,
+					Kind: view.RoundKind(choirv1.RoundKind(r.RoundKind))})
 				if m := maskings[r.Job]; m != nil {
 					out[len(out)-1].Masking = &m.Attempt
 				}
@@ -104,8 +105,8 @@ func (c *roundsCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	tab := cli.NewTable(append(head, "REASON")...)
 	for _, r := range all {
-		row := []any{r.Job, r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Cohort, r.Accepted,
-			r.Weight, r.Model[:min(len(r.Model), 12)]}
+		row := []any{r.Job, r.Round, r.Attempt, r.Kind, r.Masking.State(r.State), r.Cohort,
+			r.Accepted, r.Weight, r.Model[:min(len(r.Model), 12)]}
 		if masked {
 			row = append(row, r.Masking.Summary())
 		}

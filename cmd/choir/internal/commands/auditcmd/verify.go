@@ -82,7 +82,8 @@ func (c *verifyCommand) Run(t *cli.Terminal) error {
 	if r.Newer {
 		hint = client.NewerLogHint
 	}
-	return usererr.WithHint(fmt.Errorf("%s does not verify: %s", c.Bundle, client.FailedChecks(r)), hint)
+	return usererr.WithHint(
+		fmt.Errorf("%s does not verify: %s", c.Bundle, client.FailedChecks(r)), hint)
 }
 
 func (c *verifyCommand) verify(root string) (audit.Report, error) {

@@ -16,7 +16,8 @@ import (
 )
 
 func TestVerifyShowsEpsilonByPeriod(t *testing.T) {
-	b, root := audittest.Generate(t, audittest.Config{Nodes: 2, Jobs: 1, Rounds: 5, RoundsPerDay: 1, Window: 2})
+	b, root := audittest.Generate(t,
+		audittest.Config{Nodes: 2, Jobs: 1, Rounds: 5, RoundsPerDay: 1, Window: 2})
 	path := filepath.Join(t.TempDir(), "bundle")
 	if err := os.WriteFile(path, b.Encode(), 0o600); err != nil {
 		t.Fatal(err)
