@@ -1,6 +1,11 @@
 package model
 
-import "choir.example/model/internal/metrics"
+import (
+	"fmt"
+	"math"
+
+	"choir.example/model/internal/metrics"
+)
 
 // Evaluation is how well a model does on some examples, in integers that add up exactly over nodes.
 // The histograms count the logits of positive and negative examples by Bin. They are nil without
@@ -13,9 +18,6 @@ type Chance = metrics.Chance
 
 // Bins is the number of bins of a score histogram.
 const Bins = metrics.Bins
-
-// ErrOneClass is returned by metrics that need positive and negative examples.
-var ErrOneClass = metrics.ErrOneClass
 
 // scorer writes the logits of each row, as a Predictor does.
 type scorer interface {
@@ -52,7 +54,12 @@ func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 // ExactAUC is the area under the ROC curve of the scores themselves. Tied pairs count half. A score
 // that is NaN counts as infinitely wrong, as in an Evaluation. The result is 0.5 if a class is
 // absent.
-func ExactAUC(scores, y []float32) float64 { return metrics.ExactAUC(scores, y) }
+func ExactAUC(scores, y []float32) float64 {
+	if auc := metrics.AUC(scores, y); !math.IsNaN(auc) {
+		return auc
+	}
+	return 0.5
+}
 
 // Probability is the probability of the positive class for a logit.
 func Probability(logit float32) float64 { return metrics.Probability(logit) }
@@ -78,7 +85,10 @@ func ChanceOf(y []float32, classes int) (c Chance) { return metrics.ChanceOf(y, 
 
 // Accuracy is the share of examples, 0 to 1, whose outputs name the right class, see Correct.
 func Accuracy(outputs []float32, classes int, targets []float32) (float64, error) {
-	return metrics.Accuracy(outputs, classes, targets)
+	if err := checkOutputs(outputs, classes, targets); err != nil {
+		return 0, fmt.Errorf("accuracy: %w", err)
+	}
+	return metrics.Accuracy(outputs, classes, targets), nil
 }
 
 // F1 is the harmonic mean of precision and recall, 0 to 1. For a single logit it is that of class
@@ -86,31 +96,49 @@ func Accuracy(outputs []float32, classes int, targets []float32) (float64, error
 // class without a correct prediction has 0. For a single logit it is 0 also if class 1 never
 // occurs.
 func F1(outputs []float32, classes int, targets []float32) (float64, error) {
-	return metrics.F1(outputs, classes, targets)
+	if err := checkOutputs(outputs, classes, targets); err != nil {
+		return 0, fmt.Errorf("F1: %w", err)
+	}
+	return metrics.F1(outputs, classes, targets), nil
 }
 
 // AUC is the area under the ROC curve, 0 to 1: the share of pairs of a positive and a negative
 // example in which the positive one has the higher score. Tied pairs count half. Without such a
 // pair it returns ErrOneClass.
-func AUC(scores, targets []float32) (float64, error) { return metrics.AUC(scores, targets) }
+func AUC(scores, targets []float32) (float64, error) {
+	if err := checkBinary(scores, targets); err != nil {
+		return 0, fmt.Errorf("AUC: %w", err)
+	}
+	return metrics.AUC(scores, targets), nil
+}
 
 // AveragePrecision is the area under the steps of the precision-recall curve, 0 to 1, without
 // interpolation: the sum over all thresholds, highest first, of precision times the gain in recall.
 // Equal scores share a threshold. If a class is absent it returns ErrOneClass.
 func AveragePrecision(scores, targets []float32) (float64, error) {
-	return metrics.AveragePrecision(scores, targets)
+	if err := checkBinary(scores, targets); err != nil {
+		return 0, fmt.Errorf("average precision: %w", err)
+	}
+	return metrics.AveragePrecision(scores, targets), nil
 }
 
 // LogLoss is the mean cross entropy in nats, at least 0: logistic for a single logit, softmax for
 // several.
 func LogLoss(outputs []float32, classes int, targets []float32) (float64, error) {
-	return metrics.LogLoss(outputs, classes, targets)
+	if err := checkOutputs(outputs, classes, targets); err != nil {
+		return 0, fmt.Errorf("log loss: %w", err)
+	}
+	return metrics.LogLoss(outputs, classes, targets), nil
 }
 
 // Perplexity is e to the power of LogLoss, at least 1: the number of equally likely classes that
 // would give the same loss. It is infinite for a loss above 709 nats.
 func Perplexity(outputs []float32, classes int, targets []float32) (float64, error) {
-	return metrics.Perplexity(outputs, classes, targets)
+	loss, err := LogLoss(outputs, classes, targets)
+	if err != nil {
+		return 0, fmt.Errorf("perplexity: %w", err)
+	}
+	return math.Exp(loss), nil
 }
 
 // CalibrationError is the expected calibration error, 0 to 1 (Guo et al. 2017, §2, equation 3): the
@@ -121,19 +149,31 @@ func Perplexity(outputs []float32, classes int, targets []float32) (float64, err
 func CalibrationError(
 	outputs []float32, classes int, targets []float32, bins int,
 ) (float64, error) {
-	return metrics.CalibrationError(outputs, classes, targets, bins)
+	if bins < 1 || bins > 1<<20 {
+		return 0, fmt.Errorf("calibration error: %d bins, want 1 to 2^20", bins)
+	}
+	if err := checkOutputs(outputs, classes, targets); err != nil {
+		return 0, fmt.Errorf("calibration error: %w", err)
+	}
+	return metrics.CalibrationError(outputs, classes, targets, bins), nil
 }
 
 // RMSE is the root of the mean squared error, at least 0, in the unit of the targets, which may be
 // any finite numbers.
 func RMSE(predictions, targets []float32) (float64, error) {
-	return metrics.RMSE(predictions, targets)
+	if err := checkRegression(predictions, targets); err != nil {
+		return 0, fmt.Errorf("RMSE: %w", err)
+	}
+	return metrics.RMSE(predictions, targets), nil
 }
 
 // MAE is the mean absolute error, at least 0, in the unit of the targets, which may be any finite
 // numbers.
 func MAE(predictions, targets []float32) (float64, error) {
-	return metrics.MAE(predictions, targets)
+	if err := checkRegression(predictions, targets); err != nil {
+		return 0, fmt.Errorf("MAE: %w", err)
+	}
+	return metrics.MAE(predictions, targets), nil
 }
 
 // Rank is the rank of the target among all items by descending score, 1 for the best. It ranks
@@ -144,16 +184,29 @@ func MAE(predictions, targets []float32) (float64, error) {
 // is not finite (ErrNaN), if the target or a seen item is not an index of scores, or if the target
 // was seen.
 func Rank(scores []float32, target int, seen []int32) (int, error) {
-	return metrics.Rank(scores, target, seen)
+	if err := checkRank(scores, target, seen); err != nil {
+		return 0, fmt.Errorf("rank: %w", err)
+	}
+	return metrics.Rank(scores, target, seen), nil
 }
 
 // HitRate is HR@k, 0 to 1: the share of ranks that are at most k. With one target for each example
 // this is also recall at k.
-func HitRate(ranks []int, k int) (float64, error) { return metrics.HitRate(ranks, k) }
+func HitRate(ranks []int, k int) (float64, error) {
+	if err := checkRanks(ranks, k); err != nil {
+		return 0, fmt.Errorf("hit rate: %w", err)
+	}
+	return metrics.HitRate(ranks, k), nil
+}
 
 // NDCG is NDCG@k, 0 to 1, for one target for each example: the mean of 1/log2(1+rank), with 0 for
 // ranks beyond k. The best possible order has the value 1, so no further division is needed.
-func NDCG(ranks []int, k int) (float64, error) { return metrics.NDCG(ranks, k) }
+func NDCG(ranks []int, k int) (float64, error) {
+	if err := checkRanks(ranks, k); err != nil {
+		return 0, fmt.Errorf("NDCG: %w", err)
+	}
+	return metrics.NDCG(ranks, k), nil
+}
 
 // Bin is the bin of a logit in a score histogram. z must not be NaN.
 func Bin(z float64) int { return metrics.Bin(z) }

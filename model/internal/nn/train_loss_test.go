@@ -34,7 +34,7 @@ func TestLossOfUnchangedParameters(t *testing.T) {
 		}
 		logits := make([]float32, len(y)*3)
 		NewPredictor(n, params).Predict(x, logits)
-		if want, err := metrics.LogLoss(logits, 3, y); err != nil || math.Abs(got-want) > 1e-6 {
+		if want := metrics.LogLoss(logits, 3, y); math.Abs(got-want) > 1e-6 {
 			t.Errorf("dropout %v: loss %v, want %v", drop, got, want)
 		}
 		done, err := trainer.Train(t.Context(), params, x, y, TrainConfig{Epochs: 1})

@@ -1,14 +1,12 @@
 // Package metrics measures a model's outputs: as integer sums that add up over nodes (Evaluation),
 // or over all outputs at once. It runs no model, and knows no schema.
 //
-// A function that package model offers under the same name has its comment there.
+// Package model validates the arguments of its public metrics, and this package does not.
 package metrics
 
 import (
-	"cmp"
 	"math"
 	"math/big"
-	"slices"
 
 	"choir.example/internal/job/trainermetrics"
 )
@@ -52,7 +50,7 @@ func Bin(z float64) int {
 	return int(min((squashed+1)*(Bins/2), Bins-1))
 }
 
-// Measure is EvaluateClasses for predictions that were made already.
+// Measure evaluates logits against the targets y. Only a single logit per example gives histograms.
 func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 	if len(y) == 0 {
 		return e
@@ -168,6 +166,8 @@ func (e Evaluation) AUCMillionths() int64 {
 	return twice.Div(twice, pairs).Int64()
 }
 
+// LossOfAUCWithin reports whether e's AUC is at most ppm millionths below that of ref, in exact
+// integers. It is false if an evaluation lacks a class.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	a, m := ref.ranks() // AUC = a / 2m
 	b, n := e.ranks()
@@ -180,38 +180,4 @@ func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
 	right := new(big.Int).Mul(m, n)
 	right.Lsh(right.Mul(right, big.NewInt(ppm)), 1)
 	return left.Cmp(right) <= 0
-}
-
-func ExactAUC(scores, y []float32) float64 {
-	type scored struct {
-		score    float64
-		positive bool
-	}
-	order := make([]scored, len(scores))
-	for i, z := range scores {
-		order[i] = scored{float64(z), y[i] > 0.5}
-		if math.IsNaN(order[i].score) {
-			order[i].score = worst(order[i].positive)
-		}
-	}
-	slices.SortFunc(order, func(a, b scored) int { return cmp.Compare(a.score, b.score) })
-	var won, below, positives float64
-	for i := 0; i < len(order); {
-		var p, n float64
-		tie := order[i].score
-		for ; i < len(order) && order[i].score == tie; i++ {
-			if order[i].positive {
-				p++
-			} else {
-				n++
-			}
-		}
-		won += p * (below + n/2)
-		below += n
-		positives += p
-	}
-	if positives == 0 || below == 0 {
-		return 0.5
-	}
-	return won / (positives * below)
 }

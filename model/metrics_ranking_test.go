@@ -1,4 +1,4 @@
-package metrics
+package model
 
 import (
 	"errors"
@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-
-	"choir.example/model/internal/flat"
 )
 
 // TestRankByHand uses scores in which item 1 is the best, 3 and 4 are equal, and 0 is the last.
@@ -74,9 +72,9 @@ func TestRankingMetricsByHand(t *testing.T) {
 		11: {1, (1 + 1/math.Log2(3) + 1./2 + 1/math.Log2(12)) / 4},
 	} {
 		hit, err := HitRate(ranks, k)
-		near(t, "hit rate", hit, err, want[0])
+		checkMetric(t, "hit rate", hit, err, want[0])
 		gain, err := NDCG(ranks, k)
-		near(t, "NDCG", gain, err, want[1])
+		checkMetric(t, "NDCG", gain, err, want[1])
 	}
 }
 
@@ -95,13 +93,13 @@ func TestRankingRefuses(t *testing.T) {
 			t.Errorf("%s is taken", what)
 		}
 	}
-	if _, err := Rank(nil, 0, nil); !errors.Is(err, flat.ErrEmpty) {
+	if _, err := Rank(nil, 0, nil); !errors.Is(err, ErrEmpty) {
 		t.Errorf("no items: %v", err)
 	}
-	if _, err := Rank([]float32{1, nan32}, 0, nil); !errors.Is(err, flat.ErrNaN) {
+	if _, err := Rank([]float32{1, nan32}, 0, nil); !errors.Is(err, ErrNaN) {
 		t.Errorf("NaN: %v", err)
 	}
-	if _, err := HitRate(nil, 1); !errors.Is(err, flat.ErrEmpty) {
+	if _, err := HitRate(nil, 1); !errors.Is(err, ErrEmpty) {
 		t.Errorf("no ranks: %v", err)
 	}
 }

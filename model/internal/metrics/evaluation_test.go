@@ -14,11 +14,6 @@ var (
 	inf32 = float32(math.Inf(1))
 )
 
-// answers is a predictor that returns its features as logits.
-type answers struct{}
-
-func (answers) Predict(x, logits []float32) { copy(logits, x) }
-
 // TestEvaluateByHand evaluates one example at a time and checks all counts. A logit z belongs to
 // bin ⌊512·(1 + z/(1+|z|))⌋.
 func TestEvaluateByHand(t *testing.T) {
@@ -54,7 +49,7 @@ func TestEvaluateByHand(t *testing.T) {
 		{nan32, 0, 0, 64 * lossUnit, 1023},
 	} {
 		t.Run(fmt.Sprintf("logit %v, label %v", c.logit, c.label), func(t *testing.T) {
-			e := Evaluate(answers{}, []float32{c.logit}, []float32{c.label})
+			e := Measure([]float32{c.logit}, 1, []float32{c.label})
 			if e.Examples != 1 || e.Correct != c.correct || max(e.Loss-c.loss, c.loss-e.Loss) > 1 {
 				t.Errorf("%d examples, %d correct, loss %d; want 1, %d, %d",
 					e.Examples, e.Correct, e.Loss, c.correct, c.loss)
@@ -92,7 +87,7 @@ func TestBinsAreInOrder(t *testing.T) {
 }
 
 func TestEvaluationOfNothing(t *testing.T) {
-	e := Evaluate(answers{}, nil, nil)
+	e := Measure(nil, 1, nil)
 	if e.Examples != 0 || e.Positives != nil || e.Negatives != nil {
 		t.Errorf("no examples give %+v", e)
 	}
@@ -109,15 +104,15 @@ func TestEvaluationsAddUp(t *testing.T) {
 	for i := range z {
 		z[i] *= 6
 	}
-	whole := Evaluate(answers{}, z, y)
+	whole := Measure(z, 1, y)
 	var sum Evaluation
 	for _, cut := range [][2]int{{400, 500}, {0, 0}, {0, 1}, {1, 400}} {
-		sum.Add(Evaluate(answers{}, z[cut[0]:cut[1]], y[cut[0]:cut[1]]))
+		sum.Add(Measure(z[cut[0]:cut[1]], 1, y[cut[0]:cut[1]]))
 	}
 	if fmt.Sprint(sum) != fmt.Sprint(whole) {
 		t.Errorf("parts add up to %+v, want %+v", sum, whole)
 	}
-	part := Evaluate(answers{}, z[:5], y[:5])
+	part := Measure(z[:5], 1, y[:5])
 	before := fmt.Sprint(part)
 	var other Evaluation
 	other.Add(part)
@@ -161,12 +156,12 @@ func pairs(z, y []float32) float64 {
 	return won / n
 }
 
-func TestExactAUC(t *testing.T) {
+func TestAUC(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	for range 30 {
 		z, y := scores(rng, 2+rng.IntN(200))
 		y[0], y[1] = 0, 1
-		if got, want := ExactAUC(z, y), pairs(z, y); math.Abs(got-want) > 1e-12 {
+		if got, want := AUC(z, y), pairs(z, y); math.Abs(got-want) > 1e-12 {
 			t.Fatalf("%d scores: AUC %v, want %v", len(z), got, want)
 		}
 	}
@@ -183,11 +178,8 @@ func TestExactAUC(t *testing.T) {
 		{"all NaN", []float32{nan32, nan32, nan32, nan32}, []float32{0, 1, 0, 1}, 0},
 		{"NaN positive", []float32{0, nan32, 1}, []float32{0, 1, 1}, .5},
 		{"NaN negative", []float32{0, nan32, 1}, []float32{0, 0, 1}, .5},
-		{"only positives", []float32{1, nan32}, []float32{1, 1}, .5},
-		{"only negatives", []float32{1, nan32}, []float32{0, 0}, .5},
-		{"none", nil, nil, .5},
 	} {
-		if got := ExactAUC(c.z, c.y); got != c.want {
+		if got := AUC(c.z, c.y); got != c.want {
 			t.Errorf("%s: AUC %v, want %v", c.name, got, c.want)
 		}
 		if c.want != .5 && pairs(c.z, c.y) != c.want {
@@ -206,17 +198,17 @@ func TestHistogramAUC(t *testing.T) {
 		if rng.IntN(2) == 0 {
 			z[rng.IntN(len(z))] = nan32
 		}
-		e := Evaluate(answers{}, z, y)
+		e := Measure(z, 1, y)
 		want := pairs(z, y)
-		if got := e.AUC(); math.Abs(got-want) > 1e-12 || math.Abs(ExactAUC(z, y)-want) > 1e-12 {
-			t.Fatalf("%d scores: AUC %v and exact %v, want %v", len(z), got, ExactAUC(z, y), want)
+		if got := e.AUC(); math.Abs(got-want) > 1e-12 || math.Abs(AUC(z, y)-want) > 1e-12 {
+			t.Fatalf("%d scores: AUC %v and exact %v, want %v", len(z), got, AUC(z, y), want)
 		}
 		if got := e.AUCMillionths(); got != int64(math.Floor(want*1e6+1e-9)) {
 			t.Fatalf("%d scores: %d millionths, want %v", len(z), got, want*1e6)
 		}
 	}
 	for _, y := range [][]float32{{0, 0}, {1, 1}} {
-		e := Evaluate(answers{}, []float32{1, -1}, y)
+		e := Measure([]float32{1, -1}, 1, y)
 		if e.AUC() != .5 || e.AUCMillionths() != 500_000 || LossOfAUCWithin(e, e, 1_000_000) {
 			t.Errorf("labels %v alone: AUC %v, within any gate %v", y, e.AUC(),
 				LossOfAUCWithin(e, e, 1_000_000))
@@ -289,16 +281,4 @@ func auc(positives, negatives []int64) *big.Rat {
 		}
 	}
 	return big.NewRat(twice, 2*n)
-}
-
-type scorer interface {
-	Predict(x, logits []float32)
-}
-
-func Evaluate(p scorer, x, y []float32) Evaluation { return EvaluateClasses(p, 1, x, y) }
-
-func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
-	logits := make([]float32, len(y)*classes)
-	p.Predict(x, logits)
-	return Measure(logits, classes, y)
 }

@@ -5,16 +5,8 @@ import (
 	"slices"
 )
 
-func Correct(outputs []float32, target float32) bool {
-	if len(outputs) > 1 {
-		return class(outputs) == int(target)
-	}
-	if target > 0.5 {
-		return outputs[0] > 0
-	}
-	return outputs[0] <= 0
-}
-
+// CrossEntropy returns the log loss of one example in nat: logistic for a single logit, softmax for
+// several.
 func CrossEntropy(outputs []float32, target float32) float64 {
 	if len(outputs) > 1 {
 		return logSumExp(outputs) - float64(outputs[int(target)])
@@ -25,22 +17,17 @@ func CrossEntropy(outputs []float32, target float32) float64 {
 	return softplus(float64(outputs[0]))
 }
 
-// class returns the class that outputs name, see Correct.
-func class(outputs []float32) int {
-	if len(outputs) == 1 {
-		if outputs[0] > 0 {
-			return 1
-		}
-		return 0
+// LogLoss returns the mean CrossEntropy.
+func LogLoss(outputs []float32, classes int, targets []float32) float64 {
+	sum := 0.0
+	for i, y := range targets {
+		sum += CrossEntropy(outputs[i*classes:(i+1)*classes], y)
 	}
-	best, top := 0, float32(math.Inf(-1))
-	for c, z := range outputs {
-		if z > top {
-			best, top = c, z
-		}
-	}
-	return best
+	return sum / float64(len(targets))
 }
+
+// Probability is the probability of the positive class for a logit.
+func Probability(logit float32) float64 { return 1 / (1 + math.Exp(-float64(logit))) }
 
 // softplus is log(1+e^z), computed so that e^z cannot overflow.
 func softplus(z float64) float64 { return max(z, 0) + math.Log1p(math.Exp(-math.Abs(z))) }
@@ -54,6 +41,3 @@ func logSumExp(row []float32) float64 {
 	}
 	return top + math.Log(sum)
 }
-
-// Probability is the probability of the positive class for a logit.
-func Probability(logit float32) float64 { return 1 / (1 + math.Exp(-float64(logit))) }
