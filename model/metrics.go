@@ -4,20 +4,20 @@ import (
 	"fmt"
 	"math"
 
-	"choir.example/model/internal/metrics"
+	"choir.example/internal/eval"
 )
 
 // Evaluation is how well a model does on some examples, in integers that add up exactly over nodes.
 // The histograms count the logits of positive and negative examples by Bin. They are nil without
 // examples, and for models with several classes. A logit that is NaN counts as infinitely wrong, so
 // that a model with nonsense answers never looks better for it.
-type Evaluation = metrics.Evaluation
+type Evaluation = eval.Evaluation
 
 // Chance is how well a classifier does that only knows how frequent each class is.
-type Chance = metrics.Chance
+type Chance = eval.Chance
 
 // Bins is the number of bins of a score histogram.
-const Bins = metrics.Bins
+const Bins = eval.Bins
 
 // scorer writes the logits of each row, as a Predictor does.
 type scorer interface {
@@ -37,58 +37,58 @@ func EvaluateClasses(p scorer, classes int, x, y []float32) Evaluation {
 
 // Measure is EvaluateClasses for predictions that were made already.
 func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
-	return metrics.Measure(logits, classes, y)
+	return eval.Measure(logits, classes, y)
 }
 
 // Reported returns the sums of examples that another program measured, with their mean loss.
 func Reported(examples, correct int, loss float64) Evaluation {
-	return metrics.Reported(examples, correct, loss)
+	return eval.Reported(examples, correct, loss)
 }
 
 // LossOfAUCWithin reports whether e's AUC is at most ppm millionths below that of ref, computed
 // with exact integers. It is false if an evaluation lacks a class.
 func LossOfAUCWithin(ref, e Evaluation, ppm int64) bool {
-	return metrics.LossOfAUCWithin(ref, e, ppm)
+	return eval.LossOfAUCWithin(ref, e, ppm)
 }
 
 // ExactAUC is the area under the ROC curve of the scores themselves. Tied pairs count half. A score
 // that is NaN counts as infinitely wrong, as in an Evaluation. The result is 0.5 if a class is
 // absent.
 func ExactAUC(scores, y []float32) float64 {
-	if auc := metrics.AUC(scores, y); !math.IsNaN(auc) {
+	if auc := eval.AUC(scores, y); !math.IsNaN(auc) {
 		return auc
 	}
 	return 0.5
 }
 
 // Probability is the probability of the positive class for a logit.
-func Probability(logit float32) float64 { return metrics.Probability(logit) }
+func Probability(logit float32) float64 { return eval.Probability(logit) }
 
 // Correct reports whether an example's outputs name the class of its target. Of several logits the
 // first largest one names the class. A single logit names class 1 if it is above 0, and otherwise
 // class 0; if it is NaN it is never correct.
-func Correct(outputs []float32, target float32) bool { return metrics.Correct(outputs, target) }
+func Correct(outputs []float32, target float32) bool { return eval.Correct(outputs, target) }
 
 // CrossEntropy is the loss of an example's outputs in nat: logistic for a single logit, softmax for
 // several. It is NaN if an output is NaN, or the largest of several is infinite.
 func CrossEntropy(outputs []float32, target float32) float64 {
-	return metrics.CrossEntropy(outputs, target)
+	return eval.CrossEntropy(outputs, target)
 }
 
 // Scores turns a network's outputs for a label with two classes into scores for AUC, higher for the
 // second class. With one output for each example this is the output itself, with two the second
 // minus the first. With more classes the result is nil.
-func Scores(outputs []float32, classes int) []float32 { return metrics.Scores(outputs, classes) }
+func Scores(outputs []float32, classes int) []float32 { return eval.Scores(outputs, classes) }
 
 // ChanceOf returns the chance level for labels y; classes is 1 for a yes-or-no label.
-func ChanceOf(y []float32, classes int) (c Chance) { return metrics.ChanceOf(y, classes) }
+func ChanceOf(y []float32, classes int) (c Chance) { return eval.ChanceOf(y, classes) }
 
 // Accuracy is the share of examples, 0 to 1, whose outputs name the right class, see Correct.
 func Accuracy(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("accuracy: %w", err)
 	}
-	return metrics.Accuracy(outputs, classes, targets), nil
+	return eval.Accuracy(outputs, classes, targets), nil
 }
 
 // F1 is the harmonic mean of precision and recall, 0 to 1. For a single logit it is that of class
@@ -99,7 +99,7 @@ func F1(outputs []float32, classes int, targets []float32) (float64, error) {
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("F1: %w", err)
 	}
-	return metrics.F1(outputs, classes, targets), nil
+	return eval.F1(outputs, classes, targets), nil
 }
 
 // AUC is the area under the ROC curve, 0 to 1: the share of pairs of a positive and a negative
@@ -109,7 +109,7 @@ func AUC(scores, targets []float32) (float64, error) {
 	if err := checkBinary(scores, targets); err != nil {
 		return 0, fmt.Errorf("AUC: %w", err)
 	}
-	return metrics.AUC(scores, targets), nil
+	return eval.AUC(scores, targets), nil
 }
 
 // AveragePrecision is the area under the steps of the precision-recall curve, 0 to 1, without
@@ -119,7 +119,7 @@ func AveragePrecision(scores, targets []float32) (float64, error) {
 	if err := checkBinary(scores, targets); err != nil {
 		return 0, fmt.Errorf("average precision: %w", err)
 	}
-	return metrics.AveragePrecision(scores, targets), nil
+	return eval.AveragePrecision(scores, targets), nil
 }
 
 // LogLoss is the mean cross entropy in nats, at least 0: logistic for a single logit, softmax for
@@ -128,7 +128,7 @@ func LogLoss(outputs []float32, classes int, targets []float32) (float64, error)
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("log loss: %w", err)
 	}
-	return metrics.LogLoss(outputs, classes, targets), nil
+	return eval.LogLoss(outputs, classes, targets), nil
 }
 
 // Perplexity is e to the power of LogLoss, at least 1: the number of equally likely classes that
@@ -155,7 +155,7 @@ func CalibrationError(
 	if err := checkOutputs(outputs, classes, targets); err != nil {
 		return 0, fmt.Errorf("calibration error: %w", err)
 	}
-	return metrics.CalibrationError(outputs, classes, targets, bins), nil
+	return eval.CalibrationError(outputs, classes, targets, bins), nil
 }
 
 // RMSE is the root of the mean squared error, at least 0, in the unit of the targets, which may be
@@ -164,7 +164,7 @@ func RMSE(predictions, targets []float32) (float64, error) {
 	if err := checkRegression(predictions, targets); err != nil {
 		return 0, fmt.Errorf("RMSE: %w", err)
 	}
-	return metrics.RMSE(predictions, targets), nil
+	return eval.RMSE(predictions, targets), nil
 }
 
 // MAE is the mean absolute error, at least 0, in the unit of the targets, which may be any finite
@@ -173,7 +173,7 @@ func MAE(predictions, targets []float32) (float64, error) {
 	if err := checkRegression(predictions, targets); err != nil {
 		return 0, fmt.Errorf("MAE: %w", err)
 	}
-	return metrics.MAE(predictions, targets), nil
+	return eval.MAE(predictions, targets), nil
 }
 
 // Rank is the rank of the target among all items by descending score, 1 for the best. It ranks
@@ -187,7 +187,7 @@ func Rank(scores []float32, target int, seen []int32) (int, error) {
 	if err := checkRank(scores, target, seen); err != nil {
 		return 0, fmt.Errorf("rank: %w", err)
 	}
-	return metrics.Rank(scores, target, seen), nil
+	return eval.Rank(scores, target, seen), nil
 }
 
 // HitRate is HR@k, 0 to 1: the share of ranks that are at most k. With one target for each example
@@ -196,7 +196,7 @@ func HitRate(ranks []int, k int) (float64, error) {
 	if err := checkRanks(ranks, k); err != nil {
 		return 0, fmt.Errorf("hit rate: %w", err)
 	}
-	return metrics.HitRate(ranks, k), nil
+	return eval.HitRate(ranks, k), nil
 }
 
 // NDCG is NDCG@k, 0 to 1, for one target for each example: the mean of 1/log2(1+rank), with 0 for
@@ -205,8 +205,8 @@ func NDCG(ranks []int, k int) (float64, error) {
 	if err := checkRanks(ranks, k); err != nil {
 		return 0, fmt.Errorf("NDCG: %w", err)
 	}
-	return metrics.NDCG(ranks, k), nil
+	return eval.NDCG(ranks, k), nil
 }
 
 // Bin is the bin of a logit in a score histogram. z must not be NaN.
-func Bin(z float64) int { return metrics.Bin(z) }
+func Bin(z float64) int { return eval.Bin(z) }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/eval"
 	"choir.example/model/internal/flat"
-	"choir.example/model/internal/metrics"
 )
 
 // Trainer.Loss returns the loss of the parameters without dropout, and does not change them. A
@@ -34,7 +34,7 @@ func TestLossOfUnchangedParameters(t *testing.T) {
 		}
 		logits := make([]float32, len(y)*3)
 		NewPredictor(n, params).Predict(x, logits)
-		if want := metrics.LogLoss(logits, 3, y); math.Abs(got-want) > 1e-6 {
+		if want := eval.LogLoss(logits, 3, y); math.Abs(got-want) > 1e-6 {
 			t.Errorf("dropout %v: loss %v, want %v", drop, got, want)
 		}
 		done, err := trainer.Train(t.Context(), params, x, y, TrainConfig{Epochs: 1})

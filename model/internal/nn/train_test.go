@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/internal/metrics"
 )
 
 func newTrainer(t testing.TB, network *Network, batch int) *Trainer {
@@ -323,8 +323,8 @@ func infiniteAt(step int) func(at int, params, grad []float32) {
 	}
 }
 
-func measured(n *Network, params, x, y []float32) metrics.Evaluation {
+func measured(n *Network, params, x, y []float32) eval.Evaluation {
 	logits := make([]float32, len(y))
 	NewPredictor(n, params).Predict(x, logits)
-	return metrics.Measure(logits, 1, y)
+	return eval.Measure(logits, 1, y)
 }

@@ -1,8 +1,8 @@
-// Package metrics measures a model's outputs: as integer sums that add up over nodes (Evaluation),
+// Package eval measures a model's outputs: as integer sums that add up over nodes (Evaluation),
 // or over all outputs at once. It runs no model, and knows no schema.
 //
 // Package model validates the arguments of its public metrics, and this package does not.
-package metrics
+package eval
 
 import (
 	"math"
