@@ -51,6 +51,10 @@ var shared = []string{"internal", "model", "fedavg", "privacy", "proto"}
 // commands may reach it.
 const workflows = "internal/workflow"
 
+// evalCore has the metrics and statistical tests. Unlike the packages below it, it lies beneath
+// model: whatever may reach model may reach it, and it is in the layer of internal/data.
+const evalCore = "internal/eval"
+
 func sharedAnd(more ...string) []string { return slices.Concat(shared, more) }
 
 // layers says what a package may reach, directly or through others, besides base and its own
@@ -200,8 +204,13 @@ func TestArrows(t *testing.T) {
 			t.Errorf("%s is in no layer", path)
 			continue
 		}
+		if path == evalCore {
+			layer = "internal/data"
+		}
 		allowed := slices.Concat(base, layers[layer], []string{layer})
-		if slices.Contains(allowed, "model") || under(layer, "model") && layer != "model/kernel" {
+		hasModel := slices.Contains(allowed, "model") ||
+			under(layer, "model") && layer != "model/kernel"
+		if hasModel {
 			allowed = append(allowed, "internal/data")
 		}
 		if layer == "proto" {
@@ -213,6 +222,9 @@ func TestArrows(t *testing.T) {
 		}
 		for _, dependency := range p.Deps {
 			reached, ours := strings.CutPrefix(dependency, module)
+			if reached == evalCore && hasModel {
+				continue
+			}
 			if ours && (!underAny(reached, allowed) || underAny(reached, denied)) {
 				t.Errorf("%s reaches %s, which its layer may not", path, reached)
 			}
