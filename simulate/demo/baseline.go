@@ -8,7 +8,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
-	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/standalone"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/data"
@@ -47,7 +47,7 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	}
 	m := &model.Model{Name: name, Variant: "float32", Network: a.Network, Schema: statistics.Schema(),
 		Statistics: statistics, Params: a.Initial(statistics, spec.Seed)}
-	var from baseline.Examples
+	var from standalone.Examples
 	if from.Task, err = task.OfModel(m); err != nil {
 		return nil, err
 	}
@@ -57,10 +57,10 @@ func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.S
 	from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
 		return task.Evaluate(from.Task, p, a.Network.Outputs(), x, y, has...), nil
 	}
-	cfg := baseline.ForJob(a, spec.Rounds, jobspec.Stop(spec))
+	cfg := standalone.ForJob(a, spec.Rounds, jobspec.Stop(spec))
 	cfg.Passes = min(cfg.Passes, int(spec.Rounds))
 	cfg.Pass.Seed = seeds.Derive("choir/baseline/v1", spec.Seed, name, 0)
-	if _, err = baseline.Train(ctx, cfg, m.Params, from); err != nil {
+	if _, err = standalone.Train(ctx, cfg, m.Params, from); err != nil {
 		return nil, err
 	}
 	return m, nil

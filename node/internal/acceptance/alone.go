@@ -7,7 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/standalone"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/predict/personal"
 	"choir.example/model"
@@ -45,7 +45,7 @@ func Alone(
 		return nil, nil, err
 	}
 	start, paused := time.Now(), time.Duration(0)
-	cfg := baseline.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	cfg := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
 	cfg.More = func(int) bool { return time.Since(start)-paused < aloneWork }
 	cfg.Pass.Pause = func() {
 		begin := time.Now()
@@ -53,7 +53,7 @@ func Alone(
 		paused += time.Since(begin)
 	}
 	best := crossed{judge: judge}
-	_, err = baseline.Train(ctx, cfg, m.Params, baseline.Examples{
+	_, err = standalone.Train(ctx, cfg, m.Params, standalone.Examples{
 		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
 			halves, err := byHalf(rows, func(rows []schemas.Row, has [][]int32) model.Evaluation {

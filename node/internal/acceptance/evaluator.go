@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/standalone"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/footprint"
 	"choir.example/internal/job/jobspec"
@@ -325,7 +325,7 @@ func (e *Evaluator) Aside(ctx context.Context) func() {
 func digestOf(job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader) (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%x %+v %+v %d", job.Schema.Digest(), job.Network.Spec(), job.Local, job.Batch)
-	length := baseline.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
+	length := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
 	fmt.Fprintf(h, " %d %+v", length.Passes, length.Stop)
 	err := rows.Digest(h)
 	return hex.EncodeToString(h.Sum(nil)), err

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/encoding/seeds"
-	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/standalone"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )
@@ -48,11 +48,11 @@ func (t Training) Train(
 	f := &follower{set: set, talk: progress, predictor: predictor, epoch: t.epochSteps(set),
 		epochs: t.Epochs, start: start}
 	// All epochs are one pass, because the schedule and the optimiser's state span them.
-	cfg := baseline.Config{Network: network, Batch: t.Batch, Passes: 1, Pass: model.TrainConfig{
+	cfg := standalone.Config{Network: network, Batch: t.Batch, Passes: 1, Pass: model.TrainConfig{
 		Epochs: t.Epochs, Rate: t.Rate, Seed: seeds.Derive("choir/train/v1", t.Seed, "central", 0),
 		Pause: f.step, Redraw: set.redraw, Clip: t.Clip, Optimiser: t.Optimiser, Schedule: t.Schedule,
 	}}
-	trained, err := baseline.Train(ctx, cfg, params, baseline.Examples{X: set.Train.X, Y: set.Train.Y})
+	trained, err := standalone.Train(ctx, cfg, params, standalone.Examples{X: set.Train.X, Y: set.Train.Y})
 	f.finish()
 	if err != nil {
 		return nil, explained(err)

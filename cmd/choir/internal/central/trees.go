@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/eval/baseline"
+	"choir.example/internal/eval/standalone"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -15,7 +15,7 @@ import (
 // keeps as many as were best on the validation part. Result.Steps is their number.
 func Boost(ctx context.Context, progress io.Writer, network *model.Network, params []float32,
 	set *Set, trees int) (*Result, error) {
-	cfg, from := baseline.Default(network), baseline.Examples{X: set.Train.X, Y: set.Train.Y}
+	cfg, from := standalone.Default(network), standalone.Examples{X: set.Train.X, Y: set.Train.Y}
 	if trees > 0 {
 		cfg.Passes = trees
 	} else {
@@ -35,7 +35,7 @@ func Boost(ctx context.Context, progress io.Writer, network *model.Network, para
 		meter.Count(int64(grown), int64(cfg.Passes), "trees")
 		return true
 	}
-	trained, err := baseline.Train(ctx, cfg, params, from)
+	trained, err := standalone.Train(ctx, cfg, params, from)
 	if err != nil {
 		return nil, explained(err)
 	}

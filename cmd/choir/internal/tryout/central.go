@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/internal/eval/baseline"
 	"choir.example/internal/eval/review"
+	"choir.example/internal/eval/standalone"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -70,7 +70,7 @@ func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralMo
 	if m.task, err = task.OfModel(m.Model); err != nil {
 		return m, err
 	}
-	from := baseline.Examples{X: d.Train.X, Y: d.Train.Y, Task: m.task,
+	from := standalone.Examples{X: d.Train.X, Y: d.Train.Y, Task: m.task,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
 			return task.EvaluateByBatch(m.task, p, a.Network.Outputs(), d.Statistics,
 				d.ValidationRows, d.ValidationHas...), nil
@@ -78,9 +78,9 @@ func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralMo
 	if d.Train.X == nil { // features are made by batch
 		from.Source = data.NewSource(d.Statistics, d.TrainRows)
 	}
-	cfg := baseline.ForJob(a, t.job.Rounds, stop)
+	cfg := standalone.ForJob(a, t.job.Rounds, stop)
 	cfg.Pass.Seed = t.Seed
-	done, err := baseline.Train(ctx, cfg, m.Params, from)
+	done, err := standalone.Train(ctx, cfg, m.Params, from)
 	for _, p := range done.Curve {
 		if p.Values[0] != task.Unknown {
 			m.curve = append(m.curve,

@@ -1,13 +1,15 @@
-// Package baseline trains a model in one place: on one node's rows alone, or on all rows pooled.
-// The demo, choir try, choir train and a node's own comparison all use it, so "alone" has one
-// meaning:
+// Package standalone trains a model without federation: a local model on one node's rows, or a
+// pooled model on the rows of all nodes. The demo, choir try, choir train and a node's own
+// comparison all use it, so their results are comparable. Baselines that need no training are in
+// package eval.
 //
-// The model takes passes over the rows, each like a node's training in one round. There is no
-// server step, noise or logit adjustment, since those make up for faults of federations. Training
-// ends by the job's rule for stopping early, and the best pass on the validation rows is kept.
+// Training makes passes over the rows, each like a node's local training in one round. It has no
+// server step, noise or logit adjustment, since those only compensate for federation. It ends by
+// the job's early-stopping rule, and keeps the pass that is best on the validation rows.
 //
-//	done, err := baseline.Train(ctx, baseline.ForJob(algorithm, rounds, stop), params, examples)
-package baseline
+//	cfg := standalone.ForJob(algorithm, rounds, stop)
+//	result, err := standalone.Train(ctx, cfg, params, examples)
+package standalone
 
 import (
 	"cmp"
@@ -20,15 +22,15 @@ import (
 	"choir.example/model/task"
 )
 
-// These end the baseline of a job that fixes its rounds. Such a number says nothing about how long
-// one node needs.
+// These defaults replace a job's fixed number of rounds, which says nothing about how long one node
+// needs.
 const (
 	defaultPasses   = 200
 	defaultPatience = 10
 	defaultMinGain  = 1000 // millionths
 )
 
-// Config says how a baseline trains.
+// Config says how to train.
 type Config struct {
 	Network *model.Network
 	Batch   int
@@ -40,7 +42,7 @@ type Config struct {
 	More func(finished int) bool
 }
 
-// ForJob returns the baseline of a job with the given algorithm, rounds and rule for stopping.
+// ForJob returns the configuration for a job with the given algorithm, rounds and rule for stopping.
 func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	cfg := Default(a.Network)
 	cfg.Batch, cfg.Pass = a.Batch, a.Local
@@ -55,8 +57,8 @@ func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	return cfg
 }
 
-// Default returns a baseline of one epoch a pass, which ends as a job of this network does by
-// default. A network that learns by gradients also needs a batch size and a learning rate.
+// Default returns one epoch per pass, with the default stopping rule of a job for this
+// network. A network that learns by gradients also needs a batch size and a learning rate.
 func Default(network *model.Network) Config {
 	usual := family.Part(network.Family())
 	return Config{Network: network, Batch: 1, Pass: model.TrainConfig{Epochs: 1},
@@ -65,7 +67,7 @@ func Default(network *model.Network) Config {
 			MinGain: defaultMinGain}}
 }
 
-// Examples are what a baseline learns from and is judged on.
+// Examples are the training and validation data.
 type Examples struct {
 	X, Y   []float32
 	Source model.Source // in place of X and Y; may be nil
