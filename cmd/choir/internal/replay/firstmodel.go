@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/encoding/safetensors"
 	"choir.example/model"
 	"choir.example/model/predict"
 	choirv1 "choir.example/proto/choir/v1"
@@ -37,7 +38,7 @@ func (f *Fleet) loadFirstModel(ctx context.Context, version uint64) (*firstModel
 	if err != nil {
 		return nil, err
 	}
-	if file, err = f.encoders.Attach(file, m.Schema); err != nil {
+	if file, err = safetensors.Attach(file, f.encoders); err != nil {
 		return nil, err
 	}
 	release, err := predict.Load(file)

@@ -25,7 +25,7 @@ func TestThreeCoordinatorsReplayLikeOneThoughLeadersChange(t *testing.T) {
 		must(t, err)
 		var p *Player
 		var doomed atomic.Pointer[string]
-		p, err = NewPlayer(ctx, f.table, f.nodes, Config{Job: job, Coordinators: coordinators,
+		p, err = NewPlayer(ctx, schema, f.nodes, Config{Job: job, Coordinators: coordinators,
 			OnUpload: func(string) {
 				if name := doomed.Swap(nil); name != nil {
 					p.Kill(*name)

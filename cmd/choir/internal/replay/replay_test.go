@@ -11,9 +11,37 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/coordinator/state"
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
+	choirv1 "choir.example/proto/choir/v1"
 )
+
+// readJob parses a schema and a job's keys, and fills in the defaults.
+func readJob(t *testing.T, schema, keys string) (*schemas.Schema, *choirv1.SubmitJobRequest) {
+	t.Helper()
+	s, d := &schemas.Schema{}, job.Defaults()
+	must(t, yamlfile.Decode("schema", []byte(schema), s))
+	s.Complete()
+	must(t, s.Validate())
+	must(t, yamlfile.Decode("job", []byte("name: j\nmodel: j\n"+keys), &d))
+	AdaptJob(&d)
+	d = d.Complete(job.Basis{Schema: s.WithoutKeys(), Codec: true, Coarse: true})
+	spec, err := d.Spec(s.WithoutKeys())
+	must(t, err)
+	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
+	return s, &choirv1.SubmitJobRequest{Spec: spec, FitDuration: true}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // visits has 120 rows a day. The label tells whether x is above one half, and from day 3 on below.
 func visits(days int, yes, no string) string {
@@ -99,7 +127,7 @@ func TestInterruptedReplayLeavesNothing(t *testing.T) {
 		ctx, cancel := context.WithCancel(testseed.Context(t))
 		defer cancel()
 		schema, job := readJob(t, visitsSchema("kind: boolean"), "rounds: 1")
-		p, err := NewPlayer(ctx, newTable(schema), []string{"a", "b"},
+		p, err := NewPlayer(ctx, schema, []string{"a", "b"},
 			Config{Job: job, OnUpload: func(string) { cancel() }})
 		must(t, err)
 		rows := []Row{{"0.2", "TRUE"}, {"0.7", "FALSE"}, {"0.1", "TRUE"}, {"0.9", "FALSE"}}

@@ -6,9 +6,7 @@ import (
 	"io"
 	"math"
 	"strconv"
-	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
@@ -119,31 +117,6 @@ func (f Metrics) format(key string) string {
 	return strconv.FormatFloat(x, 'f', decimals, 64)
 }
 
-// Print writes the summary as a table.
-func (r *Result) Print(w io.Writer) error {
-	fmt.Fprintf(w, "%s\n\n", r.Summary())
-	head := []string{"ANSWERS"}
-	for _, title := range r.MetricTitles() {
-		head = append(head, strings.ToUpper(title))
-	}
-	table := cli.NewTable(head...)
-	for _, line := range r.MetricRows() {
-		var cells []any
-		for _, text := range line {
-			cells = append(cells, text)
-		}
-		table.Add(cells...)
-	}
-	if err := table.Print(w, ""); err != nil {
-		return err
-	}
-	if warning := r.CalibrationWarning(); warning != "" {
-		fmt.Fprintf(w, "\n%s\n", warning)
-	}
-	_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(r.UnscoredNote()+"\n"+r.JobSummary()))
-	return err
-}
-
 //go:embed page.html
 var pageText string
 
@@ -162,7 +135,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 func (r *Result) chart(f metric) plot.Chart {
 	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel, Lines: make([]plot.Line, 3),
 		Ticks: plot.Ticks{Name: "new release"}}
-	night := r.FirstRun
+	previous := r.FirstRun
 	for _, p := range r.Periods {
 		for i, of := range p.bySource() {
 			l := &c.Lines[i]
@@ -170,10 +143,10 @@ func (r *Result) chart(f metric) plot.Chart {
 				l.Name, l.X, l.Y = sourceNames[i], append(l.X, p.x), append(l.Y, y)
 			}
 		}
-		if night.Release > 0 {
+		if previous.Release > 0 {
 			c.Ticks.X = append(c.Ticks.X, p.x)
 		}
-		night = p.Activity
+		previous = p.Activity
 	}
 	return c
 }

@@ -52,7 +52,15 @@ type Scores struct {
 	served, first, baseline []rowScore
 }
 
-// add marks the answers for some rows.
+// ServedValues returns the served prediction of a numeric or boolean label for each row.
+func (s *Scores) ServedValues() (values []float64) {
+	for _, row := range s.served {
+		values = append(values, row.predicted)
+	}
+	return values
+}
+
+// add scores the predictions for some rows.
 func (s *Scores) add(by *scorer, queries []query, labels []string, served, first []prediction) {
 	for i, label := range labels {
 		if by.excludes(queries[i], label) {
@@ -75,7 +83,7 @@ func (p *Player) result(f *File, c Config) *Result {
 	r := &Result{Label: f.table.schema.Label, Time: f.source.Time, Every: f.calendar.every,
 		Nodes: len(f.nodes), NodesBy: f.source.NodesBy, Feedback: c.Feedback, Seed: f.source.Seed,
 		Coordinators: len(p.Coordinators()), kind: p.scorer.kind,
-		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.release),
+		FirstRun: p.firstRun, Periods: p.periods, Releases: int(p.LatestRelease),
 		metrics: p.scorer.reported(), axisLabel: f.calendar.axisLabel(f.source.Time)}
 	r.Metric = r.metrics[0].key
 	r.addActivity(p.firstRun)

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"testing"
 
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
 )
 
@@ -18,7 +17,7 @@ func TestFeaturesByBatchGiveTheSameFigures(t *testing.T) {
 		csv = fmt.Appendf(csv, "%d,%v\n", i, i+i%7*20 > 150)
 	}
 	file := filepath.Join(t.TempDir(), "rows.csv")
-	c := Config{Shops: []shopsfile.Shop{{File: file}}, Schema: &schemas.Schema{Name: "rows",
+	c := Config{Files: []File{{Path: file}}, Schema: &schemas.Schema{Name: "rows",
 		Unit: "row", Label: "y", Columns: []schemas.Column{{Name: "n", Kind: schemas.Numeric, Max: 200},
 			{Name: "y", Kind: schemas.Boolean}}}}
 	if err := os.WriteFile(file, csv, 0o600); err != nil {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/model"
@@ -56,9 +55,9 @@ func recommenders(d *dataset.Dataset) (all []candidate) {
 	return all
 }
 
-// JobFile returns the job that trains the best model on real nodes, and again every day. schema is
-// the path of the schema, as seen from the job file.
-func (r *Result) JobFile(schema string) []byte {
+// JobFile returns the YAML of a job that trains the model on real nodes once a day. name is the
+// job's name, and schema the path of the schema relative to the job file.
+func (m *Model) JobFile(name, schema string) []byte {
 	return fmt.Appendf(nil, `# The best model of choir try: %s. All other keys keep their defaults.
 name: %q
 schema: %s
@@ -66,5 +65,5 @@ schema: %s
 # A new model is served if it is better on the newest rows. One that renews the statistics or takes
 # older rows back may be up to one standard error worse. Without every, the job trains once.
 every: 24h
-%s`, r.Best, shopsfile.ModelName(r.Label), schema, r.best.candidate.yaml)
+%s`, m.Name, name, schema, m.candidate.yaml)
 }

@@ -39,7 +39,7 @@ func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	for column := range vectors.Columns(c.Schema) {
 		r.englishEncoder = r.englishEncoder || hub.IsEnglish(column.Encoder)
 	}
-	r.Hashed, r.GainOverHashed = m, r.best.gain(f.evaluated, r.best.servedScores, m.servedScores)
+	r.Hashed, r.GainOverHashed = m, r.BestModel.gain(f.evaluated, r.BestModel.servedScores, m.servedScores)
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/dataset"
@@ -26,7 +25,7 @@ type fleet struct {
 	evaluated []node // those that have test rows, too
 	testSplit Split
 	series    *Series // nil if the rows are no series
-	groups    []shopsfile.Group
+	groups    []Group
 }
 
 // node has the places of its rows in the parts of the data set.
@@ -57,7 +56,7 @@ func loadFleet(c Config) (*fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(c.Shops) == 1 && c.NodesBy != "" {
+	if len(c.Files) == 1 && c.NodesBy != "" {
 		f.groups = groupsOf(shards)
 	}
 	f.splitRows(c.Schema, shards, rng)
@@ -75,18 +74,18 @@ func loadFleet(c Config) (*fleet, error) {
 // shards gives each shop a node. It deals the rows of a single shop by the column that the user
 // names, or else at random.
 func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err error) {
-	if len(c.Shops) == 1 && c.NodesBy == "" {
+	if len(c.Files) == 1 && c.NodesBy == "" {
 		groups := atomicGroups(c.Schema, records)
 		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
 		return mergeGroups(groups, min(len(groups), defaultNodes, max(2, len(records)/minRowsPerNode))), nil
 	}
 	groups := groupBy(records, func(r *record) string { return r.nodeKey })
 	switch {
-	case len(groups) < 2 && len(c.Shops) > 1:
+	case len(groups) < 2 && len(c.Files) > 1:
 		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes", records[0].nodeKey)
 	case len(groups) < 2:
 		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", c.NodesBy)
-	case len(groups) > maxNodes && len(c.Shops) == 1:
+	case len(groups) > maxNodes && len(c.Files) == 1:
 		return mergeGroups(groups, maxNodes), nil
 	}
 	for _, g := range groups {
@@ -96,9 +95,9 @@ func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err erro
 }
 
 // groupsOf returns the values of Config.NodesBy that each node holds.
-func groupsOf(shards []shard) (groups []shopsfile.Group) {
+func groupsOf(shards []shard) (groups []Group) {
 	for _, h := range shards {
-		group := shopsfile.Group{Name: h.name}
+		group := Group{Name: h.name}
 		for _, same := range groupBy(h.records, func(r *record) string { return r.nodeKey }) {
 			group.Values = append(group.Values, same[0].nodeKey)
 		}

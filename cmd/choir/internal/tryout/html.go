@@ -30,7 +30,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 				curve("all rows pooled", m.pooledCurve)}}
 		charts = append(charts, c)
 	}
-	return page.Write(w, map[string]any{"R": r, "Best": r.best, "Charts": charts,
+	return page.Write(w, map[string]any{"R": r, "Best": r.BestModel, "Charts": charts,
 		"Gains": r.gainsChart(), "Columns": r.columnsChart()})
 }
 
@@ -46,7 +46,7 @@ func (r *Result) gainsChart() plot.Intervals {
 		}
 		c.Rows = append(c.Rows, row)
 	}
-	nodes := slices.DeleteFunc(slices.Clone(r.best.Nodes),
+	nodes := slices.DeleteFunc(slices.Clone(r.BestModel.Nodes),
 		func(n Node) bool { return n.Gain == nil })
 	slices.SortStableFunc(nodes, func(a, b Node) int {
 		return cmp.Compare(b.Gain.Value, a.Gain.Value)

@@ -88,7 +88,7 @@ func readsOneText(s *schemas.Schema) bool {
 
 // detectLeak returns nil if the best model's score is believable.
 func (r *Result) detectLeak(nodes []node) *Leak {
-	m := r.best
+	m := r.BestModel
 	var plain []scores
 	for i := range nodes {
 		plain = append(plain, m.test(&nodes[i], m.constant(nodes[i].trainVal)))

@@ -5,7 +5,6 @@ import (
 	"io"
 	"math"
 
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
@@ -13,20 +12,20 @@ import (
 // record is a row with what a try knows about it.
 type record struct {
 	row        schemas.Row
-	file, line int     // where it stands: the place in Config.Shops, and the line of that file
-	nodeKey    string  // its shop's name, or its value of Config.NodesBy; may be empty
+	file, line int     // where it stands: the place in Config.Files, and the line of that file
+	nodeKey    string  // its file's node, or its value of Config.NodesBy; may be empty
 	time       float64 // NaN if it has none
 	series     int     // from 1; 0 if the rows are no series
 }
 
-// readRecords returns the rows of all shops.
+// readRecords returns the rows of all files.
 func (c Config) readRecords() (all []*record, err error) {
 	when := columnOffset(c.Schema, func(c schemas.Column) bool { return c.Kind == schemas.Time })
-	for i, shop := range c.Shops {
-		err := c.readRows(shop, func(line int, row schemas.Row) error {
+	for i, file := range c.Files {
+		err := c.readRows(file, func(line int, row schemas.Row) error {
 			r := &record{row: row, file: i, line: line, time: math.NaN()}
-			if len(c.Shops) > 1 {
-				r.nodeKey = shop.Name
+			if len(c.Files) > 1 {
+				r.nodeKey = file.Node
 			}
 			if when >= 0 {
 				r.time = row[when]
@@ -38,29 +37,29 @@ func (c Config) readRecords() (all []*record, err error) {
 			return nil, err
 		}
 	}
-	if len(c.Shops) > 1 || c.NodesBy == "" {
+	if len(c.Files) > 1 || c.NodesBy == "" {
 		return all, nil
 	}
-	holders, err := c.readColumn(c.NodesBy, all)
+	nodeKeys, err := c.readColumn(c.NodesBy, all)
 	if err != nil {
 		return nil, err
 	}
 	for i, r := range all {
-		if r.nodeKey = holders[i]; r.nodeKey == "" {
+		if r.nodeKey = nodeKeys[i]; r.nodeKey == "" {
 			return nil, fmt.Errorf("%s:%d: column %s, which names the row's owner, is empty",
-				c.Shops[0].File, r.line, c.NodesBy)
+				c.Files[0].Path, r.line, c.NodesBy)
 		}
 	}
 	return all, nil
 }
 
-// readRows calls each for the rows of a shop, and reports doubtful ones.
-func (c Config) readRows(shop shopsfile.Shop, each func(line int, row schemas.Row) error) error {
-	return c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
-		s, err := format.Read(f, shop.File, c.Schema, how, each)
+// readRows calls each for the rows of a file, and reports skipped rows and warnings.
+func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
+	return c.open(file, func(f io.Reader, format data.Format, how data.CSV) error {
+		s, err := format.Read(f, file.Path, c.Schema, how, each)
 		if s.NoOutcome > 0 {
 			s.Notes = append(s.Notes, fmt.Sprintf("rows without a value of %s are left out: %d in %s",
-				c.Schema.Label, s.NoOutcome, shop.File))
+				c.Schema.Label, s.NoOutcome, file.Path))
 		}
 		hasWarnings := s.Rows > 0 || len(s.Doubts) > 0 || len(s.Warnings) > 0 || s.OneLabel != "" ||
 			s.NoOutcome > 0
@@ -73,11 +72,11 @@ func (c Config) readRows(shop shopsfile.Shop, each func(line int, row schemas.Ro
 
 // readColumn returns the text of each record in a column, which the schema may ignore.
 func (c Config) readColumn(name string, records []*record) ([]string, error) {
-	byLine := make([]map[int]string, len(c.Shops))
-	for i, shop := range c.Shops {
+	byLine := make([]map[int]string, len(c.Files))
+	for i, file := range c.Files {
 		byLine[i] = map[int]string{}
-		err := c.open(shop, func(f io.Reader, format data.Format, how data.CSV) error {
-			return format.ColumnOf(f, shop.File, c.Schema, how, name, func(line int, text string) error {
+		err := c.open(file, func(f io.Reader, format data.Format, how data.CSV) error {
+			return format.ColumnOf(f, file.Path, c.Schema, how, name, func(line int, text string) error {
 				byLine[i][line] = text
 				return nil
 			})
@@ -93,13 +92,13 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	return texts, nil
 }
 
-// open opens a shop's file, or its folder of images, for a function that reads it.
-func (c Config) open(shop shopsfile.Shop, read func(io.Reader, data.Format, data.CSV) error) error {
-	format, how, err := shop.Read.How()
+// open opens a file, or a folder of images, for a function that reads it.
+func (c Config) open(file File, read func(io.Reader, data.Format, data.CSV) error) error {
+	format, how, err := file.Options.How()
 	if err != nil {
 		return err
 	}
-	f, err := how.Open(shop.File, c.Schema)
+	f, err := how.Open(file.Path, c.Schema)
 	if err != nil {
 		return err
 	}

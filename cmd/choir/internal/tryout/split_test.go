@@ -6,8 +6,6 @@ import (
 	"slices"
 	"testing"
 	"time"
-
-	"choir.example/cmd/choir/internal/shopsfile"
 )
 
 func day(n int) string {
@@ -18,12 +16,12 @@ func day(n int) string {
 func chain(
 	t *testing.T, schema, header string, rows []int, row func(shop, i int) string,
 ) (c Config) {
-	var shops []shopsfile.Shop
+	var files []File
 	for shop, n := range rows {
 		c = config(t, schema, header, n, func(i int) string { return row(shop, i) })
-		shops = append(shops, shopsfile.Shop{Name: fmt.Sprint("s", shop), File: c.Shops[0].File})
+		files = append(files, File{Node: fmt.Sprint("s", shop), Path: c.Files[0].Path})
 	}
-	c.Shops = shops
+	c.Files = files
 	return c
 }
 

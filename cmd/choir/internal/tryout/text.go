@@ -2,10 +2,8 @@ package tryout
 
 import (
 	"fmt"
-	"io"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/present/format"
 )
 
@@ -18,7 +16,7 @@ func (r *Result) Summary() string {
 		dealt = "dealt by " + r.NodesBy
 	}
 	return fmt.Sprintf("%s: %d rows for training, %d for validation and %d for testing, %s to %s",
-		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Split, dealt, format.Count(r.Nodes, "node"))
+		r.Label, r.Rows.Train, r.Rows.Validation, r.Rows.Test, dealt, format.Count(r.Nodes, "node"))
 }
 
 // SplitNotes says which rows are for testing, in a sentence each.
@@ -76,47 +74,6 @@ func (r *Result) Title() string {
 }
 
 func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
-
-// Print writes the result as a table with its verdict.
-func (r *Result) Print(w io.Writer) error {
-	fmt.Fprintln(w, r.Summary())
-	for _, sentence := range r.SplitNotes() {
-		fmt.Fprintln(w, sentence)
-	}
-	fmt.Fprintf(w, "\n%s:\n", r.Title())
-	table := cli.NewTable("MODEL", "FEDERATED", "EVERY NODE ALONE", "ALL ROWS POOLED",
-		"NODES THAT GAIN", "ROUNDS")
-	for _, m := range r.Models {
-		table.Add(m.Name, m.Federated, m.Local, m.Pooled, m.ImprovedNodes(), m.Rounds)
-	}
-	if m := r.Hashed; m != nil {
-		table.Add(m.Name, m.Federated, m.Local, m.Pooled, "", m.Rounds)
-	}
-	if err := table.Print(w, ""); err != nil {
-		return err
-	}
-	if len(r.Models) > 1 {
-		fmt.Fprintf(w, "the validation rows choose: %s\n", r.Best)
-	}
-	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestLocal)
-	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.BaselineDescription(), r.Baseline)
-	if note := r.SharedNote(); note != "" {
-		fmt.Fprintln(w, note)
-	}
-	fmt.Fprintln(w)
-	if note := r.EncoderNote(); note != "" {
-		fmt.Fprintln(w, note)
-	}
-	for _, note := range r.Warnings() {
-		fmt.Fprintln(w, note)
-	}
-	verdict := r.Verdict()
-	if r.Leak != nil {
-		verdict += "\nwarning: " + r.Leak.Warning
-	}
-	_, err := fmt.Fprintln(w, verdict)
-	return err
-}
 
 // SharedNote gives the figures of the shared models, if nodes would serve personal ones.
 func (r *Result) SharedNote() string {

@@ -69,7 +69,7 @@ func runTrial(outer context.Context, c Config, f *fleet, one candidate) (*Model,
 		return nil, err
 	}
 	m := t.evaluate(labelTask)
-	m.candidate = one
+	m.candidate, m.Job = one, t.job
 	return m, nil
 }
 

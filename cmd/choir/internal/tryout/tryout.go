@@ -1,10 +1,11 @@
-// Package tryout answers whether joining a federation pays for a file of rows. It deals the rows to
-// nodes, and trains each model that suits the schema three times: in a federation, on every node
-// alone, and on all rows pooled. All of them are measured on the same test rows.
+// Package tryout measures whether federated training improves on local training, for given files of
+// rows. It partitions the rows into nodes and trains each model that suits the schema three ways:
+// federated, locally on each node, and centrally on the pooled rows. All are evaluated on the same
+// test rows.
 //
-// Package simulate trains the federation and package baseline the other two, with the defaults of a
-// job. The validation rows choose the best model. The verdict compares what nodes would serve with
-// the best that they reach alone, node by node, and claims only what chance does not explain.
+// Package simulate trains the federated model and package baseline the other two, with a job's
+// default settings. The validation rows select the best model. The verdict compares what nodes
+// would serve with their best local models, and reports only statistically significant gains.
 package tryout
 
 import (
@@ -12,25 +13,40 @@ import (
 	"errors"
 	"fmt"
 
-	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"
 )
 
-// Config says what to try.
+// Config describes the data to compare models on.
 type Config struct {
-	// Several shops are a node each. The rows of a single one are dealt to nodes.
-	Shops   []shopsfile.Shop
+	// Each file is a node. The rows of a single file are partitioned into nodes.
+	Files   []File
 	Schema  *schemas.Schema
-	NodesBy string // column that says which node holds a row of a single shop; may be empty
+	NodesBy string // column that assigns the rows of a single file to nodes; empty: at random
 	Seed    uint64
-	Encode  func([]schemas.Row) error // puts vectors in place of texts; needed if Schema has encoders
-	Skipped func(data.Skipped)        // called if rows were left out or are doubtful; may be nil
-	// called when a training or a round of the federation ends, never concurrently; may be nil
+	// Encode replaces texts by their vectors. It is required if Schema has encoders.
+	Encode func([]schemas.Row) error
+	// Skipped is called for each file with skipped rows or validation warnings. It may be nil.
+	Skipped func(data.Skipped)
+	// Progress is called after each training and federated round, never concurrently. It may be nil.
 	Progress func(model string, done, runs, round int)
+}
+
+// File is a file of rows, or a folder of Parquet parts or images.
+type File struct {
+	Node    string // name of its node; unused for a single file
+	Path    string
+	Options data.Options
+}
+
+// Group is a node with the values of Config.NodesBy that it holds.
+type Group struct {
+	Name   string
+	Values []string
 }
 
 // Result is the outcome. Scripts rely on its JSON form.
@@ -39,14 +55,14 @@ type Result struct {
 	Rows  struct {
 		Train      int `json:"train"`
 		Validation int `json:"validation"`
-		Split      int `json:"test"`
+		Test       int `json:"test"`
 	} `json:"rows"`
 	Nodes   int    `json:"nodes"`
 	NodesBy string `json:"nodes_by,omitempty"`
 	Seed    uint64 `json:"seed"`
-	// key of the figure by which models are compared, such as auc
+	// key of the metric by which models are compared, such as auc
 	Metric   string   `json:"metric"`
-	Baseline Metrics  `json:"trivial"` // of an answer that needs no model
+	Baseline Metrics  `json:"trivial"` // of a prediction that needs no model
 	Models   []*Model `json:"models"`
 	Best     string   `json:"best"` // name of the best model on the validation rows
 	// models that could not be trained, each with the reason
@@ -67,17 +83,17 @@ type Result struct {
 	Importance []Importance `json:"importance,omitempty"`
 	Leak       *Leak        `json:"leak,omitempty"`
 	// with NodesBy: all nodes, also those with too few rows to be evaluated
-	Groups []shopsfile.Group `json:"-"`
+	Groups    []Group `json:"-"`
+	BestModel *Model  `json:"-"` // the one that Best names
 
 	task            task.Task
 	nodePerFile     bool // whether each node is a file
 	lacksNodeColumn bool // whether nodes differ in a way that the shared model cannot know
-	best            *Model
 
 	englishEncoder bool // whether an encoder reads only English
 }
 
-// Model is the outcome for one model. Its figures are those on the test rows.
+// Model is the outcome for one model. Its metrics are measured on the test rows.
 type Model struct {
 	Name string `json:"name"`
 	// what nodes would serve: each test row is answered by the personal model of its node, if the job
@@ -93,12 +109,14 @@ type Model struct {
 	Nodes         []Node   `json:"nodes"`
 	Notes         []string `json:"notes,omitempty"`
 
+	Job job.Description `json:"-"` // the settings that it was trained with, defaults included
+
 	scorer
 	candidate candidate
 	// by node
-	predictors   []rowPredictor // as it would in use
-	servedScores []scores       // of those answers
-	sharedScores []scores       // of the shared model's
+	predictors   []rowPredictor // the personal model, or else the shared one
+	servedScores []scores       // of predictors
+	sharedScores []scores       // of the shared model
 	local        []*localResult
 	personalised bool // whether some node has a personal model
 	// the metric on the validation rows, by round
@@ -112,7 +130,7 @@ type Node struct {
 	TestRows  int     `json:"test_rows"`
 	Federated Metrics `json:"federated"`
 	Local     Metrics `json:"alone"` // of the same kind of model
-	// of the node's best model alone, which Rival names
+	// of the node's best model alone, which BestLocalModel names
 	BestLocal      Metrics `json:"best_alone"`
 	BestLocalModel string  `json:"best_alone_model"`
 	// of Federated over BestLocal; nil if the test rows do not give the metric
@@ -133,8 +151,8 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 		}
 	}
 	r := &Result{Label: f.data.Schema.Label, Nodes: len(f.nodes), NodesBy: c.NodesBy, Seed: c.Seed}
-	r.nodePerFile, r.Split, r.Series = len(c.Shops) > 1, f.testSplit, f.series
-	r.Rows.Train, r.Rows.Split = len(f.data.TrainRows), len(f.data.TestRows)
+	r.nodePerFile, r.Split, r.Series = len(c.Files) > 1, f.testSplit, f.series
+	r.Rows.Train, r.Rows.Test = len(f.data.TrainRows), len(f.data.TestRows)
 	r.Rows.Validation, r.Groups = len(f.data.ValidationRows), f.groups
 	var failures []error
 	for _, one := range candidates(f.data) {
@@ -146,12 +164,12 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			err = fmt.Errorf("%s: %w", one.name, err)
 			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
 			continue
-		case r.best == nil || task.Better(m.task, m.Validation.values, r.best.Validation.values):
-			r.best, r.Best, r.task = m, m.Name, m.task
+		case r.BestModel == nil || task.Better(m.task, m.Validation.values, r.BestModel.Validation.values):
+			r.BestModel, r.Best, r.task = m, m.Name, m.task
 		}
 		r.Models = append(r.Models, m)
 	}
-	if r.best == nil {
+	if r.BestModel == nil {
 		return nil, errors.Join(failures...)
 	}
 	r.compare(f)

@@ -13,27 +13,25 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/cmd/choir/internal/rowsfile"
-	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/job"
+	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 )
 
-// config writes a file of rows and its schema.
+// config writes a file of rows, and parses its schema.
 func config(t *testing.T, schema, header string, rows int, row func(i int) string) Config {
 	t.Helper()
 	dir, text := t.TempDir(), []byte(header+"\n")
 	for i := range rows {
 		text = fmt.Appendln(text, row(i))
 	}
-	file, described := filepath.Join(dir, "rows.csv"), filepath.Join(dir, "schema.yaml")
-	err := errors.Join(os.WriteFile(file, text, 0o600), os.WriteFile(described, []byte(schema), 0o600))
-	s, wrong := rowsfile.ReadSchema(described)
-	if err != nil || wrong != nil {
-		t.Fatal(err, wrong)
+	file, s := filepath.Join(dir, "rows.csv"), &schemas.Schema{}
+	err := errors.Join(os.WriteFile(file, text, 0o600), yamlfile.Decode("schema", []byte(schema), s))
+	s.Complete()
+	if err := errors.Join(err, s.Validate()); err != nil {
+		t.Fatal(err)
 	}
-	return Config{Shops: []shopsfile.Shop{{File: file}}, Schema: s}
+	return Config{Files: []File{{Path: file}}, Schema: s}
 }
 
 // parcels returns rows of three shops, whose postage follows from the weight and the shop.
@@ -74,7 +72,7 @@ func TestShopsThatDifferAreJudgedByTheirPersonalModels(t *testing.T) {
 			t.Errorf("%s: federated %v, shared %v, pooled %v, alone %v", m.Name, m.Federated, m.Shared,
 				m.Pooled, m.Local)
 		}
-		if m.Validation.primary() < r.best.Validation.primary() {
+		if m.Validation.primary() < r.BestModel.Validation.primary() {
 			t.Errorf("%s is chosen, but %s is better on the validation rows", r.Best, m.Name)
 		}
 	}
@@ -137,7 +135,7 @@ func TestCustomersStayOnOneNodeAndJoiningPays(t *testing.T) {
 		}
 	}
 	r := run(t, c)
-	job := string(r.JobFile("schema.yaml"))
+	job := string(r.BestModel.JobFile("item", "schema.yaml"))
 	if !strings.HasPrefix(r.Verdict(), "Joining pays") || r.Nodes != defaultNodes ||
 		!strings.Contains(job, "recommend: "+r.Best) || strings.Contains(job, "repeats") {
 		t.Errorf("%s\n%s", r.Verdict(), job)
@@ -148,7 +146,7 @@ func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
-	if err := r.Print(io.Discard); err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
+	if err := r.WriteHTML(io.Discard); err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
 		t.Error(r.Verdict(), err)
 	}
 }
@@ -157,9 +155,9 @@ func TestRunRefuses(t *testing.T) {
 	t.Parallel()
 	linear := func(kg float64, _ int) float64 { return kg }
 	one := parcels(t, 60, linear)
-	text, _ := os.ReadFile(one.Shops[0].File)
+	text, _ := os.ReadFile(one.Files[0].Path)
 	text = []byte(strings.NewReplacer("<s1>", "<s0>", "<s2>", "<s0>").Replace(string(text)))
-	if err := os.WriteFile(one.Shops[0].File, text, 0o600); err != nil {
+	if err := os.WriteFile(one.Files[0].Path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for want, c := range map[string]Config{"20 rows are too few": parcels(t, 20, linear),
@@ -173,36 +171,5 @@ func TestRunRefuses(t *testing.T) {
 	c.Progress = func(string, int, int, int) { cancel() }
 	if _, err := Run(ctx, c); err != context.Canceled {
 		t.Errorf("interrupted: %v", err)
-	}
-}
-
-// choir up submits the job file, so it must have the settings that were tried.
-func TestTheJobFileHasTheSettingsOfTheTrial(t *testing.T) {
-	c := parcels(t, 60, func(kg float64, _ int) float64 { return kg })
-	f, err := loadFleet(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := filepath.Dir(c.Shops[0].File)
-	for _, one := range candidates(f.data) {
-		tried, err := newTrial(c, f, one)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r := Result{Label: "postage", best: &Model{candidate: one}}
-		path := filepath.Join(dir, "job.yaml")
-		if err := os.WriteFile(path, r.JobFile("schema.yaml"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		s, err := jobfile.Read(path, jobfile.Overrides{}, io.Discard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		tried.job.Name, tried.job.Model = s.Spec.Name, s.Spec.Model
-		want, err := tried.job.Spec(f.data.Schema)
-		if err != nil || !bytes.Equal(s.Spec.Algorithm, want.Algorithm) ||
-			!job.HasCodec(&tried.job.Settings) {
-			t.Errorf("%s: submitted %s, tried %s: %v", one.name, s.Spec.Algorithm, want.GetAlgorithm(), err)
-		}
 	}
 }

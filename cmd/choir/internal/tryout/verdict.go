@@ -22,7 +22,7 @@ const (
 // compare compares the trained models with the best that nodes reach alone, and with the trivial
 // answer.
 func (r *Result) compare(f *fleet) {
-	best, nodes := r.best, f.evaluated
+	best, nodes := r.BestModel, f.evaluated
 	trivial := best.baselineScores(f)
 	alone := r.bestLocal(trivial)
 	r.Metric = r.task.Figures()[0].Key
@@ -70,7 +70,7 @@ func hasNodeColumn(f *fleet) bool {
 
 // outcome decides. useful says whether some model clearly beats the trivial answer.
 func (r *Result) outcome(useful bool) Outcome {
-	switch improved, evaluated := r.best.countImproved(); {
+	switch improved, evaluated := r.BestModel.countImproved(); {
 	case r.Gain == nil || r.Gain.Low == nil:
 		return tooFewRows
 	case !useful:
@@ -109,14 +109,14 @@ func (r *Result) Headline() string {
 	case inconclusive:
 		return "It is too close to tell"
 	case betterForSome:
-		return "Joining pays only for " + r.best.ImprovedNodes() + " nodes"
+		return "Joining pays only for " + r.BestModel.ImprovedNodes() + " nodes"
 	}
 	return "Joining pays on these rows"
 }
 
 // Reason gives the figures behind the answer.
 func (r *Result) Reason() string {
-	together := fmt.Sprintf("%s %v together (%s)", r.metricTitle(), r.best.Federated, r.Best)
+	together := fmt.Sprintf("%s %v together (%s)", r.metricTitle(), r.BestModel.Federated, r.Best)
 	against := func(rival string, g *Gain) string {
 		return fmt.Sprintf("%s, %s; a gain of %v (95 %% interval %s).", together, rival, g,
 			g.Interval())

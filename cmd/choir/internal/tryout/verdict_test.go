@@ -27,9 +27,9 @@ func TestOutcomes(t *testing.T) {
 		{below, below, false, 0, baselineWins}, {nil, nil, false, 0, tooFewRows},
 		{&Gain{Value: 1}, &Gain{Value: 1}, false, 4, tooFewRows},
 	} {
-		r := &Result{Gain: c.gain, GainOverBaseline: c.overTrivial, best: &Model{Nodes: []Node{{}}}}
+		r := &Result{Gain: c.gain, GainOverBaseline: c.overTrivial, BestModel: &Model{Nodes: []Node{{}}}}
 		for n := range 4 {
-			r.best.Nodes = append(r.best.Nodes, Node{Gain: around, Improves: n < c.improved})
+			r.BestModel.Nodes = append(r.BestModel.Nodes, Node{Gain: around, Improves: n < c.improved})
 		}
 		if got := r.outcome(c.useful); got != c.want {
 			t.Errorf("case %d: %s, want %s", i, got, c.want)
@@ -60,12 +60,12 @@ func TestAColumnThatGivesTheLabelAwayIsNamed(t *testing.T) {
 		"kind: category, categories: [a, b]": func(x float64) any { return "ab"[int(2*x):][:1] },
 	} {
 		r := run(t, orders(t, 1, 200, kind, func(_ *rand.Rand, _, x float64) any { return label(x) }))
-		var text, page strings.Builder
+		var page strings.Builder
 		asJSON, err := json.Marshal(r)
-		if err != nil || r.Print(&text) != nil || r.WriteHTML(&page) != nil {
+		if err != nil || r.WriteHTML(&page) != nil {
 			t.Fatal(kind, err)
 		}
-		for _, shown := range []string{text.String(), page.String(), string(asJSON)} {
+		for _, shown := range []string{page.String(), string(asJSON)} {
 			if !strings.Contains(shown, "relies most on column refund") {
 				t.Errorf("%s: no warning in\n%s", kind, shown)
 			}
@@ -85,12 +85,12 @@ func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
 			t.Errorf("%s alone has %v, the best alone %v", m.Name, m.Local, r.BestLocal)
 		}
 		for i, n := range m.Nodes {
-			if rival := r.best.Nodes[i].BestLocal; n.Improves != (n.Federated.advantage(rival) > 0) {
+			if rival := r.BestModel.Nodes[i].BestLocal; n.Improves != (n.Federated.advantage(rival) > 0) {
 				t.Errorf("%s: %+v against %v", m.Name, n, rival)
 			}
 		}
 	}
-	if r.Gain.Value != r.best.Federated.advantage(r.BestLocal) {
+	if r.Gain.Value != r.BestModel.Federated.advantage(r.BestLocal) {
 		t.Error(r.Verdict())
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
+	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
@@ -109,7 +111,7 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			Report string `json:"report"`
 		}{r, out.Path(rowsfile.SchemaFile), out.Path(replayPage)})
 	}
-	if err := r.Print(t.Out); err != nil {
+	if err := printReplay(t.Out, r); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(t.Out, "page: %s\n", out.Path(replayPage))
@@ -144,10 +146,8 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	defer rows.Close()
 	source.File = rows
 	file, err := replay.Read(source)
-	if cure := rowsfile.Hint(err); cure != "" {
-		return nil, usererr.WithHint(err, cure)
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, rowsfile.Hinted(err)
 	}
 	if c.Schema != "" { // otherwise the draft has said the same
 		rowsfile.PrintSkipped(t, file.Skipped)
@@ -204,7 +204,7 @@ func (c *replayCommand) play(
 	ctx context.Context, t *cli.Terminal, file *replay.File, request *jobfile.Submission,
 ) (*replay.Result, error) {
 	meter, done := cli.NewMeter(t.Err, "replay"), 0
-	cfg := replay.Config{Job: request.SubmitJobRequest, Encoders: request.Encoders,
+	cfg := replay.Config{Job: request.SubmitJobRequest, Encoders: request.Encoders.Bytes,
 		Feedback: c.Feedback, Coordinators: c.Coordinators}
 	cfg.Progress = func(p *replay.Period) {
 		done++
@@ -223,4 +223,29 @@ func (c *replayCommand) play(
 			"give it more rows with a later --from, or as many --nodes as the job needs")
 	}
 	return r, err
+}
+
+// printReplay writes the metrics of all periods as a table.
+func printReplay(w io.Writer, r *replay.Result) error {
+	fmt.Fprintf(w, "%s\n\n", r.Summary())
+	head := []string{"ANSWERS"}
+	for _, title := range r.MetricTitles() {
+		head = append(head, strings.ToUpper(title))
+	}
+	table := cli.NewTable(head...)
+	for _, line := range r.MetricRows() {
+		var cells []any
+		for _, text := range line {
+			cells = append(cells, text)
+		}
+		table.Add(cells...)
+	}
+	if err := table.Print(w, ""); err != nil {
+		return err
+	}
+	if warning := r.CalibrationWarning(); warning != "" {
+		fmt.Fprintf(w, "\n%s\n", warning)
+	}
+	_, err := fmt.Fprintf(w, "\n%s\n", strings.TrimSpace(r.UnscoredNote()+"\n"+r.JobSummary()))
+	return err
 }

@@ -89,7 +89,11 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			"whole file: %s would list the values, and the audit log keeps node names permanently. If "+
 			"they are shops, see docs/how-to/combined-file.md\n", c.NodesBy, shopsfile.Name)
 	} else if r.Groups != nil {
-		chain.Shops = shopsfile.Split(chain.Shops[0], c.NodesBy, r.Groups)
+		var groups []shopsfile.Group
+		for _, g := range r.Groups {
+			groups = append(groups, shopsfile.Group(g))
+		}
+		chain.Shops = shopsfile.Split(chain.Shops[0], c.NodesBy, groups)
 		noteNames(t, chain.Shops)
 	}
 	if err := write(out, chain, r); err != nil {
@@ -182,7 +186,8 @@ func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
 	}
 	names := []string{shopsfile.Schema, shopsfile.Job, page, shopsfile.Name}
 	undo := out.Undo(names...)
-	for i, body := range [][]byte{chain.Text, r.JobFile(shopsfile.Schema), report.Bytes(), shops} {
+	job := r.BestModel.JobFile(shopsfile.ModelName(r.Label), shopsfile.Schema)
+	for i, body := range [][]byte{chain.Text, job, report.Bytes(), shops} {
 		if err := out.Keep(names[i], body); err != nil {
 			undo()
 			return err
@@ -199,7 +204,10 @@ func (c *Command) compare(
 	if err != nil {
 		return nil, err
 	}
-	cfg := tryout.Config{Shops: chain.Shops, Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
+	cfg := tryout.Config{Schema: schema, NodesBy: c.NodesBy, Seed: c.Seed}
+	for _, s := range chain.Shops {
+		cfg.Files = append(cfg.Files, tryout.File{Node: s.Name, Path: s.File, Options: s.Read})
+	}
 	cfg.Encode = func(rows []schemas.Row) error {
 		cut, err := files.Put(ctx, t, schema, rows)
 		encoderloader.WarnOfCut(t, cut)
@@ -223,30 +231,4 @@ func (c *Command) compare(
 		return nil, errors.New("interrupted")
 	}
 	return r, rowsfile.Hinted(err)
-}
-
-// print shows the result, and the command that comes next.
-func (c *Command) print(
-	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, shops []shopsfile.Shop,
-) error {
-	schema, job, report := out.Path(shopsfile.Schema), out.Path(shopsfile.Job), out.Path(page)
-	if c.JSON() {
-		return cli.PrintJSON(t.Out, struct {
-			*tryout.Result
-			Verdict string           `json:"verdict"`
-			Read    data.Options     `json:"read"` // of the first file
-			Schema  string           `json:"schema"`
-			Job     string           `json:"job"`
-			Report  string           `json:"report"`
-			Shops   []shopsfile.Shop `json:"shops"`
-			Model   string           `json:"model"`
-		}{r, r.Verdict(), shops[0].Read, schema, job, report, shops, shopsfile.ModelName(r.Label)})
-	}
-	if err := r.Print(t.Out); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(t.Out,
-		"\npage: %s\nread the comments in %s; then train and serve the model %s:\n  choir up %s\n",
-		report, schema, shopsfile.ModelName(r.Label), cli.ShellWord(out.Path("")))
-	return err
 }

@@ -1,4 +1,4 @@
-package replay
+package recurring
 
 import (
 	"encoding/json"
@@ -145,8 +145,7 @@ func TestContinueAnnouncesNoRunThatCannotBegin(t *testing.T) {
 		must(s.t, err)
 		settle()
 		refuses(s, "has another architecture")
-		s.clockOffset.Add(int64(Day))
-		s.ClockChanged()
+		s.SkipDay()
 		settle()
 		s.wantAlerts("stalled []")
 		s.choir(seal.RoleOperator, "model", "rollback", "j", "--to", "1")

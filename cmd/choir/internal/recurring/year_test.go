@@ -1,4 +1,6 @@
-package replay
+// Package recurring has end-to-end tests of recurring jobs. They run a replay.Fleet in virtual time,
+// and operate it with the real commands.
+package recurring
 
 import (
 	"fmt"
@@ -18,6 +20,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/replay"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
@@ -87,7 +90,7 @@ func (y *year) checkPromises(t *testing.T) {
 
 // year is the record of a year.
 type year struct {
-	*Player
+	*replay.Player
 	operator  *story
 	days      []yearDay
 	slowLine  atomic.Bool
@@ -98,10 +101,10 @@ type year struct {
 type yearDay struct {
 	trips      []trip
 	reported   report // by the newest release when the day began
-	night      Activity
-	morning    Activity  // on Mondays, when the shops are back
-	concerns   []concern // after the night
-	validation []int     // rows of each node in the evening; 0 if it is off
+	night      replay.Activity
+	morning    replay.Activity // on Mondays, when the shops are back
+	concerns   []concern       // after the night
+	validation []int           // rows of each node in the evening; 0 if it is off
 }
 
 // report is the figure of a release.
@@ -124,12 +127,12 @@ func (y *year) live(t *testing.T) {
 		}
 	}
 	var err error
-	y.Player, err = NewPlayer(ctx, newTable(schema), yearNodes, c)
+	y.Player, err = replay.NewPlayer(ctx, schema, yearNodes, c)
 	must(t, err)
 	defer func() { must(t, y.Close()) }()
 	y.operator = &story{Fleet: y.Fleet, t: t, contexts: map[seal.Role]string{}}
 	y.operator.admit(seal.RoleOperator)
-	var opening []Batch
+	var opening []replay.Batch
 	for day := range firstDays {
 		opening = append(opening, y.periodOf(day, tripsOf(day, rng)))
 	}
@@ -143,8 +146,8 @@ func (y *year) live(t *testing.T) {
 // beginYear moves virtual time on from 2000, which nodes take for a clock that was never set.
 func beginYear() { time.Sleep(time.Until(time.Date(2027, 1, 4, 0, 0, 0, 0, time.UTC))) }
 
-func yearConfig(t *testing.T, job *choirv1.SubmitJobRequest) Config {
-	c := Config{Job: job}
+func yearConfig(t *testing.T, job *choirv1.SubmitJobRequest) replay.Config {
+	c := replay.Config{Job: job}
 	if os.Getenv("CHOIR_DEBUG") != "" {
 		c.Log = slog.New(slog.NewTextHandler(t.Output(), nil))
 	}
@@ -165,7 +168,7 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 	d.trips = withLosses(trips, scored)
 	d.validation = make([]int, len(y.Members))
 	for i, m := range y.Members {
-		if !m.off {
+		if !m.Offline() {
 			d.validation[i] = y.Node(m.Name).Tables().List()[0].Rows[node.Validation]
 		}
 	}
@@ -193,17 +196,17 @@ func (y *year) liveDay(t *testing.T, day int, trips [][]trip) (d yearDay) {
 }
 
 // withLosses returns the trips of all nodes, with the losses of the answers that they got.
-func withLosses(byNode [][]trip, scored *Period) []trip {
+func withLosses(byNode [][]trip, scored *replay.Period) []trip {
 	trips := slices.Concat(byNode...)
-	for i := range trips {
-		miss := scored.served[i].predicted - trips[i].fare // in euros, whatever the till says
+	for i, predicted := range scored.ServedValues() {
+		miss := predicted - trips[i].fare // in euros, whatever the till says
 		trips[i].loss = miss * miss
 	}
 	return trips
 }
 
-func (y *year) periodOf(day int, trips [][]trip) Batch {
-	p := Batch{Name: strconv.Itoa(day), x: float64(day)}
+func (y *year) periodOf(day int, trips [][]trip) replay.Batch {
+	p := replay.Batch{Name: strconv.Itoa(day)}
 	for node, own := range trips {
 		unit := 1.
 		if node == centsShop && day >= cents && y.corrected == 0 {
@@ -217,15 +220,8 @@ func (y *year) periodOf(day int, trips [][]trip) Batch {
 // switchShops switches the shops off or on, and reports whether that changed anything.
 func (y *year) switchShops(t *testing.T, off bool) (changed bool) {
 	for _, m := range y.Members[:shops] {
-		if m.off == off {
-			continue
-		}
-		m.off, changed = off, true
-		if off {
-			y.StopNode(m.Name)
-		} else {
-			must(t, y.RestartNode(m.Name))
-		}
+		changed = changed || m.Offline() != off
+		must(t, y.SetOffline(m, off))
 	}
 	if changed {
 		time.Sleep(time.Second) // until the coordinator has heard of it
@@ -258,7 +254,7 @@ func (y *year) attend(t *testing.T, day int) {
 // report returns what model show says of the newest release.
 func (y *year) report(t *testing.T) (out report) {
 	r, err := y.Operator().GetRelease(t.Context(),
-		&choirv1.ReleaseRequest{Model: y.job.Spec.Model, Version: y.release})
+		&choirv1.ReleaseRequest{Model: "j", Version: y.LatestRelease})
 	must(t, err)
 	for _, v := range r.Variants {
 		if v.Published && (v.Name == model.VariantFloat32 || v.Name == model.VariantInt8) {
@@ -280,7 +276,7 @@ func readJob(t *testing.T, schema, keys string) (*schemas.Schema, *choirv1.Submi
 	jobFile := writeJob(t, schema, keys)
 	s, err := rowsfile.ReadTableSchema(filepath.Join(filepath.Dir(jobFile), "schema.yaml"))
 	must(t, err)
-	job, err := jobfile.Read(jobFile, jobfile.Overrides{Adapt: AdaptJob}, io.Discard)
+	job, err := jobfile.Read(jobFile, jobfile.Overrides{Adapt: replay.AdaptJob}, io.Discard)
 	must(t, err)
 	return s, job.SubmitJobRequest
 }
@@ -303,7 +299,7 @@ func must(t *testing.T, err error) {
 }
 
 // oddNodes returns each odd node and column of a job's status, as node:column.
-func oddNodes(n Activity) (all []string) {
+func oddNodes(n replay.Activity) (all []string) {
 	for _, odd := range n.Status.GetOddNodes() {
 		for _, c := range odd.Columns {
 			all = append(all, fmt.Sprint(odd.Node, ":", c.Column))

@@ -1,4 +1,4 @@
-package replay
+package recurring
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"choir.example/cmd/choir/internal/commands/jobcmd"
 	"choir.example/cmd/choir/internal/commands/modelcmd"
 	"choir.example/cmd/choir/internal/commands/statuscmd"
+	"choir.example/cmd/choir/internal/replay"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/node"
 	"choir.example/privacy/seal"
@@ -26,7 +27,7 @@ import (
 // A story plays what does not fit into the year, with a small job on a fleet of its own. Its people
 // use the real commands.
 type story struct {
-	*Fleet
+	*replay.Fleet
 	t        *testing.T
 	rng      *rand.Rand
 	contexts map[seal.Role]string // directories
@@ -46,7 +47,7 @@ func tell(t *testing.T, nodes int, schema, keys string, plot func(*story)) {
 			names = append(names, fmt.Sprint("shop-", i+1))
 		}
 		parsed, job := readJob(t, schema, linearJob+keys)
-		f, err := startFleet(testseed.Context(t), newTable(parsed), names, yearConfig(t, job))
+		f, err := replay.StartFleet(testseed.Context(t), parsed, names, yearConfig(t, job))
 		must(t, err)
 		defer func() { must(t, f.Close()) }()
 		s := &story{f, t, rand.New(rand.NewPCG(1+testseed.Of(t), 2)), map[seal.Role]string{}}
@@ -102,7 +103,7 @@ const storyTrips = 200
 // sell imports trips on each node that is on. A fare is the base, one for each km, and noise.
 func (s *story) sell(vehicle string, base float64) {
 	for at, m := range s.Members {
-		if !m.off {
+		if !m.Offline() {
 			s.sellAt(at, vehicle, base, 1)
 		}
 	}
@@ -126,7 +127,7 @@ func (s *story) sellSome(at, n int, vehicle string, base, unit float64) {
 // rows returns how many rows of a part the nodes have that are on.
 func (s *story) rows(part node.Part) (n int) {
 	for _, m := range s.Members {
-		if !m.off {
+		if !m.Offline() {
 			n += s.Node(m.Name).Tables().List()[0].Rows[part]
 		}
 	}
@@ -137,15 +138,14 @@ func (s *story) rows(part node.Part) (n int) {
 func (s *story) closeShops(names ...string) {
 	for _, m := range s.Members {
 		if slices.Contains(names, m.Name) {
-			m.off = true
-			s.StopNode(m.Name)
+			s.switchTo(m, true)
 		}
 	}
 	time.Sleep(time.Second) // until the coordinator has heard of it
 }
 
 // pass lets a night pass.
-func (s *story) pass() Activity {
+func (s *story) pass() replay.Activity {
 	s.t.Helper()
 	n, err := s.NextDay(s.t.Context())
 	must(s.t, err)

@@ -1,4 +1,4 @@
-package replay
+package recurring
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/cmd/choir/internal/replay"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/audit"
@@ -222,7 +223,7 @@ func awaitsOfficer(t *testing.T) {
 }
 
 // leftOutRows returns the number of rows that a job's status counts as left out for their vehicle.
-func leftOutRows(n Activity) int {
+func leftOutRows(n replay.Activity) int {
 	for _, c := range n.Status.GetReview().GetColumns() {
 		if c.Name == "vehicle" {
 			return int(c.LeftOutRows)

@@ -1,4 +1,4 @@
-package replay
+package recurring
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/cmd/choir/internal/replay"
 	"choir.example/internal/testutil/testseed"
 )
 
@@ -30,11 +31,11 @@ func pricesCharters(t *testing.T) {
 		schema, job := readJob(t, yearSchema("car, bus"),
 			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}\n"+
 				"compression: {codec: none}") // the codec needs more rounds for such precision
-		p, err := NewPlayer(testseed.Context(t), newTable(schema), yearNodes[:shops], Config{Job: job})
+		p, err := replay.NewPlayer(testseed.Context(t), schema, yearNodes[:shops], replay.Config{Job: job})
 		must(t, err)
 		defer func() { must(t, p.Close()) }()
 		y := &year{Player: p}
-		must(t, y.Begin(testseed.Context(t), []Batch{y.periodOf(0, draw())}))
+		must(t, y.Begin(testseed.Context(t), []replay.Batch{y.periodOf(0, draw())}))
 		reported, trips := y.report(t).rmse, draw()
 		scored, err := y.Play(t.Context(), y.periodOf(1, trips), false)
 		must(t, err)

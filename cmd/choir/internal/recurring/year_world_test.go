@@ -1,9 +1,11 @@
-package replay
+package recurring
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+
+	"choir.example/cmd/choir/internal/replay"
 )
 
 // Three shops and two small kiosks sell trips, and predict the fare. Day 0 is a Monday. On weekends
@@ -95,9 +97,9 @@ func (t *trip) draw(rng *rand.Rand) {
 func isNew(t trip) bool { return t.vehicle == "bus" || t.vehicle == "bike" }
 
 // rowsOf writes trips with fares in a unit: 1 for euros, 100 for cents.
-func rowsOf(trips []trip, unit float64) (rows []Row) {
+func rowsOf(trips []trip, unit float64) (rows []replay.Row) {
 	for _, t := range trips {
-		rows = append(rows, Row{t.id, strconv.FormatFloat(t.km, 'f', 2, 64), t.vehicle,
+		rows = append(rows, replay.Row{t.id, strconv.FormatFloat(t.km, 'f', 2, 64), t.vehicle,
 			strconv.FormatFloat(t.fare*unit, 'f', 2, 64)})
 	}
 	return rows

@@ -1,4 +1,4 @@
-package replay
+package recurring
 
 import (
 	"encoding/json"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/cmd/choir/internal/replay"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/tier"
 	"choir.example/privacy/seal"
@@ -108,7 +109,7 @@ func TestASteadyYear(t *testing.T) {
 				n := []int{5, 20, 40, 80, 150}[at/2%5]
 				if weekly := at%10 == 0; weekly && day%7 == 0 {
 					s.sellSome(at, 7*n, "car", 22, 1)
-				} else if !weekly && !m.off {
+				} else if !weekly && !m.Offline() {
 					s.sellSome(at, n, "car", 22+float64(at%3)/2, 1)
 				}
 			}
@@ -133,14 +134,6 @@ func TestASteadyYear(t *testing.T) {
 	})
 }
 
-func (s *story) switchTo(m *Member, off bool) {
-	if m.off == off {
-		return
-	}
-	m.off = off
-	if off {
-		s.StopNode(m.Name)
-	} else {
-		must(s.t, s.RestartNode(m.Name))
-	}
+func (s *story) switchTo(m *replay.Member, off bool) {
+	must(s.t, s.SetOffline(m, off))
 }

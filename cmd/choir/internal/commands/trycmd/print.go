@@ -1,0 +1,79 @@
+package trycmd
+
+import (
+	"fmt"
+	"io"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/cmd/choir/internal/tryout"
+	"choir.example/model/data"
+)
+
+// print shows the result, and the command that comes next.
+func (c *Command) print(
+	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, shops []shopsfile.Shop,
+) error {
+	schema, job, report := out.Path(shopsfile.Schema), out.Path(shopsfile.Job), out.Path(page)
+	if c.JSON() {
+		return cli.PrintJSON(t.Out, struct {
+			*tryout.Result
+			Verdict string           `json:"verdict"`
+			Read    data.Options     `json:"read"` // of the first file
+			Schema  string           `json:"schema"`
+			Job     string           `json:"job"`
+			Report  string           `json:"report"`
+			Shops   []shopsfile.Shop `json:"shops"`
+			Model   string           `json:"model"`
+		}{r, r.Verdict(), shops[0].Read, schema, job, report, shops, shopsfile.ModelName(r.Label)})
+	}
+	if err := printResult(t.Out, r); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(t.Out,
+		"\npage: %s\nread the comments in %s; then train and serve the model %s:\n  choir up %s\n",
+		report, schema, shopsfile.ModelName(r.Label), cli.ShellWord(out.Path("")))
+	return err
+}
+
+// printResult writes the comparison as a table, followed by its verdict.
+func printResult(w io.Writer, r *tryout.Result) error {
+	fmt.Fprintln(w, r.Summary())
+	for _, sentence := range r.SplitNotes() {
+		fmt.Fprintln(w, sentence)
+	}
+	fmt.Fprintf(w, "\n%s:\n", r.Title())
+	table := cli.NewTable("MODEL", "FEDERATED", "EVERY NODE ALONE", "ALL ROWS POOLED",
+		"NODES THAT GAIN", "ROUNDS")
+	for _, m := range r.Models {
+		table.Add(m.Name, m.Federated, m.Local, m.Pooled, m.ImprovedNodes(), m.Rounds)
+	}
+	if m := r.Hashed; m != nil {
+		table.Add(m.Name, m.Federated, m.Local, m.Pooled, "", m.Rounds)
+	}
+	if err := table.Print(w, ""); err != nil {
+		return err
+	}
+	if len(r.Models) > 1 {
+		fmt.Fprintf(w, "the validation rows choose: %s\n", r.Best)
+	}
+	fmt.Fprintf(w, "the best that nodes reach alone: %v\n", r.BestLocal)
+	fmt.Fprintf(w, "trivial answer (%s): %v\n", r.BaselineDescription(), r.Baseline)
+	if note := r.SharedNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
+	fmt.Fprintln(w)
+	if note := r.EncoderNote(); note != "" {
+		fmt.Fprintln(w, note)
+	}
+	for _, note := range r.Warnings() {
+		fmt.Fprintln(w, note)
+	}
+	verdict := r.Verdict()
+	if r.Leak != nil {
+		verdict += "\nwarning: " + r.Leak.Warning
+	}
+	_, err := fmt.Fprintln(w, verdict)
+	return err
+}

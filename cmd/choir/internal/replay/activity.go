@@ -1,0 +1,192 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/rpc"
+	"choir.example/node"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Activity says what the job did after a period.
+type Activity struct {
+	Runs   int `json:"runs"`   // trials included
+	Trials int `json:"trials"` // runs that followed another one at once
+	Rounds int `json:"rounds"` // attempts at rounds of all kinds
+	// version of the last release that it made; 0 if it made none
+	Release uint64   `json:"release,omitempty"`
+	Failed  bool     `json:"failed,omitempty"`  // its last run failed, or could not begin
+	Plans   []string `json:"plans,omitempty"`   // for each run, why it trained as it did
+	Reason  string   `json:"reason,omitempty"`  // what the job said at the end
+	Refused []string `json:"refused,omitempty"` // nodes that refuse the newest release
+
+	Status *choirv1.JobStatus `json:"-"` // at the end
+}
+
+// Submit submits the job, and waits until it rests.
+func (f *Fleet) Submit(ctx context.Context) (Activity, error) {
+	err := f.Retry(ctx, func(ctx context.Context) error {
+		for _, file := range f.encoders {
+			if _, err := rpc.PutEncoder(ctx, f.Encoders(), blob.ID(file), file, nil); err != nil {
+				return err
+			}
+		}
+		_, err := f.Operator().SubmitJob(ctx, f.job)
+		return err
+	})
+	if err != nil {
+		return Activity{}, fmt.Errorf("submit the job: %w", err)
+	}
+	return f.Wait(ctx)
+}
+
+// NextDay moves the clock on by a day, and waits until the job rests again.
+func (f *Fleet) NextDay(ctx context.Context) (Activity, error) {
+	f.SkipDay()
+	return f.Wait(ctx)
+}
+
+// Wait waits until the job has nothing more to do today, and the nodes have its release.
+func (f *Fleet) Wait(ctx context.Context) (Activity, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(f.Healthy(), func() { cancel(context.Cause(f.Healthy())) })()
+	a, err := f.watch(ctx)
+	if err == nil {
+		if a.Status.Release > f.LatestRelease {
+			f.LatestRelease, a.Release = a.Status.Release, a.Status.Release
+		}
+		a.Refused, err = f.awaitNodes(ctx)
+	}
+	if err == nil {
+		err = f.awaitPersonal(ctx)
+	}
+	// Nodes note arrivals in seconds, so rows of the second in which a run began would not be new.
+	f.clockOffset.Add(int64(time.Second))
+	if ctx.Err() != nil {
+		return a, context.Cause(ctx)
+	}
+	return a, err
+}
+
+// waitTimeout is how long a job may wait for nodes before the day ends without its run, and how
+// long a node may take to decide on a release.
+const waitTimeout = time.Minute
+
+var errJobStalled = errors.New("the job waits")
+
+// watch follows the job until it rests with no run due, or has stalled for waitTimeout.
+func (f *Fleet) watch(ctx context.Context) (a Activity, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	waiting := time.AfterFunc(waitTimeout, func() { cancel(errJobStalled) })
+	defer waiting.Stop()
+	next := f.WatchJob(ctx, f.job.Spec.Name)
+	var plan string
+	for {
+		s, err := next()
+		if errors.Is(context.Cause(ctx), errJobStalled) && a.Status != nil {
+			a.Failed = true
+			break
+		} else if err != nil {
+			return a, fmt.Errorf("follow the job: %w", err)
+		}
+		a.Status, a.Reason, a.Rounds = s, s.Reason, a.Rounds+f.countNewAttempts(s.Rounds)
+		if a.Rounds > 0 && (a.Runs == 0 || s.Plan.String() != plan) {
+			a.addRun(s.Plan)
+			plan = s.Plan.String()
+		}
+		if s.State == "resting" && s.NextRunMs > f.Now().UnixMilli() {
+			a.Failed = s.FailedRuns > 0
+			break
+		}
+		if s.State == "failed" || s.State == "finished" {
+			return a, fmt.Errorf("the job has %s: %s", s.State, s.Reason)
+		}
+		waiting.Stop()
+		if s.Reason != "" && len(s.Slow) == 0 {
+			waiting.Reset(waitTimeout)
+		}
+	}
+	return a, nil
+}
+
+// countNewAttempts returns how many attempts it has not counted before. Their positions do not
+// tell, because the job drops old ones.
+func (f *Fleet) countNewAttempts(attempts []*choirv1.RoundStatus) (n int) {
+	for _, r := range attempts {
+		last := f.lastAttempt
+		if last == nil || r.Round > last.Round || r.Round == last.Round && r.Attempt > last.Attempt {
+			f.lastAttempt, n = r, n+1
+		}
+	}
+	return n
+}
+
+// addRun counts a run.
+func (a *Activity) addRun(plan *choirv1.RunPlan) {
+	a.Runs++
+	if plan.GetTrial() {
+		a.Trials++
+	}
+	a.Plans = append(a.Plans, plan.GetWhy())
+}
+
+// awaitNodes waits until each online node serves the newest release or has refused it. It
+// returns those that have refused.
+func (f *Fleet) awaitNodes(ctx context.Context) (refused []string, err error) {
+	timeout := time.NewTimer(waitTimeout)
+	defer timeout.Stop()
+	poll := time.NewTicker(20 * time.Millisecond) // no observer hears of a refusal
+	defer poll.Stop()
+	for _, m := range f.Members {
+		for settled := m.offline; !settled && m.version.Load() < f.LatestRelease; {
+			select {
+			case <-f.released:
+			case <-poll.C:
+				if settled = f.hasRefused(m.Name); settled {
+					refused = append(refused, m.Name)
+				}
+			case <-timeout.C:
+				return nil, fmt.Errorf("%s does not take release %d", m.Name, f.LatestRelease)
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+	}
+	return refused, nil
+}
+
+func (f *Fleet) hasRefused(name string) bool {
+	s, _ := f.Node(name).Status() // its error is about the spool
+	for _, w := range s.Worth {
+		if w.Refused != nil && w.Refused.Release >= f.LatestRelease {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitPersonal waits until each online node has adapted its release to its rows, if it does
+// so.
+func (f *Fleet) awaitPersonal(ctx context.Context) error {
+	isDue := func(p node.PersonalModel) bool { return p.Due }
+	for _, m := range f.Members {
+		for f.job.Spec.Personalise && !m.offline {
+			s, _ := f.Node(m.Name).Status() // its error is about the spool
+			if !slices.ContainsFunc(s.Personal, isDue) {
+				break
+			}
+			if err := pause.For(ctx, 10*time.Millisecond); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/job/jobspec"
+)
+
+// Batch has the rows of one period.
+type Batch struct {
+	Name string
+	x    float64 // its place on the chart's axis
+	Rows [][]Row // by node, the oldest first
+}
+
+// Player plays periods, and keeps their scores.
+type Player struct {
+	*Fleet
+	scorer   *scorer
+	first    *firstModel
+	firstRun Activity // the job's first run
+	periods  []*Period
+}
+
+// NewPlayer starts a fleet with the named nodes. The caller must close the player.
+func NewPlayer(
+	ctx context.Context, schema *schemas.Schema, nodes []string, c Config,
+) (*Player, error) {
+	s, err := newScorer(schema)
+	if err != nil {
+		return nil, err
+	}
+	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && meanratio.Covers(schema)
+	f, err := StartFleet(ctx, schema, nodes, c)
+	return &Player{Fleet: f, scorer: s}, err
+}
+
+// ErrNoRelease says that the rows before the first scored period gave no model.
+var ErrNoRelease = errors.New("the first run released no model")
+
+// Begin imports the periods that are not scored, and trains the first model on them.
+func (p *Player) Begin(ctx context.Context, batches []Batch) (err error) {
+	for _, batch := range batches {
+		for node, rows := range batch.Rows {
+			if err := p.Import(ctx, node, batch.Name, rows); err != nil {
+				return err
+			}
+			p.scorer.observe(p.table.labels(rows))
+			p.Members[node].customers.queries(p.table, rows)
+		}
+	}
+	if p.firstRun, err = p.Submit(ctx); err != nil {
+		return err
+	}
+	if p.firstRun.Release == 0 {
+		return fmt.Errorf("%w: %s", ErrNoRelease, p.firstRun.Reason)
+	}
+	if p.first, err = p.loadFirstModel(ctx, p.firstRun.Release); err != nil {
+		return err
+	}
+	p.scorer.repeats = p.first.repeats
+	return nil
+}
+
+// Play scores a period, and then gives the nodes its rows.
+func (p *Player) Play(ctx context.Context, batch Batch, feedback bool) (*Period, error) {
+	scored := &Period{Name: batch.Name, x: batch.x}
+	var arrived []string
+	for node, rows := range batch.Rows {
+		labels, queries := p.table.labels(rows), p.Members[node].customers.queries(p.table, rows)
+		served, pending, err := p.predict(ctx, node, queries, p.first.repeats)
+		if err != nil {
+			return nil, err
+		}
+		first, err := p.first.predict(p.table, queries)
+		if err != nil {
+			return nil, err
+		}
+		scored.add(p.scorer, queries, labels, served, first)
+		if feedback {
+			err = p.sendFeedback(ctx, node, pending)
+		} else {
+			err = p.Import(ctx, node, batch.Name, rows)
+		}
+		if err != nil {
+			return nil, err
+		}
+		arrived = append(arrived, labels...)
+	}
+	p.scorer.observe(arrived)
+	scored.summarise(p.scorer)
+	p.periods = append(p.periods, scored)
+	return scored, nil
+}

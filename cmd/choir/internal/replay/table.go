@@ -1,0 +1,43 @@
+package replay
+
+import "choir.example/internal/data/schemas"
+
+// table maps the fields of a Row to the columns of a schema.
+type table struct {
+	schema  *schemas.Schema // of the nodes' tables
+	columns []string        // those of the schema that files have
+	label   int             // index in columns
+
+	history *schemas.Column // that a recommender reads; nil for other labels
+	owner   int             // index in columns of the customer, if there is a history
+}
+
+// Row has a text for each column of a table, in canonical form. A missing value is empty.
+type Row []string
+
+func newTable(s *schemas.Schema) *table {
+	t := &table{schema: s}
+	if s.LabelColumn().Kind == schemas.ID {
+		t.history = historyColumn(s)
+	}
+	for _, c := range s.Columns {
+		if c.Name == s.Label {
+			t.label = len(t.columns)
+		}
+		if t.history != nil && c.Name == t.history.By {
+			t.owner = len(t.columns)
+		}
+		if c.Of == "" {
+			t.columns = append(t.columns, c.Name)
+		}
+	}
+	return t
+}
+
+func (t *table) labels(rows []Row) []string {
+	labels := make([]string, len(rows))
+	for i, r := range rows {
+		labels[i] = r[t.label]
+	}
+	return labels
+}
