@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"choir.example/cmd/choir/internal/replay"
 	"choir.example/internal/testutil/testseed"
+	"choir.example/internal/workflow/replay"
 )
 
 // Sums of errors are in units of the label's deviation, which is small for the year's trips. So a

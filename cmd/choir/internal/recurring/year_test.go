@@ -20,11 +20,11 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/cmd/choir/internal/replay"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/workflow/replay"
 	"choir.example/model"
 	"choir.example/node"
 	"choir.example/privacy/seal"

@@ -13,10 +13,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
-	"choir.example/cmd/choir/internal/replay"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/replay"
 	"choir.example/model/data"
 )
 

@@ -13,10 +13,10 @@ import (
 	"testing/synctest"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/replay"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
+	"choir.example/internal/workflow/replay"
 )
 
 func TestAReplayWarnsOfMiscalibration(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/cmd/choir/internal/tryout"
+	"choir.example/internal/workflow/tryout"
 	"choir.example/model/data"
 )
 

@@ -15,11 +15,11 @@ import (
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/cmd/choir/internal/tryout"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/tryout"
 	"choir.example/model/data"
 )
 
