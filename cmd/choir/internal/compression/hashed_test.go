@@ -1,19 +1,33 @@
 package compression
 
 import (
+	"context"
 	"fmt"
-	"io"
 	"math"
+	"slices"
 	"testing"
 
-	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/encoderloader"
-	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/encodertest"
+	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 )
+
+// encoderSet runs encoders in memory, and attaches none to files.
+type encoderSet vectors.Set
+
+func (e encoderSet) Encode(
+	_ context.Context, s *schemas.Schema, rows []schemas.Row,
+) (copies []schemas.Row, err error) {
+	for _, row := range rows {
+		copies = append(copies, slices.Clone(row))
+	}
+	_, err = vectors.Set(e).Put(s, copies)
+	return copies, err
+}
+
+func (encoderSet) Attach(file []byte, _ *schemas.Schema) ([]byte, error) { return file, nil }
 
 // The student has its own statistics, so a teacher's numbers must be converted. Here no public row
 // has a label.
@@ -24,10 +38,8 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var files encoderloader.Files
-	_, file := encodertest.New(t, 1)
-	digest, dim, err := files.Add(file)
-	check(err)
+	encoder, file := encodertest.New(t, 1)
+	digest, dim := vectors.Digest(file), encoder.Width()
 	s := &schemas.Schema{Name: "q", Unit: "question", Label: "minutes", Columns: []schemas.Column{
 		{Name: "text", Kind: schemas.Text, Encoder: "tiny", Digest: digest, Dim: dim},
 		{Name: "minutes", Kind: schemas.Numeric, Max: 1000}}}
@@ -42,6 +54,7 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 	}
 	labelled := rowsWith(func(i int) float64 { return float64(400 + 5*i) })
 	teacher := &model.Model{Name: "q", Variant: model.VariantFloat32, Schema: s}
+	var err error
 	teacher.Statistics, err = schemas.NewStatistics(s, schemas.Collect(s, labelled))
 	check(err)
 	spec := model.MLP(dim)
@@ -50,9 +63,9 @@ func TestHashedStudentLearnsANumber(t *testing.T) {
 	check(err)
 	teacher.Params = teacher.Network.Initial(1)
 
-	quiet, flags := &cli.Terminal{Err: io.Discard}, &StudentFlags{StudentEpochs: 60}
-	w, err := flags.withEncoders(t.Context(), quiet, &jobfile.Pushed{Model: teacher}, files,
-		rowsWith(func(int) float64 { return math.NaN() }), labelled)
+	cfg := Config{Model: teacher, Validation: labelled, Student: Student{Epochs: 60},
+		Public: rowsWith(func(int) float64 { return math.NaN() })}
+	w, err := NewPlan(t.Context(), cfg, encoderSet{digest: encoder}, &observer{})
 	check(err)
 	student, err := w.hashed.maker.Make(t.Context(), model.VariantStudent)
 	check(err)

@@ -13,14 +13,14 @@ import (
 	"choir.example/model/predict"
 )
 
-// Latency is timed on up to maxTimedRows rows, but after the fewest for no longer than timing.
+// Latency is timed on minTimedRows rows, and on more up to maxTimedRows while timeBudget lasts.
 const (
 	maxTimedRows, minTimedRows = 201, 5
 	timeBudget                 = time.Second
 )
 
 // latency returns the median time of a whole prediction for one row: from its values, through the
-// features and the model of a file, to the answer. It is 0 if the model answers none of the rows.
+// features and the model of a file, to the result. It is 0 if the model rejects all rows.
 func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration, error) {
 	release, err := predict.Load(file)
 	if err != nil {

@@ -11,27 +11,24 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// readOutputs returns a teacher's outputs for each row: logits as choir's models have them, or a
-// number in the label's unit. gives is the flag --teacher-gives.
-func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][]float32, error) {
-	m, err := matrixfile.Read(path)
-	if err != nil {
-		return nil, err
-	}
+// targets checks the recorded outputs against the rows, and converts them in place to logits as
+// choir's models have them, or to a number in the label's unit.
+func (r *Recorded) targets(name string, rows []schemas.Row) ([][]float32, error) {
+	m, s := r.Outputs, r.Schema
 	if len(m.Rows) == len(rows)+1 {
 		m.TakeHeader(s.LabelColumn().Categories)
 	}
 	if len(m.Rows) != len(rows) {
 		return nil, usererr.WithHint(
-			fmt.Errorf("%s has outputs for %d rows, want %d", path, len(m.Rows), len(rows)),
+			fmt.Errorf("%s has outputs for %d rows, want %d", name, len(m.Rows), len(rows)),
 			"write one line for each public row, in the same order, and skip none")
 	}
-	outputs, err := outputMatrix{m}.outputs(gives, s)
+	outputs, err := outputMatrix{m}.convert(r.Scores, s)
 	if err == nil {
 		err = checkAligned(s, rows, outputs)
 	}
 	if hinted := (*usererr.Hinted)(nil); errors.As(err, &hinted) {
-		return nil, usererr.WithHint(fmt.Errorf("%s: %v", path, err), hinted.Hint)
+		return nil, usererr.WithHint(fmt.Errorf("%s: %v", name, err), hinted.Hint)
 	}
 	return outputs, err
 }
@@ -39,9 +36,9 @@ func readOutputs(path, gives string, s *schemas.Schema, rows []schemas.Row) ([][
 // outputMatrix has a teacher's outputs.
 type outputMatrix struct{ *matrixfile.Matrix }
 
-func (m outputMatrix) outputs(gives string, s *schemas.Schema) ([][]float32, error) {
+func (m outputMatrix) convert(kind ScoreKind, s *schemas.Schema) ([][]float32, error) {
 	if isRegression(s) {
-		return m.Rows, m.checkNumbers(gives, s.LabelColumn())
+		return m.Rows, m.checkNumbers(kind, s.LabelColumn())
 	}
 	classes := s.LabelColumn().Categories
 	if s.LabelColumn().Kind == schemas.Boolean {
@@ -55,7 +52,7 @@ func (m outputMatrix) outputs(gives string, s *schemas.Schema) ([][]float32, err
 	if err := m.ReorderColumns(classes); err != nil {
 		return nil, err
 	}
-	probabilities, err := m.areProbabilities(gives)
+	probabilities, err := m.areProbabilities(kind)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +63,7 @@ func (m outputMatrix) outputs(gives string, s *schemas.Schema) ([][]float32, err
 }
 
 // checkNumbers refuses what is not one number in the label's unit for each row.
-func (m outputMatrix) checkNumbers(gives string, label *schemas.Column) error {
+func (m outputMatrix) checkNumbers(kind ScoreKind, label *schemas.Column) error {
 	outside := 0
 	for _, row := range m.Rows {
 		if v := float64(row[0]); v < label.Min || v > label.Max {
@@ -74,7 +71,7 @@ func (m outputMatrix) checkNumbers(gives string, label *schemas.Column) error {
 		}
 	}
 	switch {
-	case gives != "":
+	case kind != "":
 		return usererr.Usage("--teacher-gives is for classes, and label "+label.Name+" is a number", "")
 	case len(m.Rows[0]) != 1:
 		return usererr.WithHint(fmt.Errorf("%d outputs in a row, but label %s is one number",
@@ -87,8 +84,8 @@ func (m outputMatrix) checkNumbers(gives string, label *schemas.Column) error {
 	return nil
 }
 
-// areProbabilities tells probabilities from logits, or checks what gives says.
-func (m outputMatrix) areProbabilities(gives string) (bool, error) {
+// areProbabilities tells probabilities from logits, or checks the declared kind.
+func (m outputMatrix) areProbabilities(kind ScoreKind) (bool, error) {
 	outside := slices.IndexFunc(m.Rows,
 		func(row []float32) bool { return slices.Min(row) < 0 || slices.Max(row) > 1 })
 	uneven := slices.IndexFunc(m.Rows, func(row []float32) bool {
@@ -99,12 +96,12 @@ func (m outputMatrix) areProbabilities(gives string) (bool, error) {
 		return len(row) > 1 && max(sum-1, 1-sum) > .02
 	})
 	switch {
-	case gives == "logits":
+	case kind == Logits:
 		return false, nil
-	case gives != "" && outside >= 0:
+	case kind != "" && outside >= 0:
 		return false, usererr.WithHint(fmt.Errorf("row %d has a value outside 0 to 1", outside+1),
 			"write probabilities, or use --teacher-gives logits")
-	case gives == "" && outside < 0 && uneven >= 0:
+	case kind == "" && outside < 0 && uneven >= 0:
 		return false, usererr.WithHint(
 			fmt.Errorf("all values are from 0 to 1, but those of row %d do not add up to 1", uneven+1),
 			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
@@ -115,7 +112,7 @@ func (m outputMatrix) areProbabilities(gives string) (bool, error) {
 // minProbability stands in for 0, which has no logarithm.
 const minProbability = 1e-6
 
-// logits returns a row of outputs as so many logits. A single output is that of the second class.
+// logits returns a row of outputs as width logits. A single output is that of the second class.
 func logits(row []float32, probabilities bool, width int) []float32 {
 	if len(row) == 1 && probabilities {
 		row = []float32{1 - row[0], row[0]}
@@ -134,7 +131,8 @@ func logits(row []float32, probabilities bool, width int) []float32 {
 }
 
 // checkAligned refuses outputs that have nothing to do with the labels of their rows: their
-// correlation is within three standard errors of 0, or below. Few labels show nothing.
+// correlation is within three standard errors of 0, or below. It accepts any outputs if there are
+// few labels.
 func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) error {
 	const minLabels = 100
 	width, n := len(outputs[0]), 0.0
@@ -145,11 +143,11 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 			continue
 		}
 		n++
-		answer := predictedLabel(s, outputs[i])
+		predicted := predictedLabel(s, outputs[i])
 		for k := range sums {
 			a, b, t := label, float64(outputs[i][0]), &sums[k]
 			if width > 1 {
-				a, b = indicator(label == float64(k)), float64(outputs[i][k]-outputs[i][int(answer)])
+				a, b = indicator(label == float64(k)), float64(outputs[i][k]-outputs[i][int(predicted)])
 				b = math.Exp(b)
 			}
 			t.a, t.b, t.ab, t.aa, t.bb = t.a+a, t.b+b, t.ab+a*b, t.aa+a*a, t.bb+b*b

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/usererr"
 )
 
@@ -36,8 +37,8 @@ func TestReadOutputs(t *testing.T) {
 	digits := schemas.Column{Kind: schemas.Category, Categories: []string{"3", "5"}}
 	const plain, turned = "'<f4', 'fortran_order': False, ", "'<f8', 'fortran_order': True, "
 	for _, c := range []struct {
-		label             schemas.Column
-		file, gives, want string
+		label              schemas.Column
+		file, scores, want string
 	}{
 		{yes, "2\n-1\n", "", "[[2.0] [-1.0]]"},
 		{yes, "p\n0.5\n0.9\n", "", "[[0.0] [2.2]]"},
@@ -73,7 +74,12 @@ func TestReadOutputs(t *testing.T) {
 		c.label.Name = "y"
 		s := &schemas.Schema{Label: "y", Columns: []schemas.Column{c.label}}
 		rows := []schemas.Row{{math.NaN()}, {math.NaN()}}
-		got, err := readOutputs(write(t, "t", c.file), c.gives, s, rows)
+		var got [][]float32
+		outputs, err := matrixfile.Read(write(t, "t", c.file))
+		if err == nil {
+			r := Recorded{Schema: s, Outputs: outputs, Scores: ScoreKind(c.scores)}
+			got, err = r.targets("t", rows)
+		}
 		if err == nil && fmt.Sprintf("%.1f", got) != c.want ||
 			err != nil && !(strings.Contains(err.Error(), c.want) && errors.As(err, new(*usererr.Hinted))) {
 			t.Errorf("%q: %.1f, %v; want %s, and a hint with an error", c.file, got, err, c.want)

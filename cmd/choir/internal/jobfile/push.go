@@ -9,7 +9,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
@@ -55,15 +54,8 @@ func (p *Pushed) Job() (req *choirv1.SubmitJobRequest, file []byte, err error) {
 	if file, err = p.Model.Encode(); err != nil {
 		return nil, nil, err
 	}
-	j, network := job.Defaults(), p.Model.Network.Spec()
-	j.Model, j.Rounds, j.Canary, j.Prune = p.Name, 0, p.Canary, p.Prune
-	j.Student, j.StudentEpochs = p.Student, cmp.Or(p.StudentEpochs, j.StudentEpochs)
-	j.GateAnswers = new(!p.earlier)
-	j.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
-	if inputs := p.Model.Schema.Inputs(); inputs != schemas.InputsStandard {
-		j.Inputs = inputs
-	}
-	j.Unseen, j.Alert, j.Unsure = p.Model.Unseen, p.Model.Alert, p.Model.Unsure
+	j := job.ForPush(p.Model, p.Prune, p.Student, p.StudentEpochs)
+	j.Model, j.Canary, j.GateAnswers = p.Name, p.Canary, new(!p.earlier)
 	req = &choirv1.SubmitJobRequest{FitDuration: true}
 	masks := "" // part of the name, so that a plain push that waits can be made again
 	if m := p.Masks; m.On {

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/commands/jobcmd"
@@ -23,9 +26,10 @@ import (
 	"choir.example/internal/usererr"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
+
+// defaultImportPrune is the share of an imported model's weights that pruned-int8 drops.
+const defaultImportPrune cli.Percent = 50
 
 // pushCommand is `choir model push`.
 type pushCommand struct {
@@ -41,7 +45,7 @@ type pushCommand struct {
 	Unsure     *float64     `help:"Probability below which an answer names no class; 0 for none. Default: that of the file, or of the served release." placeholder:"P"`
 	Prune      *cli.Percent `help:"Also release pruned-int8, without this share of the weights; 0% for none. Default: as in the served release; 50% for a first .onnx file." placeholder:"SHARE"`
 	modelfile.ParityFlags
-	compression.StudentFlags
+	StudentFlags
 	rowsfile.Flags
 
 	encoders encoderloader.Files // that the model's file carries
@@ -73,7 +77,7 @@ Example: choir model push shop.onnx --name purchase --schema shop.yaml --validat
 
 // Run pushes the model and waits for its release.
 func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	if err := c.Check(c.File); err != nil {
+	if err := c.StudentFlags.check(c.File); err != nil {
 		return err
 	}
 	f, err := c.Open(t)
@@ -87,7 +91,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Model, err = c.model(ctx, t); err != nil {
 		return err
 	}
-	if err := c.ForPush(&p, modelfile.IsImported(c.File)); err != nil {
+	if err := c.applyToPush(&p, modelfile.IsImported(c.File)); err != nil {
 		return err
 	}
 	p.Name = cmp.Or(c.Name, p.Model.Name)
@@ -245,9 +249,9 @@ func (c *pushCommand) settings(
 	}
 	prune := cli.Percent(served.GetPrunePercent())
 	if served == nil && modelfile.IsImported(c.File) {
-		prune = compression.DefaultPrune
+		prune = defaultImportPrune
 	}
-	if !jobfile.HasWeights(m) {
+	if !compression.HasWeights(m) {
 		prune = 0
 	}
 	m.Alert, m.Unsure = *cmp.Or(c.Alert, &m.Alert), *cmp.Or(c.Unsure, &m.Unsure)

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
@@ -40,7 +41,7 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 	if c.TeacherOutputs != "" && c.Like != "" {
 		return nil, usererr.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
 	} else if c.TeacherOutputs != "" {
-		return c.Distil(ctx, t, c.source())
+		return c.distil(ctx, t)
 	}
 	if modelfile.IsImported(c.File) || c.Schema != "" || c.Given() {
 		return c.imported(ctx, t)
@@ -82,4 +83,39 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 		return nil, fmt.Errorf("%s: %w", c.File, err)
 	}
 	return m, nil
+}
+
+// distil returns the student of --teacher-outputs, and prints how it compares with its teacher.
+func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+	stages := cli.NewStages(t.Err, "distil")
+	defer stages.End()
+	stages.Begin("reading")
+	cfg, err := c.compressConfig(ctx, t, c.source(), "")
+	if err != nil {
+		return nil, err
+	}
+	cfg.Student.SkipInt8 = true // coordinators make it
+	host := compressHost{stages, &c.encoders, t}
+	plan, err := compression.NewPlan(ctx, cfg, host, host)
+	if err != nil {
+		return nil, err
+	}
+	var student *model.Model
+	r, err := plan.Run(ctx, func(m *model.Model, _ []byte) (string, error) {
+		student = m
+		return "", nil
+	})
+	stages.End()
+	if err != nil {
+		return nil, err
+	}
+	if err := printCompressResult(t.Err, r); err != nil {
+		return nil, err
+	}
+	if passes := r.Variants[1].Passes; passes != nil && !*passes {
+		fmt.Fprintln(t.Err, "warning: the student is released, though it is worse than its teacher "+
+			"by more than the gate; more rows or a larger --student may help")
+	}
+	student.Variant = model.VariantFloat32
+	return student, nil
 }

@@ -2,13 +2,13 @@ package compression
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/data/schemas"
+	"choir.example/model"
 )
 
 const (
@@ -18,8 +18,8 @@ const (
 		"{name: history, kind: sequence, length: 2, max: 40, of: item, by: who}, "
 )
 
-func itemSchema(t *testing.T, label, columns string) string {
-	return write(t, "s.yaml", "{name: s, unit: row, label: "+label+", columns: ["+columns+"]}")
+func itemSchema(t *testing.T, label, columns string) *schemas.Schema {
+	return parseSchema(t, "{name: s, unit: row, label: "+label+", columns: ["+columns+"]}")
 }
 
 // walks returns shuffled purchases of customers who go up the catalogue in steps, both as events
@@ -35,26 +35,27 @@ func walks(step int) (events, written, best []string) {
 	return slices.Insert(events, 0, "who,at,item"), slices.Insert(written, 0, "history,item"), best
 }
 
-func teaching(t *testing.T, schema string, rows, outputs []string) Command {
-	return Command{Schema: schema, StudentFlags: StudentFlags{Public: lines(t, rows),
-		TeacherOutputs: lines(t, outputs), StudentEpochs: 8}}
+func teaching(t *testing.T, s *schemas.Schema, rows, outputs []string) Config {
+	cfg := recordedConfig(t, s, rows, outputs)
+	cfg.Student.Epochs = 8
+	return cfg
 }
 
 func TestStudentLearnsBestItems(t *testing.T) {
 	events, written, best := walks(3)
-	for name, c := range map[string]Command{
+	for name, c := range map[string]Config{
 		"gathered": teaching(t, itemSchema(t, "item", gathering+itemColumn), events, best),
 		"written": teaching(t, itemSchema(t, "item",
 			"{name: history, kind: sequence, length: 2, max: 40}, "+itemColumn), written, best),
 	} {
-		r, talk, err := run(t, c)
+		r, o, err := run(t, c)
 		if err != nil {
 			t.Fatal(name, err)
 		}
 		// Nothing tells a customer's first item, which is one in 15. Guessing gets about 0.12.
-		teacher, student := r.Variants[0].Metrics["ndcg@10"], r.Variants[1].Metrics["ndcg@10"]
-		if teacher != 1 || student < .88 || strings.Contains(talk, "repeat") {
-			t.Errorf("%s: teacher %v, student %v; %s", name, teacher, student, talk)
+		teacher, student := metric(r.Variants[0], "ndcg@10"), metric(r.Variants[1], "ndcg@10")
+		if teacher != 1 || student < .88 || strings.Contains(o.notes, "repeat") {
+			t.Errorf("%s: teacher %v, student %v; %s", name, teacher, student, o.notes)
 		}
 	}
 }
@@ -62,14 +63,12 @@ func TestStudentLearnsBestItems(t *testing.T) {
 func TestStudentOffersRepeatsIfRowsAndTeacherDo(t *testing.T) {
 	events, _, best := walks(20)
 	c := teaching(t, itemSchema(t, "item", gathering+itemColumn), events, best)
-	c.Out = t.TempDir()
-	r, talk, err := run(t, c)
+	_, o, err := run(t, c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := modelfile.Read(r.Variants[2].File, io.Discard)
-	if err != nil || !m.Network.Repeats() || !strings.Contains(talk, "repeat") {
-		t.Errorf("no repeats: %v; %s", err, talk)
+	if !o.saved[model.VariantStudentInt8].Network.Repeats() || !strings.Contains(o.notes, "repeat") {
+		t.Errorf("no repeats: %s", o.notes)
 	}
 }
 
@@ -81,8 +80,8 @@ func TestUselessBestItemsAreRefused(t *testing.T) {
 		strangers[i+1] = fmt.Sprint("n", i, strangers[i+1])
 	}
 	logits := teaching(t, schema, events, best)
-	logits.TeacherGives = "probabilities"
-	for want, c := range map[string]Command{
+	logits.Recorded.Scores = Probabilities
+	for want, c := range map[string]Config{
 		"no better than chance": teaching(t, schema, events, slices.Concat(best[1:], best[:1])),
 		"has a history":         teaching(t, schema, strangers, best),
 		"add up to more than 1": teaching(t, schema, events, slices.Repeat([]string{"1,2,.9,.8"}, 600)),
@@ -94,23 +93,7 @@ func TestUselessBestItemsAreRefused(t *testing.T) {
 	}
 }
 
-// Gathering sorts rows by time, and a part of a time is derived like a history.
-func TestOutputsFollowTheFileForAnyLabel(t *testing.T) {
-	rows, _, _ := walks(3)
-	rows[0] += ",y"
-	var outputs []string
-	for i := range rows[1:] {
-		yes := strings.HasSuffix(rows[i+1], "1")
-		rows[i+1], outputs = fmt.Sprint(rows[i+1], ",", yes), append(outputs, fmt.Sprint(indicator(yes)))
-	}
-	r, _, err := run(t, teaching(t, itemSchema(t, "y", gathering+itemColumn+", {name: y, kind: "+
-		"boolean}, {name: hour, kind: category, part: hour, of: at}"), rows, outputs))
-	if err != nil || r.Variants[0].Metrics["auc"] != 1 {
-		t.Errorf("%+v, %v", r, err)
-	}
-}
-
-// --student none is refused beside --teacher-outputs, so it is no cure.
+// --student none is refused beside --teacher-outputs, so it is no fix.
 func TestAWeakStudentOfOutputsIsToldToLearnMore(t *testing.T) {
 	rows, outputs := []string{"x,y"}, []string{}
 	for i := range 100 { // x tells nothing
@@ -118,9 +101,9 @@ func TestAWeakStudentOfOutputsIsToldToLearnMore(t *testing.T) {
 	}
 	c := teaching(t, itemSchema(t, "y", "{name: x, kind: numeric, max: 2}, {name: y, kind: boolean}"),
 		rows, outputs)
-	c.StudentEpochs = 1
+	c.Student.Epochs = 1
 	r, _, err := run(t, c)
-	if err != nil || !strings.HasPrefix(r.Variants[1].Cure, "let the teacher answer more rows") {
+	if err != nil || !strings.HasPrefix(r.Variants[1].Hint, "let the teacher answer more rows") {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

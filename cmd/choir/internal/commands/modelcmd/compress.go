@@ -1,7 +1,4 @@
-// Package compression is choir model compress: it makes and measures the variants of a model
-// without a cluster. It also distils a student from the recorded outputs of any teacher, for choir
-// model push too.
-package compression
+package modelcmd
 
 import (
 	"context"
@@ -10,15 +7,17 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )
 
-// Command is `choir model compress`.
-type Command struct {
+// compressCommand is `choir model compress`.
+type compressCommand struct {
 	cli.OutputFlag
 	File       string      `arg:"" optional:"" help:"A float32 model: an .onnx file, one of XGBoost or LightGBM, or a .safetensors file of choir. None with --teacher-outputs." type:"path"`
 	Schema     string      `help:"The schema of the rows, for an .onnx file of another program and for --teacher-outputs." placeholder:"FILE" type:"path"`
@@ -32,7 +31,7 @@ type Command struct {
 }
 
 // Help is the text of --help.
-func (Command) Help() string {
+func (compressCommand) Help() string {
 	return `Makes int8, pruned-int8, student and student-int8 as coordinators do, and holds them to the usual
 gates; see docs/reference/gates.md. It shows each variant's size, metric, agreement with the model,
 and the median time of a whole prediction on this machine. Agreement is R² of the probabilities or
@@ -56,21 +55,29 @@ Example: choir model compress cnn.onnx --schema images.yaml --validation val.csv
 }
 
 // Run makes, measures and shows the variants.
-func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
+func (c *compressCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err := c.check(); err != nil {
 		return err
 	}
 	stages := cli.NewStages(t.Err, "compress")
 	defer stages.End()
 	stages.Begin("reading")
-	w, err := c.plan(ctx, t)
+	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
+		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &encoderloader.Files{}}
+	cfg, err := c.compressConfig(ctx, t, source, c.File)
 	if err != nil {
 		return err
 	}
-	if err := c.prepareOut(w.names); err != nil {
+	cfg.Prune = c.Prune
+	host := compressHost{stages, source.Encoders, t}
+	plan, err := compression.NewPlan(ctx, cfg, host, host)
+	if err != nil {
 		return err
 	}
-	r, err := w.run(ctx, stages, c.keep)
+	if err := c.prepareOut(plan.Variants()); err != nil {
+		return err
+	}
+	r, err := plan.Run(ctx, c.save)
 	stages.End()
 	if err != nil {
 		return err
@@ -78,30 +85,21 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, r)
 	}
-	return r.print(t.Out)
+	return printCompressResult(t.Out, r)
 }
 
-func (c *Command) check() error {
+func (c *compressCommand) check() error {
 	switch {
 	case c.Prune > 99:
 		return usererr.Usage("--prune is 100%, want 0% to 99%", "")
 	case c.File != "" && c.Validation == "" && c.TeacherOutputs == "":
 		return usererr.Usage("--validation is missing", "name a file of labelled rows to measure on")
 	}
-	return c.StudentFlags.Check(c.File)
-}
-
-func (c *Command) plan(ctx context.Context, t *cli.Terminal) (*Plan, error) {
-	source := modelfile.Source{Schema: c.Schema, Validation: c.Validation,
-		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &encoderloader.Files{}}
-	if c.TeacherOutputs != "" {
-		return c.fromOutputs(ctx, t, source)
-	}
-	return c.fromModel(ctx, t, source, c.File, c.Prune)
+	return c.StudentFlags.check(c.File)
 }
 
 // prepareOut makes the directory, and refuses existing files before any work is done.
-func (c *Command) prepareOut(variants []string) error {
+func (c *compressCommand) prepareOut(variants []string) error {
 	if c.Out == "" {
 		return nil
 	}
@@ -113,12 +111,12 @@ func (c *Command) prepareOut(variants []string) error {
 	return os.MkdirAll(c.Out, 0o755)
 }
 
-func (c *Command) path(variant string) string {
+func (c *compressCommand) path(variant string) string {
 	return filepath.Join(c.Out, variant+modelfile.Suffix)
 }
 
-// keep writes a variant's file if --out asks for it, and returns its path.
-func (c *Command) keep(m *model.Model, file []byte) (string, error) {
+// save writes a variant's file if --out asks for it, and returns its path.
+func (c *compressCommand) save(m *model.Model, file []byte) (string, error) {
 	if c.Out == "" {
 		return "", nil
 	}
@@ -127,4 +125,21 @@ func (c *Command) keep(m *model.Model, file []byte) (string, error) {
 		return "", fmt.Errorf("write %s: %w", m.Variant, err)
 	}
 	return path, nil
+}
+
+// compressHost gives model compression the command's progress display and text encoders.
+type compressHost struct {
+	*cli.Stages
+	*encoderloader.Files
+	t *cli.Terminal
+}
+
+func (h compressHost) Note(line string) { fmt.Fprintln(h.t.Err, line) }
+
+func (h compressHost) Encode(
+	ctx context.Context, s *schemas.Schema, rows []schemas.Row,
+) ([]schemas.Row, error) {
+	rows, cut, err := h.Encoded(ctx, h.t, s, rows)
+	encoderloader.WarnOfCut(h.t, cut)
+	return rows, err
 }

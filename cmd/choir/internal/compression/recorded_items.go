@@ -2,7 +2,6 @@ package compression
 
 import (
 	"fmt"
-	"io"
 	"math"
 	"slices"
 
@@ -12,72 +11,73 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A recommender's student sees about so many examples, in at least minItemEpochs.
+// A recommender's student sees about itemExamplesSeen examples, in at least minItemEpochs.
 const itemExamplesSeen, minItemEpochs = 1_000_000, 3
 
-// teachItems is teach for a recommender, of which the best items for each row are known.
-func (f *StudentFlags) teachItems(talk io.Writer, s *schemas.Schema, rows []schemas.Row) (*Plan, error) {
-	best, err := readBest(f.TeacherOutputs, f.TeacherGives, s.LabelColumn(), len(rows))
+// fromRankings plans the students of a recorded recommender.
+func (b planner) fromRankings(s *schemas.Schema, rows []schemas.Row) (*Plan, error) {
+	best, err := b.Recorded.itemTargets(b.Name)
 	if err != nil {
 		return nil, err
 	}
-	held, train, labelled, err := holdOut(s, rows)
+	split, labelled, err := holdOut(s, rows)
 	if err != nil {
 		return nil, err
 	}
 	e := interactions{label: s.LabelPlace(), rows: rows, owned: ownedItems(s, rows), best: best}
-	if err := e.check(f.TeacherOutputs, s); err != nil {
+	if err := e.check(b.Name, s); err != nil {
 		return nil, err
 	}
 	repeats := e.allowsRepeats()
 	if repeats {
-		fmt.Fprintln(talk, "note: many rows repeat an item and the teacher offers such items, so the "+
-			"student does too; if it should not, give them the score -inf")
+		b.note("note: many rows repeat an item and the teacher offers such items, so the student " +
+			"does too; if it should not, give them the score -inf")
 	}
 	for i, row := range rows {
 		if math.IsNaN(row[e.label]) {
 			row[e.label] = float64(best[i].Items[0])
 		}
 	}
-	epochs := max(min(itemExamplesSeen/len(train), 15), minItemEpochs,
-		min(minExamplesSeen/len(train), maxDefaultEpochs))
-	w, err := f.studentWork(s, pick(rows, train), epochs, repeats)
+	n := len(split.Train)
+	epochs := max(min(itemExamplesSeen/n, defaultEpochs), minItemEpochs,
+		min(minExamplesSeen/n, maxDefaultEpochs))
+	p, err := b.studentPlan(s, pick(rows, split.Train), epochs, repeats)
 	if err != nil {
 		return nil, err
 	}
-	w.eval = evaluator{rows: pick(rows, held), labelled: labelled, owned: pick(e.owned, held)}
-	w.maker.Best, w.recorded = pick(best, train), denseLogits(pick(best, held), s.Classes())
-	return w, nil
+	p.eval = evaluator{rows: pick(rows, split.Gate), labelled: labelled,
+		owned: pick(e.owned, split.Gate)}
+	p.maker.Best = pick(best, split.Train)
+	p.recorded = denseLogits(pick(best, split.Gate), s.Classes())
+	return p, nil
 }
 
-// readBest returns a teacher's best items for so many rows. gives is the flag --teacher-gives.
-func readBest(path, gives string, label *schemas.Column, rows int) ([]variants.Best, error) {
-	all, err := matrixfile.ReadItems(path, label, rows)
-	if err != nil {
-		return nil, err
-	}
+// itemTargets converts the scores of each ranking to probabilities, in place.
+func (r *Recorded) itemTargets(name string) ([]variants.Best, error) {
+	all := r.Rankings
 	outside := slices.IndexFunc(all, func(r matrixfile.Ranking) bool {
 		return r.Scores[0] > 1 || r.Scores[len(r.Scores)-1] < 0
 	})
 	above := slices.IndexFunc(all, func(r matrixfile.Ranking) bool { return sum(r.Scores) > 1.02 })
 	switch {
-	case gives == "probabilities" && outside >= 0:
-		return nil, usererr.WithHint(fmt.Errorf("%s: row %d has a score outside 0 to 1", path, outside+1),
+	case r.Scores == Probabilities && outside >= 0:
+		return nil, usererr.WithHint(
+			fmt.Errorf("%s: row %d has a score outside 0 to 1", name, outside+1),
 			"write probabilities, or use --teacher-gives logits")
-	case gives == "" && outside < 0 && above >= 0:
-		return nil, usererr.WithHint(fmt.Errorf("%s: all scores are from 0 to 1, but those of row %d add "+
-			"up to more than 1", path, above+1),
+	case r.Scores == "" && outside < 0 && above >= 0:
+		return nil, usererr.WithHint(fmt.Errorf("%s: all scores are from 0 to 1, but those of row "+
+			"%d add up to more than 1", name, above+1),
 			"say what they are: --teacher-gives probabilities, or --teacher-gives logits")
 	}
-	best := make([]variants.Best, rows)
-	for i, r := range all {
-		normaliseScores(r.Scores, gives == "logits" || outside >= 0)
-		best[i] = variants.Best{Items: r.Items, Shares: r.Scores}
+	best := make([]variants.Best, len(all))
+	for i, ranking := range all {
+		normaliseScores(ranking.Scores, r.Scores == Logits || outside >= 0)
+		best[i] = variants.Best{Items: ranking.Items, Shares: ranking.Scores}
 	}
 	return best, nil
 }
 
-// normaliseScores makes falling scores add up to 1.
+// normaliseScores turns descending scores into probabilities that sum to 1.
 func normaliseScores(scores []float32, logits bool) {
 	top := scores[0]
 	for k, z := range scores {
@@ -100,7 +100,7 @@ func sum(all []float32) (total float32) {
 	return total
 }
 
-// denseLogits returns a logit for each row and id. The ids that a row lacks come last.
+// denseLogits returns a logit for each row and id. Unranked ids get the lowest.
 func denseLogits(best []variants.Best, ids int) []float32 {
 	logits := slices.Repeat([]float32{float32(math.Log(minProbability))}, len(best)*ids)
 	for i, b := range best {
@@ -131,23 +131,24 @@ func ownedItems(s *schemas.Schema, rows []schemas.Row) [][]int32 {
 	return owned
 }
 
-// interactions are rows with their owners' earlier items, and the teacher's answers.
+// interactions are rows with their owners' earlier items, and the teacher's rankings.
 type interactions struct {
-	label int // its place in a row, where it may be NaN
+	label int // index of the label in a row; the label may be NaN
 	rows  []schemas.Row
 	owned [][]int32
 	best  []variants.Best
 }
 
-// check refuses rows and answers from which a student would learn nothing.
-func (e interactions) check(path string, s *schemas.Schema) error {
+// check refuses rows and rankings from which a student would learn nothing.
+func (e interactions) check(name string, s *schemas.Schema) error {
 	switch {
 	case !slices.ContainsFunc(e.owned, func(items []int32) bool { return len(items) > 0 }):
-		return usererr.WithHint(fmt.Errorf("no row that %s answers has a history", path),
+		return usererr.WithHint(fmt.Errorf("no row that %s answers has a history", name),
 			"give several rows of each customer with their items, or write the histories into the "+
 				"column of a sequence that has no of and by")
 	case !e.aligned(s.Classes()):
-		return usererr.WithHint(fmt.Errorf("%s: the items fit the labels no better than chance", path),
+		return usererr.WithHint(
+			fmt.Errorf("%s: the items fit the labels no better than chance", name),
 			"write them in the order of the rows, and numbered as the label is; a row's answer is for "+
 				"the history before its own item")
 	}
@@ -155,8 +156,8 @@ func (e interactions) check(path string, s *schemas.Schema) error {
 }
 
 // aligned reports whether the teacher gives the rows' own labels more probability than it would
-// give those of other rows, by three standard errors. Few labels show nothing, and neither does a
-// teacher whose answers all begin alike.
+// give those of other rows, by three standard errors. It also returns true if there are too few
+// labels to tell, or if all rankings begin with the same item.
 func (e interactions) aligned(ids int) bool {
 	const minLabels = 500
 	counts, n, varies := make([]float64, ids), 0.0, false
@@ -183,8 +184,8 @@ func (e interactions) aligned(ids int) bool {
 	return n < minLabels || !varies || excess > 3*math.Sqrt(max(variance, 0))
 }
 
-// allowsRepeats reports whether more than a tenth of the labels are items that the owner had already, and
-// the teacher offers some of these.
+// allowsRepeats reports whether more than a tenth of the labels are items that the owner had
+// already, and the teacher offers some of these.
 func (e interactions) allowsRepeats() bool {
 	labels, repeated, offered := 0, 0, false
 	for i, row := range e.rows {
@@ -194,7 +195,8 @@ func (e interactions) allowsRepeats() bool {
 		labels++
 		if id := int32(row[e.label]); slices.Contains(e.owned[i], id) {
 			at := slices.Index(e.best[i].Items, id)
-			repeated, offered = repeated+1, offered || at >= 0 && e.best[i].Shares[at] > minProbability
+			repeated++
+			offered = offered || at >= 0 && e.best[i].Shares[at] > minProbability
 		}
 	}
 	return 10*repeated > labels && offered

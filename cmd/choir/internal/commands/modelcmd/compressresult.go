@@ -1,4 +1,4 @@
-package compression
+package modelcmd
 
 import (
 	"fmt"
@@ -6,34 +6,12 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/compression"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 )
 
-// Result is what choir model compress shows. The first variant is the teacher.
-type Result struct {
-	Rows int `json:"rows"` // on which agreement and gates are measured
-	// on which the metrics are measured, if these are other rows
-	MetricRows int       `json:"metric_rows,omitempty"`
-	Variants   []Variant `json:"variants"`
-}
-
-// Variant is what was measured of one. A teacher without a model has no size and no latency.
-type Variant struct {
-	Name       string            `json:"name"`
-	Bytes      int               `json:"bytes,omitempty"`
-	Parameters int               `json:"parameters,omitempty"`
-	Metrics    metricfmt.Quality `json:"metrics"`
-	Agreement  float64           `json:"agreement"`
-	Latency    float64           `json:"latency_seconds,omitempty"`
-	Gate       float64           `json:"gate"`             // how much of the first metric it may lose
-	Passes     *bool             `json:"passes"`           // null if the teacher's rows have no labels
-	Reason     string            `json:"reason,omitempty"` // the figure that has missed the gate
-	Hint       string            `json:"cure,omitempty"`
-	File       string            `json:"file,omitempty"`
-}
-
-func (r *Result) print(w io.Writer) error {
+func printCompressResult(w io.Writer, r *compression.Result) error {
 	metric := "METRIC"
 	if f := r.Variants[len(r.Variants)-1].Metrics.First(); f != nil {
 		metric = strings.ToUpper(f.Title)
@@ -50,7 +28,7 @@ func (r *Result) print(w io.Writer) error {
 			latency = fmt.Sprintf("%.1f µs", v.Latency*1e6)
 		}
 		if i > 0 {
-			gate = v.gateStatus()
+			gate = gateStatus(v)
 		}
 		tab.Add(v.Name, size, ratio(float64(teacher.Bytes), float64(v.Bytes)),
 			metricfmt.Text(v.Metrics.First()), fmt.Sprintf("%.4f", v.Agreement), latency,
@@ -73,7 +51,7 @@ func (r *Result) print(w io.Writer) error {
 	return err
 }
 
-func (v Variant) gateStatus() string {
+func gateStatus(v compression.Variant) string {
 	switch {
 	case v.Passes == nil:
 		return "none: no labels"

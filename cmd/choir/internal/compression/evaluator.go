@@ -12,26 +12,26 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// evaluator measures models on rows that no student has learnt from. The first model is the teacher,
+// evaluator measures models on rows that no student has trained on. The first model is the teacher,
 // with which it compares the others.
 type evaluator struct {
 	rows       []schemas.Row
-	labelled   bool          // otherwise their labels are stand-ins, and no gate applies
-	metricRows []schemas.Row // labelled rows that the teacher has not answered; may be nil
-	owned      [][]int32     // the items of each row's owner, if more rows tell them than these
+	labelled   bool          // if false, the labels are the teacher's, and no gate applies
+	metricRows []schemas.Row // labelled rows without a recorded prediction; may be nil
+	owned      [][]int32     // earlier items of each row's owner; if nil, derived from rows
 
 	teacher *evaluation
 }
 
-// evaluation is what a model said to the rows.
+// evaluation holds a model's predictions and metric sums on the evaluator's rows.
 type evaluation struct {
 	task     task.Task
 	sums     model.Evaluation
 	recorder *gate.Listener
-	argmax   []int // for each row, see listener
+	argmax   []int // index of each row's highest output
 }
 
-// argmaxRecorder is a predictor that notes the place of each row's highest output.
+// argmaxRecorder is a predictor that records the index of each row's highest output.
 type argmaxRecorder struct {
 	task.Predictor
 	outputs int
@@ -67,7 +67,7 @@ func (r *recordedPredictor) Predict(_, outputs []float32) {
 	r.outputs = r.outputs[copy(outputs, r.outputs):]
 }
 
-// evaluate evaluates a predictor of a model on the rows, as coordinators do on validation rows.
+// evaluate runs a predictor of a model on the rows, as coordinators do on validation rows.
 func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, error) {
 	objective, err := task.OfModel(m)
 	if err != nil {
@@ -92,7 +92,7 @@ func (b *evaluator) measureRecorded(like *model.Model, outputs []float32) (v Var
 	return v, err
 }
 
-// measure measures a variant that may lose so many millionths against the teacher.
+// measure measures a variant that may lose ppm millionths of the teacher's first metric.
 func (b *evaluator) measure(m *model.Model, ppm int64) (v Variant, err error) {
 	a, err := b.evaluate(m, m.Predictor())
 	if err != nil {
@@ -127,8 +127,8 @@ func qualityOf(objective task.Task, sums *model.Evaluation) metricfmt.Quality {
 	return q
 }
 
-// agreement is R² of the answers, as the gates have it. For a recommender it is the share of rows
-// with the same best item.
+// agreement is R² of the predictions, as the gates compute it. For a recommender it is the share of
+// rows with the same best item.
 func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 	if gate.Compares(s) {
 		return 1 - gate.Between(teacher.recorder, a.recorder).Share()
@@ -142,7 +142,7 @@ func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 	return equal / float64(len(teacher.argmax))
 }
 
-// gateFailure says which figure is outside a gate of so many millionths, or returns "".
+// gateFailure says which metric is outside a gate of ppm millionths, or returns "".
 func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) string {
 	if a.task.Within(&teacher.sums, &a.sums, ppm) {
 		distance := gate.Between(teacher.recorder, a.recorder).Millionths()

@@ -1,11 +1,10 @@
-package compression
+package modelcmd
 
 import (
 	"fmt"
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/config/yamlfile"
@@ -24,25 +23,23 @@ type StudentFlags struct {
 	TeacherGives   string `help:"What these outputs are, for a label with classes or items: logits or probabilities. Default: detected." enum:"logits,probabilities," default:""`
 }
 
-// none is the value of --student for no student.
-const none = "none"
-
-// DefaultPrune is the share of an imported model's weights that pruned-int8 lacks.
-const DefaultPrune cli.Percent = 50
+// noStudent is the value of --student for no student.
+const noStudent = "none"
 
 // maxEpochs is the bound of a job's key student_epochs.
 const maxEpochs = 1000
 
-// Check refuses flags that do not go with each other, or with the model file, which may be empty.
-func (f *StudentFlags) Check(file string) error {
+// check refuses flags that do not go with each other, or with the model file, which may be empty.
+func (f *StudentFlags) check(file string) error {
 	switch {
 	case file == "" && f.TeacherOutputs == "":
 		return usererr.Usage("the model file is missing",
 			"name an .onnx or .safetensors file, or give a model's answers with --teacher-outputs")
 	case file != "" && f.TeacherOutputs != "":
 		return usererr.Usage("both a model file and --teacher-outputs, want one teacher", "")
-	case f.Student == none && f.Public+f.TeacherOutputs != "":
-		return usererr.Usage("--student is none, and --public and --teacher-outputs are for a student", "")
+	case f.Student == noStudent && f.Public+f.TeacherOutputs != "":
+		return usererr.Usage(
+			"--student is none, and --public and --teacher-outputs are for a student", "")
 	case f.TeacherGives != "" && f.TeacherOutputs == "":
 		return usererr.Usage("--teacher-gives is for --teacher-outputs", "")
 	case f.StudentEpochs > maxEpochs:
@@ -52,9 +49,9 @@ func (f *StudentFlags) Check(file string) error {
 	return nil
 }
 
-// ForPush writes the flags into a push, which has its model. An imported model gets a student even
-// without public rows.
-func (f *StudentFlags) ForPush(p *jobfile.Pushed, imported bool) error {
+// applyToPush writes the flags into a push, which has its model. An imported model gets a student
+// even without public rows.
+func (f *StudentFlags) applyToPush(p *jobfile.Pushed, imported bool) (err error) {
 	switch {
 	case f.TeacherOutputs != "": // the flags have made the model
 		if p.Validation != "" && (f.Public == "" || jobfile.SameFile(f.Public, p.Validation)) {
@@ -62,16 +59,12 @@ func (f *StudentFlags) ForPush(p *jobfile.Pushed, imported bool) error {
 				"student has learnt from; trust the figures above")
 		}
 		return nil
-	case f.Student == none && compress.Synthesises(p.Model.Schema):
+	case f.Student == noStudent && compress.Synthesises(p.Model.Schema):
 		p.Student.Name = jobspec.NoStudent // others have none without public rows
 		return nil
 	}
-	p.Public, p.WantsStudent = f.Public, (imported || f.Student != "") && f.Student != none
-	return f.into(p)
-}
-
-// into writes the student's architecture and epochs into a push.
-func (f *StudentFlags) into(p *jobfile.Pushed) (err error) {
+	p.Public = f.Public
+	p.WantsStudent = (imported || f.Student != "") && f.Student != noStudent
 	p.StudentEpochs = f.StudentEpochs
 	p.Student, err = f.architecture()
 	return err
@@ -80,7 +73,7 @@ func (f *StudentFlags) into(p *jobfile.Pushed) (err error) {
 // architecture reads --student. It is zero without the flag.
 func (f *StudentFlags) architecture() (a model.Architecture, err error) {
 	switch {
-	case f.Student == "" || f.Student == none:
+	case f.Student == "" || f.Student == noStudent:
 		return a, nil
 	case modelfile.IsArchitecture(f.Student):
 		return model.Architecture{Name: f.Student}, nil

@@ -1,0 +1,142 @@
+package modelcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/compression"
+	"choir.example/cmd/choir/internal/jobfile"
+	"choir.example/cmd/choir/internal/modelfile"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/predict/matrixfile"
+	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
+	"choir.example/model/data"
+	"choir.example/model/task"
+)
+
+// compressConfig reads the teacher and the rows that the flags name. The teacher is the model file
+// at path, or --teacher-outputs.
+func (f *StudentFlags) compressConfig(
+	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string,
+) (cfg compression.Config, err error) {
+	if f.TeacherOutputs != "" {
+		cfg, err = f.readRecordedTeacher(ctx, t, source)
+	} else {
+		cfg, err = f.readModelTeacher(ctx, t, source, path)
+	}
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Student.Epochs, cfg.Student.Skip = f.StudentEpochs, f.Student == noStudent
+	cfg.Student.Architecture, err = f.architecture()
+	return cfg, err
+}
+
+func (f *StudentFlags) readModelTeacher(
+	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string,
+) (cfg compression.Config, err error) {
+	cfg.Name = path
+	cfg.Model, cfg.Validation, err = source.Load(ctx, t, path)
+	if err != nil || f.Public == "" {
+		return cfg, err
+	}
+	if jobfile.SameFile(f.Public, source.Validation) {
+		cfg.Student.FromValidation = true
+		return cfg, nil
+	}
+	s := cfg.Model.Schema
+	cfg.Public, err = source.Rows(t, f.Public, s, true)
+	if isColumnMismatch(err) && vectors.Needed(s) {
+		cfg.Public, err = f.readPublicTexts(t, source, s, cfg.Validation, err)
+	}
+	return cfg, err
+}
+
+func isColumnMismatch(err error) bool {
+	return errors.Is(err, data.ErrMissingColumn) || errors.Is(err, data.ErrUnknownColumn)
+}
+
+// readPublicTexts reads only the text columns of --public, whose columns have given the error
+// mismatch. The other columns come from the validation rows in turn, so that the student sees
+// typical values in them.
+func (f *StudentFlags) readPublicTexts(
+	t *cli.Terminal, source modelfile.Source, s *schemas.Schema, validation []schemas.Row,
+	mismatch error,
+) ([]schemas.Row, error) {
+	only := &schemas.Schema{Name: s.Name, Unit: s.Unit, Label: s.Label,
+		Ignore: slices.Clone(s.Ignore)}
+	var texts []string
+	for _, c := range s.Columns {
+		if c.Kind == schemas.Text {
+			texts = append(texts, c.Name)
+		} else if c.Name != s.Label {
+			only.Ignore = append(only.Ignore, c.Name)
+			continue
+		}
+		only.Columns = append(only.Columns, c)
+	}
+	names := strings.Join(texts, ", ")
+	rows, err := source.Rows(t, f.Public, only, true)
+	if isColumnMismatch(err) {
+		return nil, usererr.WithHint(mismatch, "--public takes rows like those of --validation, "+
+			"or a CSV file of only texts, whose first line is: "+strings.Join(texts, ","))
+	} else if err != nil {
+		return nil, err
+	}
+	for i, read := range rows {
+		rows[i] = slices.Clone(validation[i%len(validation)])
+		rows[i][s.LabelPlace()] = math.NaN()
+		for _, name := range texts {
+			from, to := only.Place(name)
+			at, _ := s.Place(name)
+			copy(rows[i][at:], read[from:to])
+		}
+	}
+	fmt.Fprintf(t.Err, "note: %s lacks columns, so the student takes only %s from it, and the "+
+		"other inputs from the validation rows\n", filepath.Base(f.Public), names)
+	return rows, nil
+}
+
+func (f *StudentFlags) readRecordedTeacher(
+	ctx context.Context, t *cli.Terminal, source modelfile.Source,
+) (cfg compression.Config, err error) {
+	if source.Given() {
+		return cfg, usererr.Usage("--teacher-outputs replaces the model file",
+			"leave --answers and --codes out")
+	}
+	path := cmp.Or(f.Public, source.Validation)
+	if source.Schema == "" || path == "" {
+		return cfg, usererr.Usage("--teacher-outputs needs --schema and --public",
+			"name the rows that the teacher answered, and their schema")
+	}
+	s, files, err := modelfile.ResolveSchema(ctx, t, source.Schema)
+	if err != nil {
+		return cfg, err
+	}
+	*source.Encoders = files
+	if _, err := task.Of(s); err != nil {
+		return cfg, err
+	}
+	if cfg.Public, err = source.RowsInFileOrder(t, path, s); err != nil {
+		return cfg, err
+	}
+	r := &compression.Recorded{Schema: s, Scores: compression.ScoreKind(f.TeacherGives)}
+	cfg.Name, cfg.Recorded = f.TeacherOutputs, r
+	if label := s.LabelColumn(); label.Kind == schemas.ID {
+		r.Rankings, err = matrixfile.ReadItems(f.TeacherOutputs, label, len(cfg.Public))
+	} else {
+		r.Outputs, err = matrixfile.Read(f.TeacherOutputs)
+	}
+	if err == nil && source.Validation != "" && !jobfile.SameFile(path, source.Validation) {
+		cfg.Validation, err = source.Rows(t, source.Validation, s, false)
+	}
+	return cfg, err
+}

@@ -1,0 +1,181 @@
+package compression
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/job"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/job/family"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/variants"
+	"choir.example/internal/textencoder/vectors"
+	"choir.example/internal/usererr"
+	"choir.example/model"
+)
+
+// Plan is a checked Config: the variants to make, and the rows to measure them on.
+type Plan struct {
+	maker variants.Maker
+	names []string
+	eval  evaluator
+	// a recorded teacher's outputs for the evaluator's rows; nil if the first variant is the teacher
+	recorded []float32
+
+	// Only a model with encoders has these.
+	encoders Encoders
+	texts    []schemas.Row // rows that still hold texts, to time predictions with
+	hashed   *Plan         // makes and measures the students; nil if there are none
+}
+
+// planner holds the arguments of NewPlan.
+type planner struct {
+	Config
+	encoders Encoders
+	progress Progress
+}
+
+// NewPlan checks the configuration and prepares the rows. It trains nothing yet. Only encoders may
+// be nil, and only if the schema names none.
+func NewPlan(
+	ctx context.Context, cfg Config, encoders Encoders, progress Progress,
+) (p *Plan, err error) {
+	b := planner{cfg, encoders, progress}
+	if cfg.Recorded != nil {
+		p, err = b.fromRecorded(ctx)
+	} else {
+		p, err = b.fromModel(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.names = slices.DeleteFunc(p.names, func(name string) bool {
+		return cfg.Student.Skip && isStudent(name) ||
+			cfg.Student.SkipInt8 && name == model.VariantStudentInt8
+	})
+	p.maker.Progress = progress
+	return p, nil
+}
+
+// Variants returns the names of the variants that Run makes.
+func (p *Plan) Variants() []string { return slices.Clone(p.names) }
+
+// HasWeights reports whether a model can be quantised and pruned.
+func HasWeights(m *model.Model) bool {
+	return family.Part(m.Network.Family()).Has(capability.Compression)
+}
+
+func (b planner) fromModel(ctx context.Context) (*Plan, error) {
+	m, err := b.float32Variant()
+	if err != nil {
+		return nil, err
+	}
+	if !HasWeights(m) {
+		b.Prune = 0
+	}
+	public, validation := b.studentRows()
+	if vectors.Needed(m.Schema) {
+		return b.withEncoders(ctx, m, public, validation)
+	}
+	p, err := releasePlan(m, b.Prune, b.Student, public)
+	if err != nil {
+		return nil, err
+	}
+	if len(p.names) == 1 {
+		return nil, fmt.Errorf("%s has no weights to quantise, prune or distil; to teach a student "+
+			"its answers, use --teacher-outputs", b.Name)
+	}
+	p.eval = evaluator{rows: validation, labelled: true}
+	return p, nil
+}
+
+// float32Variant returns the teacher in choir's own layers.
+func (b planner) float32Variant() (*model.Model, error) {
+	if b.Model.Quantised != nil {
+		return nil, usererr.WithHint(fmt.Errorf("%s has int8 weights, want float32", b.Name),
+			"compress the file that they were made from; for a release, get it with "+
+				"choir model pull NAME --variant float32")
+	}
+	native, err := b.Model.Native()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", b.Name, err)
+	}
+	m := *native
+	m.Variant = model.VariantFloat32
+	return &m, nil
+}
+
+// studentRows returns the rows that the student trains on, and the validation rows that remain.
+func (b planner) studentRows() (public, validation []schemas.Row) {
+	switch {
+	case b.Student.Skip:
+		return nil, b.Validation
+	case b.Public != nil:
+		b.note(OverlapWarning(b.Model.Schema, b.Public, b.Validation))
+		return b.Public, b.Validation
+	}
+	split := SplitValidation(b.Model.Schema, len(b.Validation), b.Student.FromValidation)
+	b.note(split.Note)
+	return pick(b.Validation, split.Train), pick(b.Validation, split.Gate)
+}
+
+func (b planner) note(line string) {
+	if line != "" {
+		b.progress.Note(line)
+	}
+}
+
+// encode returns rows with vectors in place of their texts, if the schema has encoders.
+func (b planner) encode(
+	ctx context.Context, s *schemas.Schema, rows []schemas.Row,
+) ([]schemas.Row, error) {
+	if !vectors.Needed(s) {
+		return rows, nil
+	}
+	return b.encoders.Encode(ctx, s, rows)
+}
+
+// releasePlan plans the variants that coordinators would make if m were pushed. The student trains
+// on public, which may be empty.
+func releasePlan(
+	m *model.Model, prune setting.Percent, student Student, public []schemas.Row,
+) (*Plan, error) {
+	d := job.ForPush(m, prune, student.Architecture, student.Epochs)
+	d.Name, d.Model = "compress", "compress"
+	spec, err := d.Spec(m.Schema)
+	if err != nil {
+		return nil, err
+	}
+	spec.Protocol = max(spec.Protocol, state.SpecNeeds(spec))
+	p := &Plan{maker: variants.Maker{Spec: spec, Float: m}}
+	if len(public) > 0 {
+		spec.Public = []byte("given") // in place of the id that a coordinator gives the rows
+		p.maker.Public = features(m, public)
+	}
+	if p.maker.Job, err = jobspec.Parse(spec, nil); err != nil {
+		return nil, err
+	}
+	p.names = jobspec.Variants(spec)
+	if slices.Contains(p.names, model.VariantStudent) {
+		_, err = p.maker.Job.Student(spec)
+	}
+	return p, err
+}
+
+// features returns the features of rows, which need no labels.
+func features(m *model.Model, rows []schemas.Row) []float32 {
+	x := make([]float32, len(rows)*m.Schema.Features())
+	m.Statistics.RowFeatures(rows, x)
+	return x
+}
+
+func pick[T any](all []T, indices []int) (some []T) {
+	for _, i := range indices {
+		some = append(some, all[i])
+	}
+	return some
+}

@@ -1,0 +1,25 @@
+package job
+
+import (
+	"cmp"
+
+	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
+	"choir.example/model"
+)
+
+// ForPush describes a job of no rounds that releases a trained model and its variants. A zero
+// student or studentEpochs selects the default. The caller sets Name and Model.
+func ForPush(
+	m *model.Model, prune setting.Percent, student model.Architecture, studentEpochs uint32,
+) Description {
+	d, network := Defaults(), m.Network.Spec()
+	d.Rounds, d.Prune, d.GateAnswers = 0, prune, new(true)
+	d.Student, d.StudentEpochs = student, cmp.Or(studentEpochs, d.StudentEpochs)
+	d.Architecture = model.Architecture{Layers: network.Layers, Loss: network.Loss}
+	if inputs := m.Schema.Inputs(); inputs != schemas.InputsStandard {
+		d.Inputs = inputs
+	}
+	d.Unseen, d.Alert, d.Unsure = m.Unseen, m.Alert, m.Unsure
+	return d
+}
