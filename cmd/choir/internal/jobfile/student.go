@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 
-	"choir.example/cmd/choir/internal/compression"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -42,7 +42,7 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 	} else if err != nil {
 		return err
 	}
-	warning := compression.OverlapWarning(s, rowsOfSet(s, req.Public),
+	warning := modelcompress.OverlapWarning(s, rowsOfSet(s, req.Public),
 		rowsOfSet(s, req.Validation))
 	if warning != "" {
 		fmt.Fprintln(p.Talk, warning)
@@ -70,7 +70,7 @@ func (p *Pushed) divide(req *choirv1.SubmitJobRequest, room int, asked bool) err
 	if err != nil {
 		return err
 	}
-	split := compression.SplitValidation(p.Model.Schema, len(lines)-1, asked)
+	split := modelcompress.SplitValidation(p.Model.Schema, len(lines)-1, asked)
 	if split.Note != "" {
 		fmt.Fprintln(p.Talk, split.Note)
 	}

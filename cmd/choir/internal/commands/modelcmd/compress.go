@@ -7,12 +7,12 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
 )
 
@@ -70,7 +70,7 @@ func (c *compressCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	cfg.Prune = c.Prune
 	host := compressHost{stages, source.Encoders, t}
-	plan, err := compression.NewPlan(ctx, cfg, host, host)
+	plan, err := modelcompress.NewPlan(ctx, cfg, host, host)
 	if err != nil {
 		return err
 	}

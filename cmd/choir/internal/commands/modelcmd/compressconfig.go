@@ -11,13 +11,13 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model/data"
 	"choir.example/model/task"
 )
@@ -26,7 +26,7 @@ import (
 // at path, or --teacher-outputs.
 func (f *StudentFlags) compressConfig(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string,
-) (cfg compression.Config, err error) {
+) (cfg modelcompress.Config, err error) {
 	if f.TeacherOutputs != "" {
 		cfg, err = f.readRecordedTeacher(ctx, t, source)
 	} else {
@@ -42,7 +42,7 @@ func (f *StudentFlags) compressConfig(
 
 func (f *StudentFlags) readModelTeacher(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source, path string,
-) (cfg compression.Config, err error) {
+) (cfg modelcompress.Config, err error) {
 	cfg.Name = path
 	cfg.Model, cfg.Validation, err = source.Load(ctx, t, path)
 	if err != nil || f.Public == "" {
@@ -107,7 +107,7 @@ func (f *StudentFlags) readPublicTexts(
 
 func (f *StudentFlags) readRecordedTeacher(
 	ctx context.Context, t *cli.Terminal, source modelfile.Source,
-) (cfg compression.Config, err error) {
+) (cfg modelcompress.Config, err error) {
 	if source.Given() {
 		return cfg, usererr.Usage("--teacher-outputs replaces the model file",
 			"leave --answers and --codes out")
@@ -128,7 +128,7 @@ func (f *StudentFlags) readRecordedTeacher(
 	if cfg.Public, err = source.RowsInFileOrder(t, path, s); err != nil {
 		return cfg, err
 	}
-	r := &compression.Recorded{Schema: s, Scores: compression.ScoreKind(f.TeacherGives)}
+	r := &modelcompress.Recorded{Schema: s, Scores: modelcompress.ScoreKind(f.TeacherGives)}
 	cfg.Name, cfg.Recorded = f.TeacherOutputs, r
 	if label := s.LabelColumn(); label.Kind == schemas.ID {
 		r.Rankings, err = matrixfile.ReadItems(f.TeacherOutputs, label, len(cfg.Public))

@@ -6,12 +6,12 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/compression"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/workflow/modelcompress"
 )
 
-func printCompressResult(w io.Writer, r *compression.Result) error {
+func printCompressResult(w io.Writer, r *modelcompress.Result) error {
 	metric := "METRIC"
 	if f := r.Variants[len(r.Variants)-1].Metrics.First(); f != nil {
 		metric = strings.ToUpper(f.Title)
@@ -51,7 +51,7 @@ func printCompressResult(w io.Writer, r *compression.Result) error {
 	return err
 }
 
-func gateStatus(v compression.Variant) string {
+func gateStatus(v modelcompress.Variant) string {
 	switch {
 	case v.Passes == nil:
 		return "none: no labels"

@@ -14,7 +14,6 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/commands/jobcmd"
-	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
@@ -24,6 +23,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -251,7 +251,7 @@ func (c *pushCommand) settings(
 	if served == nil && modelfile.IsImported(c.File) {
 		prune = defaultImportPrune
 	}
-	if !compression.HasWeights(m) {
+	if !modelcompress.HasWeights(m) {
 		prune = 0
 	}
 	m.Alert, m.Unsure = *cmp.Or(c.Alert, &m.Alert), *cmp.Or(c.Unsure, &m.Unsure)

@@ -6,10 +6,10 @@ import (
 	"os"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/compression"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/modelcompress"
 	"choir.example/model"
 )
 
@@ -96,7 +96,7 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 	}
 	cfg.Student.SkipInt8 = true // coordinators make it
 	host := compressHost{stages, &c.encoders, t}
-	plan, err := compression.NewPlan(ctx, cfg, host, host)
+	plan, err := modelcompress.NewPlan(ctx, cfg, host, host)
 	if err != nil {
 		return nil, err
 	}

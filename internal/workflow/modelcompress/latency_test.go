@@ -1,4 +1,4 @@
-package compression
+package modelcompress
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-// Package compression makes the small variants of a model (int8, pruned-int8, student and
+// Package modelcompress makes the small variants of a model (int8, pruned-int8, student and
 // student-int8) without a cluster, and measures each against the model. It uses the code and the
 // gates that coordinators use for a release. It can also distil a student from the recorded
 // predictions of a teacher that choir cannot run.
@@ -7,7 +7,7 @@
 //	result, err := plan.Run(ctx, save)
 //
 // The package reads no files and prints nothing. The algorithms are in model/compress.
-package compression
+package modelcompress
 
 import (
 	"context"
