@@ -3,7 +3,7 @@
 // federated, locally on each node, and centrally on the pooled rows. All are evaluated on the same
 // test rows.
 //
-// Package simulate trains the federated model and package baseline the other two, with a job's
+// Package simulate trains the federated model and package standalone the other two, with a job's
 // default settings. The validation rows select the best model. The verdict compares what nodes
 // would serve with their best local models, and reports only statistically significant gains.
 package tryout

@@ -2,57 +2,66 @@ package central
 
 import (
 	"context"
-	"io"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/eval/standalone"
+	"choir.example/internal/job/jobspec"
 	"choir.example/model"
 	"choir.example/model/task"
 )
 
-// Boost grows trees in params: this number of them, or with 0 as long as a job would, and then
-// keeps as many as were best on the validation part. Result.Steps is their number.
-func Boost(ctx context.Context, progress io.Writer, network *model.Network, params []float32,
-	set *Set, trees int) (*Result, error) {
-	cfg, from := standalone.Default(network), standalone.Examples{X: set.Train.X, Y: set.Train.Y}
-	if trees > 0 {
-		cfg.Passes = trees
+// Boosting has the hyperparameters of gradient-boosted trees. Zero selects a default. The data
+// set's inputs must be schemas.InputsBins.
+type Boosting struct {
+	Trees       int // 0: stop early as a job would, and keep the best number on the validation set
+	Depth, Bins int
+	Rate        float64
+}
+
+func trainTrees(ctx context.Context, c Config) (*Result, error) {
+	d := c.Data
+	e, err := compileTrees(c.Boosting, d)
+	if err != nil {
+		return nil, err
+	}
+	if note := jobspec.Unread(d.Schema); note != "" && c.OnNote != nil {
+		c.OnNote(note)
+	}
+	network := e.network
+	cfg, from := standalone.Default(network), standalone.Examples{X: d.Train.X, Y: d.Train.Y}
+	if c.Boosting.Trees > 0 {
+		cfg.Passes = c.Boosting.Trees
 	} else {
-		var err error
-		from.Task, err = task.OfModel(
-			&model.Model{Network: network, Schema: set.Schema, Statistics: set.Statistics})
-		if err != nil {
+		if from.Task, err = e.task(); err != nil {
 			return nil, err
 		}
 		from.Validate = func(p *model.Predictor) (model.Evaluation, error) {
-			return task.Evaluate(from.Task, p, network.Outputs(), set.Validation.X, set.Validation.Y), nil
+			v := &d.Validation
+			return task.Evaluate(from.Task, p, network.Outputs(), v.X, v.Y), nil
 		}
 	}
-	start, meter := time.Now(), cli.NewMeter(progress, "boosting")
-	defer meter.Finish()
-	cfg.More = func(grown int) bool {
-		meter.Count(int64(grown), int64(cfg.Passes), "trees")
-		return true
+	if c.OnTree != nil {
+		cfg.More = func(grown int) bool {
+			c.OnTree(grown, cfg.Passes)
+			return true
+		}
 	}
-	trained, err := standalone.Train(ctx, cfg, params, from)
+	m, start := &model.Model{Network: network, Params: network.Initial(c.Seed)}, time.Now()
+	trained, err := standalone.Train(ctx, cfg, m.Params, from)
 	if err != nil {
-		return nil, explained(err)
+		return nil, err
 	}
-	done := &Result{Steps: trained.Kept, Seconds: time.Since(start).Seconds()}
-	done.Loss = lossOf(network, params, set.Train.X, set.Train.Y)
-	return done, set.measureParts(model.NewPredictor(network, params), done)
+	r := &Result{Model: m, Steps: trained.Kept, Seconds: time.Since(start).Seconds()}
+	predictor, outputs := e.predictor(m.Params), make([]float32, len(d.Train.Y)*network.Outputs())
+	predictor.Predict(d.Train.X, outputs)
+	r.Loss = network.LossOf(outputs, d.Train.Y)
+	return r, e.addMetrics(predictor, r)
 }
 
-func lossOf(network *model.Network, params, x, y []float32) float64 {
-	out := make([]float32, len(y)*network.Outputs())
-	model.NewPredictor(network, params).Predict(x, out)
-	return network.LossOf(out, y)
-}
-
-// Trees compiles an architecture of trees for the rows of a set, whose inputs must be bins.
-func (s *Set) Trees(a model.Architecture) (*model.Network, error) {
-	spec, err := a.For(s.Schema).Spec(s.Train.Input, s.Train.Classes)
+func compileTrees(b Boosting, d *Dataset) (*evaluator, error) {
+	a := model.Architecture{Name: model.TreesName, Trees: b.Trees, Depth: b.Depth, Bins: b.Bins,
+		Rate: b.Rate}
+	spec, err := a.For(d.Schema).Spec(d.Train.Input, d.Train.Classes)
 	if err != nil {
 		return nil, err
 	}
@@ -60,6 +69,5 @@ func (s *Set) Trees(a model.Architecture) (*model.Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.loss = spec.Loss
-	return network, network.CheckColumns(s.Schema)
+	return &evaluator{d, network, spec.Loss}, network.CheckColumns(d.Schema)
 }

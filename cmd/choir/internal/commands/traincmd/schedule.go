@@ -23,30 +23,23 @@ func (f scheduleFlags) schedule() model.Schedule {
 
 // check refuses wrong usage.
 func (f scheduleFlags) check() error {
-	const cure, such = "add --schedule step, or leave the flag out",
+	const hint, example = "add --schedule step, or leave the flag out",
 		"such as --step-epochs 5 --step-factor 0.5"
 	switch {
 	case f.Schedule != "step" && f.StepEpochs != 0:
-		return usererr.Usage(fmt.Sprintf("--step-epochs needs --schedule step, not %s", f.Schedule), cure)
+		return usererr.Usage(
+			fmt.Sprintf("--step-epochs needs --schedule step, not %s", f.Schedule), hint)
 	case f.Schedule != "step" && f.StepFactor != 0:
-		return usererr.Usage(fmt.Sprintf("--step-factor needs --schedule step, not %s", f.Schedule), cure)
+		return usererr.Usage(
+			fmt.Sprintf("--step-factor needs --schedule step, not %s", f.Schedule), hint)
 	case f.Schedule == "step" && (f.StepEpochs < 1 || f.StepEpochs > maxEpochs):
 		return usererr.Usage(fmt.Sprintf("--step-epochs is %d, want 1 to %d with --schedule step",
-			f.StepEpochs, maxEpochs), such)
+			f.StepEpochs, maxEpochs), example)
 	case f.Schedule == "step" && !(f.StepFactor > 0 && f.StepFactor < 1):
 		return usererr.Usage(fmt.Sprintf("--step-factor is %v, want more than 0 and less than 1 with "+
-			"--schedule step", f.StepFactor), such)
+			"--schedule step", f.StepFactor), example)
 	case f.Warmup < 0:
 		return usererr.Usage(fmt.Sprintf("--warmup is %d steps, want at least 0", f.Warmup), "")
-	}
-	return nil
-}
-
-// checkSteps refuses a warm-up that is not shorter than the training.
-func (f scheduleFlags) checkSteps(all int) error {
-	if f.Warmup > 0 && f.Warmup >= all {
-		return usererr.Usage(fmt.Sprintf("--warmup is %d steps, but the training has only %d", f.Warmup, all),
-			"use a smaller --warmup, or more --epochs")
 	}
 	return nil
 }

@@ -4,18 +4,18 @@ package traincmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
+	"sync"
+	"time"
 
 	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
-	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/usererr"
 	"choir.example/model"
@@ -86,59 +86,36 @@ over that many steps.
 Example: choir train --data shoppers --model mlp --epochs 20 --schedule cosine --out shoppers.safetensors`
 }
 
-// trained is the result of a training in JSON.
-type trained struct {
-	Data       string          `json:"data"`
-	Model      string          `json:"model"`
-	Examples   int             `json:"examples"` // in the training part
-	Parameters int             `json:"parameters"`
-	Optimiser  string          `json:"optimiser"`
-	Rate       float64         `json:"rate"`
-	Batch      int             `json:"batch"`
-	Epochs     int             `json:"epochs"`
-	Trees      int             `json:"trees,omitempty"`
-	Steps      int             `json:"steps"`
-	Loss       float64         `json:"loss"` // mean over the last epoch
-	Seconds    float64         `json:"seconds"`
-	Seed       uint64          `json:"seed"`
-	Schedule   model.Schedule  `json:"schedule"`
-	Decay      float64         `json:"decay"`
-	Clip       float64         `json:"clip"`
-	Validation central.Metrics `json:"validation"`
-	Test       central.Metrics `json:"test,omitempty"`
-	File       string          `json:"file,omitempty"`
-}
-
 // Run trains.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
-	if err := c.check(); err != nil {
+	if err := cmp.Or(c.check(), c.checkData()); err != nil {
 		return err
 	}
-	source := central.Source{Data: c.Data, From: c.From, Test: c.Test, Schema: c.Schema,
-		Format: c.Format, Rows: c.Flags, BadRows: c.BadRows, Model: c.Model, Length: c.Length,
-		Seed: c.Seed, Inputs: c.Inputs}
-	learn := c.descend
-	if c.Model == model.TreesName {
-		source.Inputs, learn = schemas.InputsBins, c.boost
-	}
-	set, err := source.Load(ctx, t)
+	cfg := central.Config{Architecture: c.architecture(t), Training: c.training(),
+		Boosting: c.boosting(), Seed: c.Seed}
+	d, encoders, err := c.load(ctx, t, cfg.Architecture)
 	if err != nil {
 		return err
 	}
-	m, done, r, err := learn(ctx, t, source, set)
+	p := &progress{w: t.Err, epochs: c.Epochs, start: time.Now()}
+	cfg.Data, cfg.OnStep, cfg.OnTree = d, p.step, p.tree
+	cfg.OnNote = func(note string) { fmt.Fprintln(t.Err, note) }
+	r, err := central.Run(ctx, cfg)
+	p.finish()
 	if err != nil {
-		return err
+		return withHint(err)
 	}
-	if done.WorseThanMean() {
+	if r.AtChance {
+		fmt.Fprintln(t.Err, "the model is no better than guessing: try another --rate, an "+
+			"--optimiser such as adam, or more --epochs")
+	}
+	if r.WorseThanMean() {
 		fmt.Fprintln(t.Err, metricfmt.WorseThanMean)
 	}
-	r.Data, r.Model, r.Examples, r.Parameters = c.Data, c.Model, set.Train.Len(), m.Network.Size()
-	r.Steps, r.Loss, r.Seconds, r.Seed = done.Steps, done.Loss, done.Seconds, c.Seed
-	r.Validation, r.Test, r.File = done.Validation, done.Test, c.Out
 	if c.Out != "" {
-		body, err := model.EncodeTrained(m.Network, m.Params, set.Schema, set.Statistics)
+		body, err := model.EncodeTrained(r.Model.Network, r.Model.Params, d.Schema, d.Statistics)
 		if err == nil {
-			body, err = set.Encoders.Attach(body, set.Schema)
+			body, err = encoders.Attach(body, d.Schema)
 		}
 		if err == nil {
 			modelfile.WarnNotONNX(t, c.Out)
@@ -148,39 +125,41 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			return err
 		}
 	}
-	return c.report(t.Out, &r)
+	return c.print(t.Out, c.summarise(cfg, r))
 }
 
-// descend trains a network. It also returns the settings for the report.
-func (c *Command) descend(
-	ctx context.Context, t *cli.Terminal, source central.Source, set *central.Set,
-) (*model.Model, *central.Result, trained, error) {
-	network, err := source.Network(set, t.Err)
-	how := c.training()
-	if err := cmp.Or(err, c.checkSteps(how.Steps(set))); err != nil {
-		return nil, nil, trained{}, err
+// withHint words the error of an interrupted or diverged training for the command line.
+func withHint(err error) error {
+	switch {
+	case errors.Is(err, context.Canceled):
+		return errors.New("interrupted; nothing was written")
+	case errors.Is(err, model.ErrDiverged):
+		return usererr.WithHint(err, "nothing was written; try a lower --rate")
 	}
-	m := &model.Model{Network: network, Params: network.Initial(c.Seed)}
-	done, err := how.Train(ctx, t.Err, network, m.Params, set)
-	if err == nil && set.ByChance(done) {
-		fmt.Fprintln(t.Err,
-			"the model is no better than guessing: try another --rate, an --optimiser such as adam, or "+
-				"more --epochs")
+	return err
+}
+
+// architecture returns what --model names. A file is read once, when it is first needed.
+func (c *Command) architecture(t *cli.Terminal) central.Architecture {
+	a := central.Architecture{Name: c.Model}
+	if c.Model != model.TreesName && !modelfile.IsArchitecture(c.Model) {
+		a.ReadSpec = sync.OnceValues(func() (model.Spec, error) {
+			return modelfile.ArchitectureFlags{Spec: c.Model}.Read(t.Err)
+		})
 	}
-	return m, done, trained{Optimiser: how.Optimiser.Kind, Rate: how.Rate, Batch: c.Batch,
-		Epochs: c.Epochs, Schedule: how.Schedule, Decay: c.Decay, Clip: c.Clip}, err
+	return a
 }
 
 // training returns the settings in the flags, with the default optimiser and rate of the model.
 func (c *Command) training() central.Training {
-	said := fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: c.Optimiser}}
+	local := fedavg.LocalSettings{Optimiser: model.Optimiser{Kind: c.Optimiser}}
 	if c.Rate != nil {
-		said.LearningRate = *c.Rate
+		local.LearningRate = *c.Rate
 	}
-	said = said.WithDefaultsFor(model.Architecture{Name: c.Model}, "").WithDefaults()
+	local = local.WithDefaultsFor(model.Architecture{Name: c.Model}, "").WithDefaults()
 	return central.Training{
-		Epochs: c.Epochs, Batch: c.Batch, Rate: said.LearningRate, Clip: c.Clip, Seed: c.Seed,
-		Optimiser: model.Optimiser{Kind: cmp.Or(said.Optimiser.Kind, "sgd"), Decay: c.Decay},
+		Epochs: c.Epochs, Batch: c.Batch, Rate: local.LearningRate, Clip: c.Clip,
+		Optimiser: model.Optimiser{Kind: cmp.Or(local.Optimiser.Kind, "sgd"), Decay: c.Decay},
 		Schedule:  c.schedule(),
 	}
 }
@@ -213,31 +192,4 @@ func (c *Command) check() error {
 			"choose a file in a directory that you may write to")
 	}
 	return nil
-}
-
-// report prints the result.
-func (c *Command) report(out io.Writer, done *trained) error {
-	if c.JSON() {
-		return cli.PrintJSON(out, done)
-	}
-	work := fmt.Sprintf("%d parameters, %d epochs", done.Parameters, done.Epochs)
-	if done.Trees > 0 {
-		work = fmt.Sprintf("%d trees", done.Trees)
-	}
-	fmt.Fprintf(out, "%s on %s: %d examples, %s in %.1f s, seed %d, loss %.4f\n", done.Model,
-		done.Data, done.Examples, work, done.Seconds, done.Seed, done.Loss)
-	tab := cli.NewTable("METRIC", "VALIDATION", "TEST")
-	for _, m := range done.Validation {
-		test := ""
-		if i := slices.IndexFunc(done.Test,
-			func(o central.Metric) bool { return o.Name == m.Name }); i >= 0 {
-			test = fmt.Sprintf("%.4f", done.Test[i].Value)
-		}
-		tab.Add(m.Name, fmt.Sprintf("%.4f", m.Value), test)
-	}
-	if err := tab.Print(out, "nothing was measured"); err != nil || done.File == "" {
-		return err
-	}
-	_, err := fmt.Fprintf(out, "written to %s\n", done.File)
-	return err
 }

@@ -1,12 +1,7 @@
 package traincmd
 
 import (
-	"context"
-	"fmt"
-
 	"choir.example/cmd/choir/internal/central"
-	"choir.example/cmd/choir/internal/cli"
-	"choir.example/internal/job/jobspec"
 	"choir.example/internal/usererr"
 	"choir.example/model"
 )
@@ -31,25 +26,10 @@ func (c *Command) checkTrees() error {
 	return nil
 }
 
-// boost trains gradient-boosted trees. Like descend, it also returns the settings for the report.
-func (c *Command) boost(
-	ctx context.Context, t *cli.Terminal, _ central.Source, set *central.Set,
-) (*model.Model, *central.Result, trained, error) {
-	a := model.Architecture{Name: c.Model, Trees: c.Trees, Depth: c.Depth, Bins: c.Bins}
+func (c *Command) boosting() central.Boosting {
+	b := central.Boosting{Trees: c.Trees, Depth: c.Depth, Bins: c.Bins}
 	if c.Rate != nil {
-		a.Rate = *c.Rate
+		b.Rate = *c.Rate
 	}
-	network, err := set.Trees(a)
-	if err != nil {
-		return nil, nil, trained{}, err
-	}
-	if note := jobspec.Unread(set.Schema); note != "" {
-		fmt.Fprintln(t.Err, note)
-	}
-	m := &model.Model{Network: network, Params: network.Initial(c.Seed)}
-	done, err := central.Boost(ctx, t.Err, network, m.Params, set, c.Trees)
-	if err != nil {
-		return nil, nil, trained{}, err
-	}
-	return m, done, trained{Rate: network.Spec().Layers[0].Rate, Trees: done.Steps}, nil
+	return b
 }

@@ -1,4 +1,4 @@
-package internal_test
+package traincmd
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/commands/traincmd"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -19,7 +18,7 @@ func TestInterruptedTraining(t *testing.T) {
 	tier.Long.Require(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	c := &traincmd.Command{Data: "shoppers", Model: "logistic", Epochs: 1, Batch: 32,
+	c := &Command{Data: "shoppers", Model: "logistic", Epochs: 1, Batch: 32,
 		Out: filepath.Join(t.TempDir(), "m.safetensors")}
 	err := c.Run(ctx, &cli.Terminal{Out: io.Discard, Err: io.Discard})
 	if err == nil || err.Error() != "interrupted; nothing was written" {

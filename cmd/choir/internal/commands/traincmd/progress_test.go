@@ -1,0 +1,24 @@
+package traincmd
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/cmd/choir/internal/central"
+)
+
+// The validation metrics are printed after an epoch, but at most every two seconds.
+func TestProgressPrintsValidationMetrics(t *testing.T) {
+	var out strings.Builder
+	p := &progress{w: &out, epochs: 3, start: time.Now().Add(-time.Minute)}
+	validate := func() (central.Metrics, error) {
+		return central.Metrics{{Name: "accuracy", Value: .5}, {Name: "auc", Value: .75}}, nil
+	}
+	for i := range 12 {
+		p.step(central.Step{Epoch: i / 5, Index: i % 5, PerEpoch: 5, Validate: validate})
+	}
+	if got := out.String(); got != "epoch 1 of 3, 60 s: validation accuracy 0.5000, auc 0.7500\n" {
+		t.Errorf("printed %q", got)
+	}
+}
