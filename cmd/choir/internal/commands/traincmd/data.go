@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/central"
 	"choir.example/model"
 	"choir.example/model/data"
 )

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/workflow/central"
 )
 
 // progress shows a training that takes more than two seconds: its steps or trees, and the

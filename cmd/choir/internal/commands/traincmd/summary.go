@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
 

@@ -11,13 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"choir.example/cmd/choir/internal/central"
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/central"
 	"choir.example/model"
 )
 
