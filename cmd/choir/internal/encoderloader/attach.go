@@ -12,23 +12,23 @@ import (
 
 // Attach returns a model's file that carries the encoders of its schema, which may be nil.
 func (f Files) Attach(head []byte, s *schemas.Schema) ([]byte, error) {
-	if err := f.Cover(s); err != nil {
+	if err := f.CheckComplete(s); err != nil {
 		return nil, err
 	}
-	carried := map[string][]byte{}
+	attached := map[string][]byte{}
 	for c := range vectors.Columns(s) {
-		carried[c.Digest] = f.Bytes[c.Digest]
+		attached[c.Digest] = f.Bytes[c.Digest]
 	}
-	return safetensors.Attach(head, carried)
+	return safetensors.Attach(head, attached)
 }
 
 // Detach adds the encoders that a model's file carries, and returns the file without them.
 func (f *Files) Detach(file []byte) (head []byte, _ error) {
-	head, carried, err := safetensors.Detach(file)
+	head, attached, err := safetensors.Detach(file)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
 	}
-	for name, body := range carried {
+	for name, body := range attached {
 		if digest, _, err := f.Add(body); err != nil {
 			return nil, fmt.Errorf("%w: %w", model.ErrFormat, err)
 		} else if digest != name {
@@ -38,8 +38,8 @@ func (f *Files) Detach(file []byte) (head []byte, _ error) {
 	return head, nil
 }
 
-// Cover returns an error unless there is the encoder of each column of a model file's schema.
-func (f Files) Cover(s *schemas.Schema) error {
+// CheckComplete returns an error unless there is the encoder of each column of a model file's schema.
+func (f Files) CheckComplete(s *schemas.Schema) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] == nil {
 			return usererr.WithHint(fmt.Errorf("column %s needs the encoder %s, which the file does not carry",
@@ -50,9 +50,9 @@ func (f Files) Cover(s *schemas.Schema) error {
 	return nil
 }
 
-// Complete adds those encoders of a schema that are missing. fetch gets one that is not in the
+// FetchMissing adds those encoders of a schema that are missing. fetch gets one that is not in the
 // user's cache.
-func (f *Files) Complete(s *schemas.Schema, fetch func(*schemas.Column) ([]byte, error)) error {
+func (f *Files) FetchMissing(s *schemas.Schema, fetch func(*schemas.Column) ([]byte, error)) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] != nil {
 			continue
@@ -68,5 +68,5 @@ func (f *Files) Complete(s *schemas.Schema, fetch func(*schemas.Column) ([]byte,
 			return err
 		}
 	}
-	return f.Cover(s)
+	return f.CheckComplete(s)
 }

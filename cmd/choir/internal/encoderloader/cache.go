@@ -44,18 +44,18 @@ func (c cache) byFolder(folder string) []byte {
 	if c == "" {
 		return nil
 	}
-	note, _ := os.ReadFile(filepath.Join(string(c), noteOf(folder))) // none matches no stamp
-	stamp, digest, _ := strings.Cut(string(note), " ")
-	if stamp != stampOf(folder) {
+	entry, _ := os.ReadFile(filepath.Join(string(c), indexName(folder))) // none matches no stamp
+	stamp, digest, _ := strings.Cut(string(entry), " ")
+	if stamp != fingerprint(folder) {
 		return nil
 	}
 	return c.byDigest(digest)
 }
 
-func (c cache) keep(folder, stamp string, file []byte) {
+func (c cache) store(folder, stamp string, file []byte) {
 	digest := vectors.Digest(file)
 	if c.write(digest, file) {
-		c.write(noteOf(folder), []byte(stamp+" "+digest))
+		c.write(indexName(folder), []byte(stamp+" "+digest))
 	}
 }
 
@@ -73,14 +73,14 @@ func (c cache) write(name string, body []byte) (written bool) {
 		osfile.Rename(f.Name(), filepath.Join(string(c), name)) == nil
 }
 
-func noteOf(folder string) string {
+func indexName(folder string) string {
 	sum := sha256.Sum256([]byte(folder))
 	return hex.EncodeToString(sum[:16]) + ".folder"
 }
 
-// stampOf hashes the sizes and times of the files that a conversion may read, and of this program.
+// fingerprint hashes the sizes and times of the files that a conversion may read, and of this program.
 // Another program may convert in another way.
-func stampOf(folder string) string {
+func fingerprint(folder string) string {
 	h := sha256.New()
 	add := func(path string) {
 		if info, err := os.Stat(path); err == nil {

@@ -15,14 +15,14 @@ import (
 	"choir.example/internal/textencoder/vectors"
 )
 
-// rowsAtOnce is the number of rows that a core takes between two looks at the context.
-const rowsAtOnce = 16
+// chunkRows is the number of rows that a core takes between two looks at the context.
+const chunkRows = 16
 
 // Put replaces the texts in rows by their vectors, on all cores, and shows its progress. It returns
 // how many texts were cut. It does nothing if the schema has no encoder, or is nil.
 func (f Files) Put(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
-) (cut int, _ error) {
+) (truncated int, _ error) {
 	if !vectors.Needed(s) {
 		return 0, nil
 	}
@@ -32,7 +32,7 @@ func (f Files) Put(
 	done := 0
 	group, running := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	for some := range slices.Chunk(rows, rowsAtOnce) {
+	for some := range slices.Chunk(rows, chunkRows) {
 		if running.Err() != nil {
 			break
 		}
@@ -40,21 +40,21 @@ func (f Files) Put(
 			n, err := f.Set.Put(s, some)
 			mu.Lock()
 			defer mu.Unlock()
-			cut, done = cut+n, done+len(some)
+			truncated, done = truncated+n, done+len(some)
 			meter.Count(int64(done), int64(len(rows)), "rows")
 			return err
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return cut, err
+		return truncated, err
 	}
-	return cut, ctx.Err()
+	return truncated, ctx.Err()
 }
 
 // Encoded is Put on copies of the rows.
 func (f Files) Encoded(
 	ctx context.Context, t *cli.Terminal, s *schemas.Schema, rows []schemas.Row,
-) (_ []schemas.Row, cut int, err error) {
+) (_ []schemas.Row, truncated int, err error) {
 	if !vectors.Needed(s) {
 		return rows, 0, nil
 	}
@@ -62,14 +62,14 @@ func (f Files) Encoded(
 	for i, row := range rows {
 		copies[i] = slices.Clone(row)
 	}
-	cut, err = f.Put(ctx, t, s, copies)
-	return copies, cut, err
+	truncated, err = f.Put(ctx, t, s, copies)
+	return copies, truncated, err
 }
 
-// WarnOfCut warns of so many texts that were cut, unless there are none.
-func WarnOfCut(t *cli.Terminal, cut int) {
-	if cut > 0 {
+// WarnTruncated warns of so many texts that were cut, unless there are none.
+func WarnTruncated(t *cli.Terminal, truncated int) {
+	if truncated > 0 {
 		fmt.Fprintf(t.Err, "warning: the encoder reads only the beginning of %s\n",
-			format.Count(cut, "long text"))
+			format.Count(truncated, "long text"))
 	}
 }

@@ -64,7 +64,7 @@ func (f *Files) resolve(ctx context.Context, t *cli.Terminal, c *schemas.Column,
 	file, err := userCache().byDigest(c.Digest), error(nil)
 	if file == nil {
 		if file, err = from.read(ctx, t); err != nil {
-			return hinted(fmt.Errorf("column %s: encoder %s: %w", c.Name, c.Encoder, err))
+			return withHint(fmt.Errorf("column %s: encoder %s: %w", c.Name, c.Encoder, err))
 		}
 	}
 	digest, dim, err := f.Add(file)

@@ -38,8 +38,8 @@ func schemaWith(encoder string) *schemas.Schema {
 func resolved(t *testing.T, s *schemas.Schema, dir string) *schemas.Schema {
 	t.Helper()
 	got, files, err := Resolve(t.Context(), quiet, s, dir)
-	if err != nil || files.Cover(got) != nil {
-		t.Fatal(err, files.Cover(got))
+	if err != nil || files.CheckComplete(got) != nil {
+		t.Fatal(err, files.CheckComplete(got))
 	}
 	return got
 }
@@ -149,7 +149,7 @@ func TestANameWithoutItsOwnerGetsTheFullName(t *testing.T) {
 	ownCaches(t)
 	for _, full := range hub.Supported {
 		short, out := filepath.Base(full), t.TempDir()
-		_, _, err := Resolve(t.Context(), quiet, schemaWith(SeenFrom(out, short, ".")), out)
+		_, _, err := Resolve(t.Context(), quiet, schemaWith(RelativeTo(out, short, ".")), out)
 		hinted, is := err.(*usererr.Hinted)
 		if !is || hinted.Hint != usererr.DidYouMean(full) || strings.Contains(err.Error(), "/") {
 			t.Errorf("%s: got %v", short, err)

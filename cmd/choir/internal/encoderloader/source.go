@@ -32,8 +32,8 @@ func locate(name, dir string) source {
 	if hub.IsName(name) && !cli.Exists(folder) {
 		return source{name: name}
 	}
-	if whole, err := filepath.Abs(folder); err == nil {
-		folder = whole
+	if abs, err := filepath.Abs(folder); err == nil {
+		folder = abs
 	}
 	return source{name: filepath.Base(folder), folder: folder}
 }
@@ -72,12 +72,12 @@ func (s source) read(ctx context.Context, t *cli.Terminal) ([]byte, error) {
 			return nil, err
 		}
 	}
-	stamp := stampOf(folder)
+	stamp := fingerprint(folder)
 	file, err := textencoder.Convert(os.DirFS(folder), textencoder.Int8)
 	if err != nil {
 		return nil, err
 	}
-	cache.keep(folder, stamp, file)
+	cache.store(folder, stamp, file)
 	return file, nil
 }
 
@@ -93,8 +93,8 @@ func fetch(ctx context.Context, t *cli.Terminal, name string) (string, error) {
 	return hub.Fetch(ctx, c, name, meter.Bytes)
 }
 
-// hinted adds a hint to an error of read.
-func hinted(err error) error {
+// withHint adds a hint to an error of read.
+func withHint(err error) error {
 	var has *usererr.Hinted
 	var damaged *hub.DamagedError
 	switch {
@@ -114,9 +114,9 @@ func hinted(err error) error {
 		", and folders of sentence-transformers that are built like them")
 }
 
-// SeenFrom returns the key encoder for a schema in the directory to, given the key as seen from
+// RelativeTo returns the key encoder for a schema in the directory to, given the key as seen from
 // dir. Only a folder's name changes.
-func SeenFrom(to, name, dir string) string {
+func RelativeTo(to, name, dir string) string {
 	folder := locate(name, dir).folder
 	if name == "" || folder == "" {
 		return name
@@ -127,13 +127,13 @@ func SeenFrom(to, name, dir string) string {
 	if locate(name, to).folder == folder && !filepath.IsAbs(name) {
 		return name
 	}
-	whole, _ := filepath.Abs(to) // without it, Rel fails
-	way, err := filepath.Rel(whole, folder)
+	abs, _ := filepath.Abs(to) // without it, Rel fails
+	rel, err := filepath.Rel(abs, folder)
 	if err != nil {
 		return folder
 	}
-	if filepath.IsLocal(way) {
-		way = "./" + way // not the name of a hub's model
+	if filepath.IsLocal(rel) {
+		rel = "./" + rel // not the name of a hub's model
 	}
-	return filepath.ToSlash(way)
+	return filepath.ToSlash(rel)
 }

@@ -34,7 +34,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		cut, err := l.files.Put(ctx, t, s, rows)
-		encoderloader.WarnOfCut(t, cut)
+		encoderloader.WarnTruncated(t, cut)
 		return err
 	}
 	l.Doubtful = func(path string, skipped data.Skipped) {

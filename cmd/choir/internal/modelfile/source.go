@@ -167,7 +167,7 @@ func (s Source) warnOfClassOrder(w io.Writer, label *schemas.Column) {
 func (s Source) loadWithOwnSchema(t *cli.Terminal, path string) (*model.Model, table, error) {
 	m, err := ReadWith(path, s.Encoders, t.Err)
 	if err == nil {
-		err = s.Encoders.Cover(m.Schema)
+		err = s.Encoders.CheckComplete(m.Schema)
 	}
 	if err == nil && m.Schema == nil {
 		err = fmt.Errorf("%s does not say which columns the model reads", path)

@@ -85,7 +85,7 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 		noteLanguages(d, format, file, all.hows[i])
 	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
-	encoder := encoderloader.SeenFrom(from.Out, from.Encoder, ".")
+	encoder := encoderloader.RelativeTo(from.Out, from.Encoder, ".")
 	if err := setEncoder(t, d.Schema, encoder); err != nil {
 		return nil, err
 	}

@@ -137,9 +137,9 @@ func (from SchemaSource) moveEncoders(
 			continue
 		}
 		texts++
-		name := encoderloader.SeenFrom(to, c.Encoder, filepath.Dir(from.Schema))
+		name := encoderloader.RelativeTo(to, c.Encoder, filepath.Dir(from.Schema))
 		if from.Encoder != "" {
-			name = encoderloader.SeenFrom(to, from.Encoder, ".")
+			name = encoderloader.RelativeTo(to, from.Encoder, ".")
 		}
 		if name == c.Encoder {
 			continue

@@ -27,7 +27,7 @@ func Split(all Shop, column string, groups []Group) []Shop {
 	for i, g := range groups {
 		shops[i] = Shop{File: all.File, Read: all.Read,
 			Rows: &rowfilter.Filter{Column: column, Values: g.Values}}
-		if name, foreign := plain(g.Name); !foreign {
+		if name, nonLatin := slug(g.Name); !nonLatin {
 			shops[i].Name = name
 			count[name]++
 		}
@@ -86,9 +86,9 @@ func (f File) checkFilters() error {
 	return err
 }
 
-// CheckValues returns an error if a combined file has values that are not listed. counts has the
+// CheckUnlisted returns an error if a combined file has values that are not listed. counts has the
 // number of the file's rows for each value.
-func (f File) CheckValues(file string, counts map[string]int) error {
+func (f File) CheckUnlisted(file string, counts map[string]int) error {
 	const maxNamed = 5
 	known, err := f.shopsByValue()
 	if err != nil {

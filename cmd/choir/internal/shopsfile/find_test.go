@@ -20,7 +20,7 @@ func TestShopsHaveValidNamesOfTheirOwn(t *testing.T) {
 		long + "1.csv|" + long + "2.csv":                      "shop-1 shop-2",
 	} {
 		var names []string
-		for _, shop := range named(strings.Split(files, "|")) {
+		for _, shop := range nameShops(strings.Split(files, "|")) {
 			if err := setting.CheckName(shop.Name); err != nil {
 				t.Error(err)
 			}
@@ -43,13 +43,13 @@ func TestModelIsNamedAfterTheLabel(t *testing.T) {
 
 func TestFindInAFolder(t *testing.T) {
 	for _, c := range []struct {
-		files, shops, left string
-		oneTable           bool
+		files, shops, skipped string
+		oneTable              bool
 	}{
 		{files: "a.csv b.XLSX c.csv.gz .d.csv ~$b.xlsx README.txt notes.txt old.xls job.yaml " +
-			"chain/job.yaml chain/schema.yaml chain/scored.csv", shops: "a b c", left: "notes.txt old.xls"},
+			"chain/job.yaml chain/schema.yaml chain/scored.csv", shops: "a b c", skipped: "notes.txt old.xls"},
 		{files: "a.txt b.txt readme.txt", shops: "a b"},
-		{files: "a.csv archive/a.csv", shops: "a", left: "archive"},
+		{files: "a.csv archive/a.csv", shops: "a", skipped: "archive"},
 		{files: "a/orders.csv b/orders.csv", shops: "a-orders b-orders"},
 		{files: "north.parquet south.parquet", shops: "north south"},
 		{files: "north.parquet south.parquet", shops: "in", oneTable: true},
@@ -67,14 +67,14 @@ func TestFindInAFolder(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		shops, left, err := Find([]string{dir}, c.oneTable)
+		shops, skipped, err := Find([]string{dir}, c.oneTable)
 		var names []string
 		for _, shop := range shops {
 			names = append(names, shop.Name)
 		}
-		others := strings.ReplaceAll(strings.Join(left, " "), dir+string(filepath.Separator), "")
-		if err != nil || strings.Join(names, " ") != c.shops || others != c.left {
-			t.Errorf("%+v: shops %v, left %v, %v", c, names, left, err)
+		others := strings.ReplaceAll(strings.Join(skipped, " "), dir+string(filepath.Separator), "")
+		if err != nil || strings.Join(names, " ") != c.shops || others != c.skipped {
+			t.Errorf("%+v: shops %v, left %v, %v", c, names, skipped, err)
 		}
 	}
 }

@@ -12,18 +12,18 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// longestName leaves room for what makes a name unique. Nodes and models may have 63 characters.
-const longestName = 40
+// maxNameLength leaves room for what makes a name unique. Nodes and models may have 63 characters.
+const maxNameLength = 40
 
 var (
-	notInNames = regexp.MustCompile(`[^a-z0-9_]+`)
-	ligatures  = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d",
+	invalidNameChars = regexp.MustCompile(`[^a-z0-9_]+`)
+	ligatures        = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d",
 		"ı", "i")
 )
 
-// plain returns a text in the characters of names. Latin letters lose their accents. Letters of
-// other scripts become their code points, such as u9000, and foreign reports that there were some.
-func plain(text string) (name string, foreign bool) {
+// slug returns a text in the characters of names. Latin letters lose their accents. Letters of
+// other scripts become their code points, such as u9000, and nonLatin reports that there were some.
+func slug(text string) (name string, nonLatin bool) {
 	var b strings.Builder
 	for _, r := range norm.NFC.String(ligatures.Replace(strings.ToLower(text))) {
 		switch base := []rune(norm.NFKD.String(string(r)))[0]; {
@@ -31,41 +31,41 @@ func plain(text string) (name string, foreign bool) {
 			b.WriteRune(base)
 		case unicode.IsLetter(r):
 			fmt.Fprintf(&b, "-u%04x-", r)
-			foreign = true
+			nonLatin = true
 		default:
 			b.WriteByte('-')
 		}
 	}
-	name = strings.Trim(notInNames.ReplaceAllString(b.String(), "-"), "-_")
-	return strings.TrimRight(name[:min(len(name), longestName)], "-"), foreign
+	name = strings.Trim(invalidNameChars.ReplaceAllString(b.String(), "-"), "-_")
+	return strings.TrimRight(name[:min(len(name), maxNameLength)], "-"), nonLatin
 }
 
 // ModelName returns the name of the job, the model and the table that predict a label.
 func ModelName(label string) string {
-	name, _ := plain(label)
+	name, _ := slug(label)
 	return cmp.Or(name, "model")
 }
 
-// named returns a shop for each file, with a name that no other has. That is the file's name. If
+// nameShops returns a shop for each file, with a name that no other has. That is the file's name. If
 // files share it, their folders or else their extensions tell them apart. A file whose name is in
 // another script, or that is still like another, gets its number.
-func named(files []string) []Shop {
-	ways := []func(path string) string{
+func nameShops(files []string) []Shop {
+	namers := []func(path string) string{
 		stem,
 		func(path string) string { return folderOf(path) + "-" + stem(path) },
 		filepath.Base,
 	}
 	shops := make([]Shop, len(files))
-	for _, way := range ways {
+	for _, namer := range namers {
 		names, count := make([]string, len(files)), map[string]int{}
 		for i, file := range files {
-			if name, foreign := plain(way(file)); !foreign && shops[i].Name == "" {
+			if name, nonLatin := slug(namer(file)); !nonLatin && shops[i].Name == "" {
 				names[i] = name
 				count[name]++
 			}
 		}
 		for i, name := range names {
-			if own, _ := plain(stem(files[i])); own != "" && count[name] == 1 && !taken(shops, name) {
+			if own, _ := slug(stem(files[i])); own != "" && count[name] == 1 && !nameTaken(shops, name) {
 				shops[i].Name = name
 			}
 		}
@@ -80,7 +80,7 @@ func named(files []string) []Shop {
 func numberUnnamed(shops []Shop) []Shop {
 	for i := range shops {
 		for n := i + 1; shops[i].Name == ""; n++ {
-			if name := fmt.Sprint("shop-", n); !taken(shops, name) {
+			if name := fmt.Sprint("shop-", n); !nameTaken(shops, name) {
 				shops[i].Name = name
 			}
 		}
@@ -88,7 +88,7 @@ func numberUnnamed(shops []Shop) []Shop {
 	return shops
 }
 
-func taken(shops []Shop, name string) bool {
+func nameTaken(shops []Shop, name string) bool {
 	return slices.ContainsFunc(shops, func(s Shop) bool { return s.Name == name })
 }
 
@@ -97,7 +97,7 @@ func stem(path string) string {
 	name := filepath.Base(path)
 	for range 2 {
 		ext := strings.ToLower(filepath.Ext(name))
-		if ext == ".gz" || slices.Contains(tables, ext) || slices.Contains(perhapsTables, ext) {
+		if ext == ".gz" || slices.Contains(tableExtensions, ext) || slices.Contains(fallbackExtensions, ext) {
 			name = name[:len(name)-len(ext)]
 		}
 	}

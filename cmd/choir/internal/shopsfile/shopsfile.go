@@ -93,7 +93,7 @@ func Encode(dir string, shops []Shop) ([]byte, error) {
 	text.WriteString("shops:\n")
 	for _, s := range shops {
 		var err error
-		if s.File, err = seenFrom(dir, s.File); err != nil {
+		if s.File, err = relativePath(dir, s.File); err != nil {
 			return nil, err
 		}
 		line, err := yamlfile.Inline(s)
@@ -105,8 +105,8 @@ func Encode(dir string, shops []Shop) ([]byte, error) {
 	return text.Bytes(), nil
 }
 
-// seenFrom returns the way from a directory to a file. An absolute path stays as it is.
-func seenFrom(dir, file string) (string, error) {
+// relativePath returns the way from a directory to a file. An absolute path stays as it is.
+func relativePath(dir, file string) (string, error) {
 	if filepath.IsAbs(file) {
 		return file, nil
 	}
@@ -118,9 +118,9 @@ func seenFrom(dir, file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	way, err := filepath.Rel(from, to)
+	rel, err := filepath.Rel(from, to)
 	if err != nil { // on another drive
 		return to, nil
 	}
-	return filepath.ToSlash(way), nil
+	return filepath.ToSlash(rel), nil
 }

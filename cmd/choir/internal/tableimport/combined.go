@@ -49,7 +49,7 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 	if c.Node != "" && err == nil {
 		noteOtherRows(t, each[0].Filter, counts)
 	}
-	unknown := c.combined.CheckValues(c.File, counts)
+	unknown := c.combined.CheckUnlisted(c.File, counts)
 	if err != nil && unknown != nil {
 		printError(t, unknown)
 	}

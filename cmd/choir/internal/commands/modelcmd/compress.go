@@ -140,6 +140,6 @@ func (h compressHost) Encode(
 	ctx context.Context, s *schemas.Schema, rows []schemas.Row,
 ) ([]schemas.Row, error) {
 	rows, cut, err := h.Encoded(ctx, h.t, s, rows)
-	encoderloader.WarnOfCut(h.t, cut)
+	encoderloader.WarnTruncated(h.t, cut)
 	return rows, err
 }

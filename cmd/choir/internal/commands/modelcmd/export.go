@@ -149,7 +149,7 @@ func (c *exportCommand) safetensors(
 	if err != nil {
 		return nil, err
 	}
-	if c.encoders.Cover(m.Schema) != nil {
+	if c.encoders.CheckComplete(m.Schema) != nil {
 		if _, c.encoders, err = encoderloader.Resolve(ctx, t, m.Schema, "."); err != nil {
 			return nil, err
 		}

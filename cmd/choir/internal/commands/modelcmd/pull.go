@@ -84,7 +84,7 @@ func fetchEncoders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, s *schemas.Schema,
 	files *encoderloader.Files,
 ) error {
-	return files.Complete(s, func(c *schemas.Column) ([]byte, error) {
+	return files.FetchMissing(s, func(c *schemas.Column) ([]byte, error) {
 		id, err := hex.DecodeString(c.Digest)
 		if err != nil {
 			return nil, err

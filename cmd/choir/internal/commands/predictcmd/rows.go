@@ -303,7 +303,7 @@ func (o *output) warn(t *cli.Terminal) {
 	for _, note := range o.answers.Notes {
 		fmt.Fprintf(t.Err, "warning: %s\n", note)
 	}
-	encoderloader.WarnOfCut(t, o.cut)
+	encoderloader.WarnTruncated(t, o.cut)
 	if o.strangers > 0 {
 		fmt.Fprintf(t.Err, "warning: %s answered without a history: %s\n", rowCount(o.strangers),
 			o.scorer.strange)

@@ -50,7 +50,7 @@ func (c *Command) fileScorer() (*scorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := files.Cover(m.Schema); err != nil {
+	if err := files.CheckComplete(m.Schema); err != nil {
 		return nil, err
 	}
 	release, err := predictor.New(m)

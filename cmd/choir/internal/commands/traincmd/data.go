@@ -112,7 +112,7 @@ func (r *rowReader) read(ctx context.Context, t *cli.Terminal) (_ *central.Rows,
 		return nil, rowsfile.Hinted(err)
 	}
 	truncated, err := r.encoders.Put(ctx, t, rows.Schema, slices.Concat(rows.Train, rows.Test))
-	encoderloader.WarnOfCut(t, truncated)
+	encoderloader.WarnTruncated(t, truncated)
 	rows.Schema = rows.Schema.WithZone(cmp.Or(r.skipped[0].Zone, rows.Schema.Zone()))
 	return rows, withHint(err)
 }

@@ -15,7 +15,7 @@ import (
 func (c *Command) print(
 	t *cli.Terminal, out rowsfile.Output, r *tryout.Result, shops []shopsfile.Shop,
 ) error {
-	schema, job, report := out.Path(shopsfile.Schema), out.Path(shopsfile.Job), out.Path(page)
+	schema, job, report := out.Path(shopsfile.Schema), out.Path(shopsfile.Job), out.Path(reportFile)
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, struct {
 			*tryout.Result

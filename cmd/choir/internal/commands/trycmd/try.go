@@ -58,8 +58,8 @@ For one file of all shops: choir try orders.csv --label returned --nodes-by shop
 Example: choir try north.csv south.csv west.xlsx --label returned --out chain`
 }
 
-// page is the file that choir try writes beside those of package shopsfile.
-const page = "report.html"
+// reportFile is the file that choir try writes beside those of package shopsfile.
+const reportFile = "report.html"
 
 // Run tries the files. It writes nothing until all has gone well.
 func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
@@ -67,7 +67,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	out, err := c.output()
+	out, err := c.outputFolder()
 	if err != nil {
 		return err
 	}
@@ -94,9 +94,9 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 			groups = append(groups, shopsfile.Group(g))
 		}
 		chain.Shops = shopsfile.Split(chain.Shops[0], c.NodesBy, groups)
-		noteNames(t, chain.Shops)
+		printShopNames(t, chain.Shops)
 	}
-	if err := write(out, chain, r); err != nil {
+	if err := writeFiles(out, chain, r); err != nil {
 		return err
 	}
 	return c.print(t, out, r, chain.Shops)
@@ -104,7 +104,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 
 // findShops returns the shops of the arguments, and says what they are called.
 func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
-	shops, left, err := shopsfile.Find(c.Files, c.NodesBy != "")
+	shops, skipped, err := shopsfile.Find(c.Files, c.NodesBy != "")
 	if err != nil {
 		return nil, err
 	}
@@ -112,11 +112,11 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 		return nil, usererr.Usage(fmt.Sprintf("--nodes-by divides one file, but there are %d", len(shops)),
 			"leave it out, and each file is a node; or join the files into one")
 	}
-	for _, path := range left {
-		fmt.Fprintf(t.Err, "note: %s is left out; if it is a shop, name it too\n", nearby(path))
+	for _, path := range skipped {
+		fmt.Fprintf(t.Err, "note: %s is left out; if it is a shop, name it too\n", relativeToWorkDir(path))
 	}
 	for i := range shops {
-		shops[i].File = nearby(shops[i].File)
+		shops[i].File = relativeToWorkDir(shops[i].File)
 		if len(shops) > 1 {
 			fmt.Fprintf(t.Err, "shop %s: %s\n", shops[i].Name, shops[i].File)
 		}
@@ -124,8 +124,8 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 	return shops, nil
 }
 
-// noteNames says what the shops of a combined file are called, where that is not their value.
-func noteNames(t *cli.Terminal, shops []shopsfile.Shop) {
+// printShopNames says what the shops of a combined file are called, where that is not their value.
+func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	if len(shops[0].Rows.Values) > 1 {
 		fmt.Fprintf(t.Err, "note: values of %s share %d nodes; %s lists them\n", shops[0].Rows.Column,
 			len(shops), shopsfile.Name)
@@ -138,21 +138,21 @@ func noteNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	}
 }
 
-// nearby returns a path from the working directory if it lies below that, so that files and output
+// relativeToWorkDir returns a path from the working directory if it lies below that, so that files and output
 // can be moved together.
-func nearby(path string) string {
-	here, err := os.Getwd()
+func relativeToWorkDir(path string) string {
+	workDir, err := os.Getwd()
 	if err != nil {
 		return path
 	}
-	if way, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(way) && way != "." {
-		return way
+	if rel, err := filepath.Rel(workDir, path); err == nil && filepath.IsLocal(rel) && rel != "." {
+		return rel
 	}
 	return path
 }
 
-// output returns the folder to write, or an error if files there must not be written over.
-func (c *Command) output() (rowsfile.Output, error) {
+// outputFolder returns the folder to write, or an error if files there must not be written over.
+func (c *Command) outputFolder() (rowsfile.Output, error) {
 	name := "shops"
 	if len(c.Files) == 1 {
 		name = c.Files[0]
@@ -166,7 +166,7 @@ func (c *Command) output() (rowsfile.Output, error) {
 	if info, err := os.Stat(out.Path("")); err == nil && !info.IsDir() {
 		return out, usererr.WithHint(fmt.Errorf("%s is a file", out.Path("")), "name a folder with --out")
 	}
-	for _, file := range []string{shopsfile.Job, page, shopsfile.Name} {
+	for _, file := range []string{shopsfile.Job, reportFile, shopsfile.Name} {
 		if err := cli.CheckNew(out.Path(file), c.Force); err != nil {
 			return out, err
 		}
@@ -174,8 +174,8 @@ func (c *Command) output() (rowsfile.Output, error) {
 	return out, nil
 }
 
-// write writes all files, or leaves no new one.
-func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
+// writeFiles writes all files, or leaves no new one.
+func writeFiles(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
 	shops, err := shopsfile.Encode(out.Path(""), chain.Shops)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func write(out rowsfile.Output, chain *rowsfile.Chain, r *tryout.Result) error {
 	if err := r.WriteHTML(&report); err != nil {
 		return err
 	}
-	names := []string{shopsfile.Schema, shopsfile.Job, page, shopsfile.Name}
+	names := []string{shopsfile.Schema, shopsfile.Job, reportFile, shopsfile.Name}
 	undo := out.Undo(names...)
 	job := r.BestModel.JobFile(shopsfile.ModelName(r.Label), shopsfile.Schema)
 	for i, body := range [][]byte{chain.Text, job, report.Bytes(), shops} {
@@ -209,8 +209,8 @@ func (c *Command) compare(
 		cfg.Files = append(cfg.Files, tryout.File{Node: s.Name, Path: s.File, Options: s.Read})
 	}
 	cfg.Encode = func(rows []schemas.Row) error {
-		cut, err := files.Put(ctx, t, schema, rows)
-		encoderloader.WarnOfCut(t, cut)
+		truncated, err := files.Put(ctx, t, schema, rows)
+		encoderloader.WarnTruncated(t, truncated)
 		return err
 	}
 	if c.Schema != "" { // otherwise the draft has said the same

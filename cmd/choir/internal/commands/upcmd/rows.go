@@ -106,7 +106,7 @@ func (ch *chain) warnOfUnlistedValues(ctx context.Context, failed []string) erro
 		if !slices.Contains(ch.done.Checked, digest) {
 			var counts map[string]int
 			counts, err = ch.importOf(s, s.Read, s.Rows).CountValues(ctx, ch.t)
-			err = cmp.Or(err, ch.listed.CheckValues(s.File, counts))
+			err = cmp.Or(err, ch.listed.CheckUnlisted(s.File, counts))
 		}
 		if err == nil {
 			checked = append(checked, digest)

@@ -10,11 +10,11 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// checkOnce returns an error if two paths lead to the same file, or to the same bytes. Two shops
+// checkDuplicates returns an error if two paths lead to the same file, or to the same bytes. Two shops
 // with the same rows would each be tested on what the other has trained on.
-func checkOnce(files []string) error {
+func checkDuplicates(files []string) error {
 	var seen []fs.FileInfo
-	sums := digests{}
+	sums := digestCache{}
 	for _, file := range files {
 		info, err := os.Stat(file)
 		if err != nil {
@@ -39,13 +39,13 @@ func sameSize(a, b fs.FileInfo) bool {
 	return a.Mode().IsRegular() && b.Mode().IsRegular() && a.Size() > 0 && a.Size() == b.Size()
 }
 
-// digests are those of files, by path.
-type digests map[string]string
+// digestCache are those of files, by path.
+type digestCache map[string]string
 
-func (d digests) equal(a, b string) bool { return d.of(a) != "" && d.of(a) == d.of(b) }
+func (d digestCache) equal(a, b string) bool { return d.of(a) != "" && d.of(a) == d.of(b) }
 
 // of is empty for a file that cannot be read. Whoever reads its rows reports why.
-func (d digests) of(path string) string {
+func (d digestCache) of(path string) string {
 	if sum, known := d[path]; known {
 		return sum
 	}
