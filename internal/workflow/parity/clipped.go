@@ -1,16 +1,14 @@
 package parity
 
 import (
-	"fmt"
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/present/format"
 	"choir.example/model"
 )
 
-// Clipped counts the rows for which a model computes a number outside the label's range.
-func Clipped(m *model.Model, rows []schemas.Row) (n int) {
+// countClipped counts the rows for which a model computes a number outside the label's range.
+func countClipped(m *model.Model, rows []schemas.Row) (n int) {
 	label := m.Schema.LabelColumn()
 	if label.Kind != schemas.Numeric || len(rows) == 0 {
 		return 0
@@ -28,11 +26,4 @@ func Clipped(m *model.Model, rows []schemas.Row) (n int) {
 		}
 	}
 	return n
-}
-
-// ClippedWarning says that n of so many rows are clipped, with the cure.
-func ClippedWarning(label *schemas.Column, n, rows int) string {
-	return fmt.Sprintf("warning: the model answers %d of %s outside the range of label %s, %g to "+
-		"%g, and choir serves the nearest end\nhint: to keep such answers, widen the label's min or "+
-		"max in the schema", n, format.Count(rows, "validation row"), label.Name, label.Min, label.Max)
 }

@@ -3,6 +3,7 @@ package parity
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"slices"
@@ -14,9 +15,9 @@ import (
 	"choir.example/model"
 )
 
-// sample is a graph of another library, with rows and onnxruntime's answers for them.
+// sample is a graph of another library, with rows and onnxruntime's predictions for them.
 type sample struct {
-	Answered
+	Config
 	graph  []byte
 	schema *schemas.Schema
 }
@@ -37,7 +38,7 @@ func load(t *testing.T, name string, label schemas.Column) *sample {
 	number := func(name string) schemas.Column {
 		return schemas.Column{Name: name, Kind: schemas.Numeric, Min: -1e6, Max: 1e6}
 	}
-	s := &sample{Answered{File: "rows.csv", Answers: file.Answers}, graph,
+	s := &sample{Config{Predictions: file.Answers}, graph,
 		&schemas.Schema{Name: "m", Unit: "row", Label: "y", Columns: []schemas.Column{
 			number("x0"), number("x1"), number("x2"),
 			{Name: "x3", Kind: schemas.Category, Categories: []string{"101", "205", "310", "422"}}, label}}}
@@ -62,10 +63,10 @@ func (s *sample) model(t *testing.T) *model.Model {
 	return m
 }
 
-// change replaces each answer.
-func (s *sample) change(to func(row schemas.Row, answer []float32) []float32) {
-	for i, answer := range s.Answers {
-		s.Answers[i] = to(s.Rows[i], answer)
+// change replaces each prediction.
+func (s *sample) change(to func(row schemas.Row, prediction []float32) []float32) {
+	for i, prediction := range s.Predictions {
+		s.Predictions[i] = to(s.Rows[i], prediction)
 	}
 }
 
@@ -94,10 +95,24 @@ func TestMatchingPredictionsPass(t *testing.T) {
 	} {
 		s := load(t, c.graph, c.label)
 		s.change(c.change)
-		if err := Compare(s.model(t), s.Answered); err != nil {
-			t.Errorf("%s: %v", name, err)
+		s.Model = s.model(t)
+		r, err := Check(s.Config)
+		if err != nil || r.Mismatches > 0 || r.Rows != len(s.Rows) || r.Warnings != nil {
+			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
+}
+
+// failure describes a failed check that has a hint. It is empty for any other outcome.
+func failure(r Result, err error) string {
+	if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
+		return hinted.Error() + hinted.Hint
+	}
+	if err != nil || r.Hint == "" {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d: %s; %s", r.Mismatches, r.Rows, strings.Join(r.Examples, "; "),
+		r.Hint)
 }
 
 func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
@@ -124,10 +139,10 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 		"the likely cause is column x3: unless": where(func(row schemas.Row) bool { return row[3] > 0 }),
 		"the two classes are exchanged":         each(func(p float64) float64 { return 1 - p }),
 		"as predict_proba gives them":           each(math.Round),
-		"1 of 1 row otherwise than the original: line 2 gets": func(s *sample) {
-			s.Rows, s.Answers = s.Rows[:1], [][]float32{{s.Answers[0][1] + .002}}
+		"1 of 1: line 2 gets": func(s *sample) {
+			s.Rows, s.Predictions = s.Rows[:1], [][]float32{{s.Predictions[0][1] + .002}}
 		},
-		"in another order than the rows": func(s *sample) { slices.Reverse(s.Answers) },
+		"in another order than the rows": func(s *sample) { slices.Reverse(s.Predictions) },
 		"the columns x0 and x2 in the other order": func(s *sample) {
 			for _, row := range s.Rows {
 				row[0], row[2] = row[2], row[0]
@@ -138,11 +153,10 @@ func TestADifferenceNamesRowsAndItsCause(t *testing.T) {
 		},
 	} {
 		s := load(t, "xgboost-two", boolean)
-		m := s.model(t)
+		s.Model = s.model(t)
 		corrupt(s)
-		hinted, ok := errors.AsType[*usererr.Hinted](Compare(m, s.Answered))
-		if !ok || !strings.Contains(hinted.Error()+hinted.Hint, want) {
-			t.Errorf("%+v, want %q", hinted, want)
+		if got := failure(Check(s.Config)); !strings.Contains(got, want) {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }
@@ -153,7 +167,12 @@ func TestWarnsOfCodesThatDifferFromIndices(t *testing.T) {
 	} {
 		s := load(t, "xgboost-two", boolean)
 		s.schema.Columns[3].Categories = strings.Fields(names)
-		all := Doubts(s.model(t), s.Rows, InputMapping{ByIndex: []string{"x3"}})
+		r, err := Check(Config{Model: s.model(t), Rows: s.Rows,
+			Mapping: InputMapping{ByIndex: []string{"x3"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		all := r.Warnings
 		isOfCodes := func(text string) bool { return strings.HasPrefix(text, "column x3: unless") }
 		if slices.ContainsFunc(all, isOfCodes) != warned || len(all) > 1 {
 			t.Errorf("%s: %q", names, all)
@@ -172,17 +191,60 @@ func TestAListOfIDsHasItsOwnHint(t *testing.T) {
 	}
 }
 
-func TestClippedRowsAreThoseThatTheOriginalAnswersOutOfRange(t *testing.T) {
+func TestClippedRowsAreThosePredictedOutOfRange(t *testing.T) {
 	for _, label := range []schemas.Column{{Max: 1}, {Min: -99, Max: 1}, {Min: -99, Max: 99}} {
 		label.Kind = schemas.Numeric
 		s, want := load(t, "lightgbm-number", label), 0
-		for _, a := range s.Answers {
+		for _, a := range s.Predictions {
 			if float64(a[0]) < label.Min || float64(a[0]) > label.Max {
 				want++
 			}
 		}
-		if got := Clipped(s.model(t), s.Rows); got != want || (want == 0) != (label.Max == 99) {
+		s.Model = s.model(t)
+		r, err := Check(s.Config)
+		if got := r.Clipped; err != nil || got != want || (want == 0) != (label.Max == 99) {
 			t.Errorf("%g to %g: %d rows, want %d", label.Min, label.Max, got, want)
+		}
+	}
+}
+
+func (s *sample) reimport(from model.ONNXSource) (*model.Model, error) {
+	return model.ImportONNX(s.graph, from)
+}
+
+func TestCodesAreInferredFromPredictions(t *testing.T) {
+	s := load(t, "xgboost-two", boolean)
+	from := model.ONNXSource{Schema: s.schema, Rows: s.Rows}
+	s.Model = s.model(t)
+	if m, codes := InferCodes(s.Config, from, s.reimport); m != s.Model || codes != nil {
+		t.Errorf("a model that was trained on indices has the codes %q", codes)
+	}
+	// The graph knows the numbers 0 to 3, which now differ from their indices.
+	s.schema.Columns[3].Categories = []string{"3", "2", "1", "0"}
+	for _, row := range s.Rows {
+		row[3] = 3 - row[3]
+	}
+	s.Model = s.model(t)
+	m, codes := InferCodes(s.Config, from, s.reimport)
+	s.Model = m
+	r, err := Check(s.Config)
+	if err != nil || r.Mismatches > 0 || !slices.Equal(codes, []string{"x3"}) {
+		t.Errorf("codes %q: %+v, %v", codes, r, err)
+	}
+}
+
+func TestAModelOfOtherLabelsIsAtChanceLevel(t *testing.T) {
+	s := load(t, "xgboost-two", boolean)
+	for _, swapped := range []bool{false, true} {
+		for i, row := range s.Rows {
+			row[4] = 0
+			if s.Predictions[i][1] > .5 != swapped {
+				row[4] = 1
+			}
+		}
+		c, err := CheckChance(s.model(t), s.Rows)
+		if err != nil || (c != nil) != swapped || swapped && c.Guessing != .5 {
+			t.Errorf("swapped labels %v: %+v, %v", swapped, c, err)
 		}
 	}
 }

@@ -9,17 +9,18 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// diagnose guesses why some rows differ, and gives the cure. The surest guesses come first.
+// diagnose returns the likely cause of mismatches and its fix. More certain causes come first.
 func (c *comparison) diagnose(differing []int) string {
-	return cmp.Or(c.wrongOutputKind(), c.wrongRowOrder(), c.swappedColumns(differing), c.zerosAsMissing(differing),
-		c.suspectColumn(differing), c.unmatchedCategories(""), c.misreadCodes(),
+	return cmp.Or(c.wrongOutputKind(), c.wrongRowOrder(), c.swappedColumns(differing),
+		c.zerosAsMissing(differing), c.suspectColumn(differing), c.unmatchedCategories(""),
+		c.misreadCodes(),
 		"check that the answers are unrounded, and in the order of the rows and the schema's "+
 			"classes; that the graph has all of the model's preprocessing; and that the schema has its "+
 			"columns and categories in the model's order. If onnxruntime differs too, the converter "+
 			"is at fault")
 }
 
-// wrongOutputKind finds answers that are of another kind than the model's.
+// wrongOutputKind detects reference predictions of another kind than the model's.
 func (c *comparison) wrongOutputKind() string {
 	if c.label.Kind == schemas.Numeric {
 		return c.missingLinkFunction()
@@ -47,7 +48,8 @@ func (c *comparison) wrongOutputKind() string {
 	return ""
 }
 
-// wrongRowOrder finds the right answers in a wrong order. Few rows may have them by chance.
+// wrongRowOrder detects correct predictions in the wrong order. It needs enough rows to rule out
+// coincidence.
 func (c *comparison) wrongRowOrder() string {
 	const minRows = 10
 	if len(c.Rows) < minRows {
@@ -73,8 +75,8 @@ func sortedColumn(rows [][]float64, k int) (column []float64) {
 	return column
 }
 
-// unmatchedCategories names a column's categories that the model knows and the schema lacks. Without a column,
-// it takes the first that has any.
+// unmatchedCategories names a column's categories that the model knows and the schema lacks.
+// Without a column, it takes the first that has any.
 func (c *comparison) unmatchedCategories(column string) string {
 	for _, u := range c.Unmatched {
 		if u.Model != nil && (column == "" || column == u.Column) {
@@ -84,7 +86,7 @@ func (c *comparison) unmatchedCategories(column string) string {
 	return ""
 }
 
-// missingLinkFunction finds a model that answers about the logarithm of the original's numbers.
+// missingLinkFunction detects a model that predicts the logarithm of the original's numbers.
 func (c *comparison) missingLinkFunction() string {
 	var linearError, expError float64
 	for i, want := range c.want {
@@ -101,8 +103,8 @@ func (c *comparison) missingLinkFunction() string {
 // input is a column that the model reads as one value.
 type input struct {
 	*schemas.Column
-	index int  // its place in a row
-	coded bool // whether the graph gets the numbers that its categories spell
+	index int  // of its value in a row
+	coded bool // whether the graph gets its categories as numbers, not as indices
 }
 
 func inputsOf(s *schemas.Schema, codes []string) (all []input) {
@@ -116,10 +118,10 @@ func inputsOf(s *schemas.Schema, codes []string) (all []input) {
 	return all
 }
 
-// swappedColumns finds two columns of numbers whose exchange gives the original's answers.
+// swappedColumns finds two numeric columns whose exchange gives the original's predictions.
 func (c *comparison) swappedColumns(differing []int) string {
 	const triedRows, maxColumns = 8, 60
-	numbers := slices.DeleteFunc(inputsOf(c.scorer.Model.Schema, c.Codes),
+	numbers := slices.DeleteFunc(inputsOf(c.Model.Schema, c.Mapping.Codes),
 		func(in input) bool { return in.Kind != schemas.Numeric })
 	if len(differing) < triedRows || len(numbers) > maxColumns {
 		return ""
@@ -132,7 +134,7 @@ func (c *comparison) swappedColumns(differing []int) string {
 				row[a.index], row[b.index] = row[b.index], row[a.index]
 				rows = append(rows, row)
 			}
-			got, _ := c.predict(rows) // an exchange that the model refuses is not the cure
+			got, _ := c.predict(rows) // an exchange that the model refuses is not the fix
 			fixed := 0
 			for k := range got {
 				if c.agree(got[k], c.want[differing[k]]) {
@@ -157,12 +159,12 @@ func (t groupCount) squaredError() float64 { return t.differing * (1 - t.differi
 // missingValue stands for NaN among the values of a column.
 const missingValue = -1
 
-// suspectColumn finds the column whose values tell best which rows differ.
+// suspectColumn finds the column whose values best predict which rows differ.
 func (c *comparison) suspectColumn(differing []int) (hint string) {
-	// The share of the variance that a column must explain, beyond what as many groups do by chance.
+	// The share of the variance that a column must explain, adjusted for its number of groups.
 	best := .25
 	all := groupCount{float64(len(c.Rows)), float64(len(differing))}
-	for _, in := range inputsOf(c.scorer.Model.Schema, c.Codes) {
+	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		groups := map[float64]groupCount{}
 		for i, row := range c.Rows {
 			value := row[in.index]
@@ -206,7 +208,7 @@ func (in input) hint(whereMissing bool) string {
 
 // misreadCodes names a column that the graph may know by other numbers. It can make all rows differ.
 func (c *comparison) misreadCodes() string {
-	for _, in := range inputsOf(c.scorer.Model.Schema, c.Codes) {
+	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		if how := in.encodingMismatch(); how != "" {
 			return "a likely cause is column " + in.Name + ": " + how
 		}

@@ -5,35 +5,23 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/matrixfile"
-	"choir.example/internal/present/format"
-	"choir.example/internal/usererr"
-	"choir.example/model"
 	"choir.example/model/task"
 )
 
-// Ranked has rows, and the best items that the original recommender found for them.
-type Ranked struct {
-	File  string
-	Rows  []schemas.Row
-	Lines []int
-	Owned [][]int32 // the items of each row's owner; may be empty
-	Best  []matrixfile.Ranking
-}
-
-// CompareItems returns an error if a recommender scores the original's best items otherwise, or
-// would offer another item before one of them. The original may have left out what the owner has,
-// or not. Its scores are logits, a softmax over any items, or each item's sigmoid.
-func CompareItems(m *model.Model, r Ranked) error {
+// compareRankings counts the rows for which a recommender scores the original's best items
+// differently, or ranks another item above one of them. owned has the earlier items of each row's
+// owner, and may be empty.
+func compareRankings(cfg Config, owned [][]int32) (Result, error) {
+	m := cfg.Model
 	objective, err := task.OfModel(m)
 	if err != nil {
-		return err
+		return Result{}, err
 	}
 	var scores []float64
-	for _, best := range r.Best {
+	for _, best := range cfg.Rankings {
 		for _, z := range best.Scores {
 			scores = append(scores, float64(z))
 		}
@@ -44,32 +32,31 @@ func CompareItems(m *model.Model, r Ranked) error {
 		transforms = []scoreTransform{asSoftmax, asSigmoids, asLogits}
 	}
 	mismatches := make([][]string, len(transforms))
-	p, owned := m.Predictor(), task.RuledOut(objective, r.Owned)
+	p, excluded := m.Predictor(), task.RuledOut(objective, owned)
 	x, logits := make([]float32, m.Network.Inputs()), make([]float32, m.Network.Outputs())
 	offered := slices.Clone(logits)
-	for i, row := range r.Rows {
+	for i, row := range cfg.Rows {
 		m.Statistics.Features(row, x)
 		p.Predict(x, logits)
 		task.Outputs(objective, fixedPredictor(logits)).Predict(x, offered)
-		if len(owned) > 0 {
-			task.LeaveOut(offered, owned[i:i+1])
+		if len(excluded) > 0 {
+			task.LeaveOut(offered, excluded[i:i+1])
 		}
 		for k, transform := range transforms {
-			if mismatch := c.mismatch(r.Best[i], logits, offered, transform); mismatch != "" {
-				mismatches[k] = append(mismatches[k], fmt.Sprintf("line %d %s", r.Lines[i], mismatch))
+			if text := c.mismatch(cfg.Rankings[i], logits, offered, transform); text != "" {
+				mismatches[k] = append(mismatches[k], fmt.Sprintf("line %d %s", cfg.Lines[i], text))
 			}
 		}
 	}
-	minRows := slices.MinFunc(mismatches, func(a, b []string) int { return len(a) - len(b) })
-	if len(minRows) == 0 {
-		return nil
+	fewest := slices.MinFunc(mismatches, func(a, b []string) int { return len(a) - len(b) })
+	if len(fewest) == 0 {
+		return Result{}, nil
 	}
-	return usererr.WithHint(fmt.Errorf("%s: the model answers %d of %s otherwise than the original: %s",
-		r.File, len(minRows), format.Count(len(r.Rows), "row"),
-		strings.Join(minRows[:min(len(minRows), 3)], "; ")),
-		"check that the answers are in the order of the rows, and leave out no items but the owner's; "+
-			"and that the original read each history as choir gives it: the items before the row's "+
-			"own, the newest last, and zeros in front")
+	const hint = "check that the answers are in the order of the rows, and leave out no items " +
+		"but the owner's; and that the original read each history as choir gives it: the items " +
+		"before the row's own, the newest last, and zeros in front"
+	return Result{Mismatches: len(fewest), Examples: fewest[:min(len(fewest), maxExamples)],
+		Hint: hint}, nil
 }
 
 // fixedPredictor is a predictor whose outputs are known.
@@ -77,9 +64,9 @@ type fixedPredictor []float32
 
 func (g fixedPredictor) Predict(_, outputs []float32) { copy(outputs, g) }
 
-// A scoreTransform turns an item's logit into the original's kind of score. It is told the logit and the
-// score of the best item, because a constant in all logits changes no answer. It also returns how
-// much the score moves with the logit.
+// A scoreTransform converts an item's logit to the original's kind of score. It gets the logit and
+// the score of the best item, because adding a constant to all logits changes no ranking. It also
+// returns the derivative of the score by the logit.
 type scoreTransform func(logit, topLogit, topScore float64) (score, slope float64)
 
 func asLogits(logit, topLogit, topScore float64) (float64, float64) {
@@ -98,7 +85,7 @@ func asSigmoids(logit, _, _ float64) (float64, float64) {
 
 type itemComparison struct {
 	label     *schemas.Column
-	tolerance float64 // by which the file has rounded a score
+	tolerance float64 // rounding error of the recorded scores
 }
 
 // mismatch says how a row's logits contradict the original's best items; empty if they do not. In

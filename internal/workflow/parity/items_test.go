@@ -14,14 +14,15 @@ import (
 
 // recommender returns a model of nine items, and rows with its three best items that the history
 // lacks.
-func recommender(t *testing.T) (*model.Model, Ranked) {
+func recommender(t *testing.T) Config {
 	t.Helper()
 	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"row","label":"y","columns":[
 		{"name":"h","kind":"sequence","length":1,"max":9},{"name":"y","kind":"id","min":1,"max":9}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, m := Ranked{File: "rows.csv"}, &model.Model{Schema: s}
+	m := &model.Model{Schema: s}
+	r := Config{Model: m}
 	for id := range 9 {
 		r.Rows, r.Lines = append(r.Rows, schemas.Row{float64(id + 1), 1}), append(r.Lines, id+2)
 	}
@@ -42,10 +43,10 @@ func recommender(t *testing.T) (*model.Model, Ranked) {
 		m.Predictor().Predict([]float32{float32(row[0])}, z)
 		ids := slices.Delete([]int32{1, 2, 3, 4, 5, 6, 7, 8, 9}, int(row[0])-1, int(row[0]))
 		slices.SortFunc(ids, func(a, b int32) int { return cmp.Compare(z[b], z[a]) })
-		r.Best = append(r.Best, matrixfile.Ranking{Items: ids[:3],
+		r.Rankings = append(r.Rankings, matrixfile.Ranking{Items: ids[:3],
 			Scores: []float32{z[ids[0]], z[ids[1]], z[ids[2]]}})
 	}
-	return m, r
+	return r
 }
 
 func TestItemsAgreeInEachKindOfScore(t *testing.T) {
@@ -61,30 +62,28 @@ func TestItemsAgreeInEachKindOfScore(t *testing.T) {
 		"other logits":  {func(z float64) float64 { return 1.05 * z }, false},
 		"other softmax": {func(z float64) float64 { return math.Exp(1.05*z - 9) }, false},
 	} {
-		m, r := recommender(t)
-		for _, best := range r.Best {
+		r := recommender(t)
+		for _, best := range r.Rankings {
 			for k, z := range best.Scores {
 				best.Scores[k] = float32(c.score(float64(z)))
 			}
 		}
-		if err := CompareItems(m, r); (err == nil) != c.same {
-			t.Errorf("%s: %v", name, err)
+		if got, err := Check(r); err != nil || (got.Mismatches == 0) != c.same {
+			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
 }
 
 func TestOnlyTheOwnersItemsMayBeLeftOut(t *testing.T) {
-	m, r := recommender(t)
-	first := r.Best[4].Items[0]
-	r.Best[4] = matrixfile.Ranking{Items: r.Best[4].Items[1:], Scores: r.Best[4].Scores[1:]}
-	err := CompareItems(m, r)
-	const want = "1 of 9 rows otherwise than the original: line 6"
-	if err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("without the best item: %v", err)
+	r := recommender(t)
+	first := r.Rankings[4].Items[0]
+	r.Rankings[4] = matrixfile.Ranking{Items: r.Rankings[4].Items[1:], Scores: r.Rankings[4].Scores[1:]}
+	if got := failure(Check(r)); !strings.HasPrefix(got, "1 of 9: line 6") {
+		t.Errorf("without the best item: %s", got)
 	}
-	r.Owned = make([][]int32, len(r.Rows))
-	r.Owned[4] = []int32{first}
-	if err := CompareItems(m, r); err != nil {
-		t.Errorf("without an item that the owner has: %v", err)
+	owned := make([][]int32, len(r.Rows))
+	owned[4] = []int32{first}
+	if got, err := compareRankings(r, owned); err != nil || got.Mismatches > 0 {
+		t.Errorf("without an item that the owner has: %+v, %v", got, err)
 	}
 }

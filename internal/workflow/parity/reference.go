@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// loadReference converts the original's answers, and finds how exact they are.
+// loadReference converts the original's predictions, and sets the tolerance by their precision.
 func (c *comparison) loadReference() error {
-	width, classes := len(c.Answers[0]), max(len(c.label.Categories), 2)
+	width, classes := len(c.Predictions[0]), max(len(c.label.Categories), 2)
 	switch {
 	case c.label.Kind == schemas.Numeric && width != 1:
 		return usererr.WithHint(fmt.Errorf("%d answers for a row, but label %s is one number", width,
@@ -21,13 +21,13 @@ func (c *comparison) loadReference() error {
 			c.label.Name, classes), "write the probability of each class, in the schema's order")
 	}
 	var all []float64
-	for _, x := range slices.Concat(c.Answers...) {
+	for _, x := range slices.Concat(c.Predictions...) {
 		all = append(all, float64(x))
 	}
 	c.tolerance = roundingError(all)
 	switch {
 	case c.label.Kind == schemas.Numeric:
-		for i, x := range all { // no answer leaves the label's range
+		for i, x := range all { // no prediction leaves the label's range
 			all[i] = min(max(x, c.label.Min), c.label.Max)
 		}
 		c.tolerance += relTolerance * stdDev(all)
@@ -67,7 +67,7 @@ func roundingError(all []float64) float64 {
 	return 0
 }
 
-// toProbabilities replaces logits.
+// toProbabilities converts logits in place.
 func toProbabilities(row []float64) {
 	if len(row) == 1 {
 		row[0] = 1 / (1 + math.Exp(-row[0]))

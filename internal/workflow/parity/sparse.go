@@ -25,7 +25,7 @@ func (in input) isZero(row schemas.Row) bool {
 func (c *comparison) zerosAsMissing(differing []int) string {
 	const maxRows = 50
 	differing = differing[:min(len(differing), maxRows)]
-	inputs := inputsOf(c.scorer.Model.Schema, c.Codes)
+	inputs := inputsOf(c.Model.Schema, c.Mapping.Codes)
 	var rows []schemas.Row
 	for _, at := range differing {
 		row := slices.Clone(c.Rows[at])

@@ -11,18 +11,9 @@ import (
 	"choir.example/model"
 )
 
-// InputMapping says how a foreign model gets the columns of a schema.
-type InputMapping struct {
-	Codes      []string // the columns whose categories it gets as their numbers
-	ByIndex    []string // those of which it gets the place in the schema's list
-	ByPosition bool     // whether it gets the columns in the schema's order, and not by their names
-	Converted  bool     // whether a converter has written its file
-	XGBoost    bool     // whether the file is XGBoost's own
-}
-
-// Doubts names the columns that a foreign model may have known otherwise than it gets them. Only
-// the original's answers can tell.
-func Doubts(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
+// inputWarnings names the columns that an imported model may have been trained on in another form
+// than it gets them. Only a comparison with the original's predictions can tell.
+func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
 	var names, words, withMissing, zeros []string
 	for _, in := range inputsOf(m.Schema, r.Codes) {
 		names = append(names, in.Name)
@@ -47,31 +38,52 @@ func Doubts(m *model.Model, rows []schemas.Row, r InputMapping) (all []string) {
 				"frequent category; if it has learnt from the gaps, give them a category of their own")
 		}
 	}
-	of := func(columns []string, warning string) {
+	warn := func(columns []string, warning string) {
 		if columns != nil {
 			all = append(all, FormatColumns(columns)+": "+warning)
 		}
 	}
 	if r.ByPosition && len(names) > 1 {
-		of(names, "the file does not name them, so the model gets them in this order; make "+
+		warn(names, "the file does not name them, so the model gets them in this order; make "+
 			"sure that it has learnt from them in the same")
 	}
-	of(words, "the file does not name the categories, so the model gets their places in the "+
+	warn(words, "the file does not name the categories, so the model gets their places in the "+
 		"schema's list; list them as its encoder numbered them, which is usually sorted")
-	of(withMissing, "some values are missing, and converters may lose what trees have learnt from gaps; "+
+	warn(withMissing, "some values are missing, and converters may lose what trees have learnt from gaps; "+
 		"check such rows with --answers")
-	of(zeros, "some values are 0; if the model was trained on a sparse matrix, "+sparseAdvice)
+	warn(zeros, "some values are 0; if the model was trained on a sparse matrix, "+sparseAdvice)
 	return all
 }
 
-// FormatColumns begins a warning about one or more columns.
+// outputWarning warns if a classifier's logits look like probabilities, or returns "". The import
+// recognises most graphs that end in probabilities, but not, for instance, (cosine + 1) / 2.
+func outputWarning(m *model.Model, rows []schemas.Row) string {
+	const minRows, maxRows = 20, 200
+	kind := m.Schema.LabelColumn().Kind
+	if len(rows) < minRows || kind != schemas.Boolean && kind != schemas.Category {
+		return ""
+	}
+	predictor, logits := m.Predictor(), make([]float32, m.Network.Outputs())
+	x, rows := make([]float32, m.Network.Inputs()), Sample(rows, maxRows)
+	for _, row := range rows {
+		m.Statistics.Features(row, x)
+		predictor.Predict(x, logits)
+		if slices.Min(logits) < 0 || slices.Max(logits) > 1 {
+			return ""
+		}
+	}
+	return fmt.Sprintf("the model's outputs count as logits, but lie between 0 and 1 on %d rows; "+
+		"if they are probabilities, export the model with .clamp(0, 1) at its end", len(rows))
+}
+
+// FormatColumns names one or more columns at the start of a warning.
 func FormatColumns(names []string) string {
-	const most = 20
+	const maxNames = 20
 	switch {
 	case len(names) == 1:
 		return "column " + names[0]
-	case len(names) > most:
-		return fmt.Sprintf("%s and %d more", FormatColumns(names[:most]), len(names)-most)
+	case len(names) > maxNames:
+		return fmt.Sprintf("%s and %d more", FormatColumns(names[:maxNames]), len(names)-maxNames)
 	}
 	return "columns " + strings.Join(names, ", ")
 }
@@ -84,17 +96,8 @@ func (in input) hasMissingInput(m *model.Model, row schemas.Row) bool {
 	return int(x[at]) == len(in.Categories)
 }
 
-// Codes names the columns whose categories are numbers other than their places.
-func Codes(s *schemas.Schema) (columns []string) {
-	for _, in := range inputsOf(s, nil) {
-		if in.Kind == schemas.Category && in.encodingMismatch() != "" {
-			columns = append(columns, in.Name)
-		}
-	}
-	return columns
-}
-
-// encodingMismatch says how a column's numbers become other ones, with the cure; empty if they do not.
+// encodingMismatch says how a column's numbers reach the model as other numbers, and how to fix
+// that. It is empty if they do not.
 func (in input) encodingMismatch() string {
 	if in.Hashed {
 		return "the graph gets choir's hash of each id; if the model has learnt from the ids " +

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/modelimport"
 	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
@@ -17,125 +19,107 @@ import (
 	"choir.example/model"
 )
 
-// ParityFlags say how an imported model answered at home, and what it read.
+// ParityFlags name the original's predictions for an imported model, and how it encoded categories.
 type ParityFlags struct {
 	Answers string   `help:"What the original model answered to the validation rows: a CSV or .npy file, or a column of theirs; for classes, columns with commas between them; for a recommender, its best items and their scores. Other answers are refused." placeholder:"FILE|COLUMN"`
 	Codes   []string `help:"Categories that the model knows by their numbers, such as store 205, and not by their places in the schema. Default: as --answers show, else none." placeholder:"COLUMN"`
 }
 
-// Given reports whether any of the flags is.
+// Given reports whether any of the flags is set.
 func (f ParityFlags) Given() bool { return f.Answers != "" || f.Codes != nil }
 
-// comparedFLOPs bounds the work of the comparison. Only large networks of images reach it.
-const comparedFLOPs = 10 * chanceFLOPs
-
-// compare holds a model to the original's answers. Without them it says what may be misread.
-func (s Source) compare(t *cli.Terminal, m *model.Model, rows table) error {
+// checkParity compares a model with --answers and prints the result. Without the flag it prints
+// what may be wrong with an imported model.
+func (s Source) checkParity(t *cli.Terminal, m *model.Model, rows table) error {
 	if s.Answers == "" && s.Schema == "" {
 		return nil // the file is choir's own
 	}
-	m, err := m.Native()
-	if err != nil {
-		return err
-	}
 	for _, u := range rows.unmatched {
-		if s.Answers == "" || u.Model != nil { // answers prove nothing of a category that no row has
+		if s.Answers == "" || u.Model != nil { // a comparison misses categories that no row has
 			fmt.Fprintf(t.Err, "warning: column %s: %v\n", u.Column, u)
 		}
 	}
-	sample := spread(rows.rows, compared(m, len(rows.rows)))
-	clipped := parity.Clipped(m, sample)
-	if s.Answers == "" {
-		if clipped > 0 {
-			fmt.Fprintln(t.Err, parity.ClippedWarning(m.Schema.LabelColumn(), clipped, len(sample)))
-		}
-		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers to "+
-			"the validation rows with --answers")
-		for _, doubt := range parity.Doubts(m, rows.rows, rows.mapping) {
-			fmt.Fprintln(t.Err, "warning:", doubt)
-		}
-		if doubt := parity.OutputDoubt(m, rows.rows); doubt != "" {
-			fmt.Fprintln(t.Err, "warning:", doubt)
-		}
-		return nil
-	}
-	compare := s.compareAnswers
-	if m.Schema.LabelColumn().Kind == schemas.ID {
-		compare = s.compareItems
-	}
-	n, err := compare(m, rows)
-	if err == nil && clipped > 0 {
-		fmt.Fprintf(t.Err, "the model answers as the original did on only %d of %s\n", n-clipped,
-			format.Count(n, "validation row"))
-		fmt.Fprintln(t.Err, parity.ClippedWarning(m.Schema.LabelColumn(), clipped, n))
-	} else if err == nil {
-		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n",
-			format.Count(n, "validation row"))
-	}
-	return err
-}
-
-// compareAnswers compares classes or numbers, and returns on how many rows.
-func (s Source) compareAnswers(m *model.Model, rows table) (int, error) {
-	answered, err := s.answered(m, rows)
+	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return len(answered.Rows), parity.Compare(m, answered)
+	r, err := parity.Check(cfg)
+	if err != nil {
+		return err
+	}
+	label, checked := m.Schema.LabelColumn(), format.Count(r.Rows, "validation row")
+	switch {
+	case r.Mismatches > 0:
+		return usererr.WithHint(fmt.Errorf(
+			"%s: the model answers %d of %s otherwise than the original: %s", s.Validation,
+			r.Mismatches, format.Count(r.Rows, "row"), strings.Join(r.Examples, "; ")), r.Hint)
+	case s.Answers == "":
+		warnOfClipping(t.Err, label, r)
+		fmt.Fprintln(t.Err, "note: nothing was compared with the original model; give its answers "+
+			"to the validation rows with --answers")
+		for _, warning := range r.Warnings {
+			fmt.Fprintln(t.Err, "warning:", warning)
+		}
+	case r.Clipped > 0:
+		fmt.Fprintf(t.Err, "the model answers as the original did on only %d of %s\n",
+			r.Rows-r.Clipped, checked)
+		warnOfClipping(t.Err, label, r)
+	default:
+		fmt.Fprintf(t.Err, "the model answers as the original did, on %s\n", checked)
+	}
+	return nil
 }
 
-// compared returns how many of so many rows are compared.
-func compared(m *model.Model, rows int) int {
-	return int(min(float64(rows), max(20, comparedFLOPs/float64(m.Network.FLOPs()+1))))
+// parityConfig reads --answers, if it is set.
+func (s Source) parityConfig(m *model.Model, rows table) (cfg parity.Config, err error) {
+	cfg = parity.Config{Model: m, Rows: rows.rows, Lines: rows.lines, Mapping: rows.mapping,
+		Unmatched: rows.unmatched}
+	switch label := m.Schema.LabelColumn(); {
+	case s.Answers == "":
+	case label.Kind != schemas.ID:
+		cfg.Predictions, err = s.referencePredictions(m.Schema, rows)
+	case s.referenceColumns() != nil:
+		err = usererr.Usage(fmt.Sprintf("--answers names no file %s, and a recommender's answers "+
+			"cannot be columns", s.Answers), "write each row's best items and scores to a file")
+	default:
+		cfg.Rankings, err = matrixfile.ReadItems(s.Answers, label, len(rows.rows))
+	}
+	return cfg, err
 }
 
-// answered returns the rows to compare on, with the original's answers.
-func (s Source) answered(m *model.Model, rows table) (parity.Answered, error) {
-	answers, err := s.referencePredictions(m.Schema, rows)
-	n := compared(m, len(answers))
-	return parity.Answered{File: s.Validation, Codes: rows.mapping.Codes, Unmatched: rows.unmatched,
-		Rows: spread(rows.rows, n), Lines: spread(rows.lines, n), Answers: spread(answers, n)}, err
-}
-
-// withCodes returns the model with that reading of its codes which gives the original's answers,
-// and the columns that it reads so. If none does, it returns the closest, whose comparison then
-// names the error that remains.
-func (s Source) withCodes(
+// inferCodes returns the import that matches --answers best, and the columns that it reads as
+// numbers.
+func (s Source) inferCodes(
 	t *cli.Terminal, path string, from model.ONNXSource, m *model.Model, rows table,
 ) (_ *model.Model, codes []string) {
-	const mostMixed = 4 // further columns are always tried as codes
-	columns := parity.Codes(m.Schema)
-	if len(columns) == 0 || m.Schema.LabelColumn().Kind == schemas.ID {
+	if parity.CodeColumns(m.Schema) == nil || m.Schema.LabelColumn().Kind == schemas.ID {
 		return m, nil
 	}
-	answered, err := s.answered(m, rows)
+	cfg, err := s.parityConfig(m, rows)
 	if err != nil {
-		return m, nil
+		return m, nil // checkParity reports it
 	}
-	fewest := parity.Differing(m, answered)
-	for places := range 1<<min(len(columns), mostMixed) - 1 { // a bit for each that is read as before
-		if fewest == 0 {
-			break
-		}
-		from.Codes = nil
-		for i, name := range columns {
-			if places>>i&1 == 0 {
-				from.Codes = append(from.Codes, name)
-			}
-		}
-		other, err := readONNX(path, from)
-		if err != nil {
-			break
-		}
-		if n := parity.Differing(other, answered); n < fewest {
-			m, codes, fewest = other, from.Codes, n
-		}
-	}
+	m, codes = parity.InferCodes(cfg, from, importer(path))
 	if codes != nil {
 		fmt.Fprintf(t.Err, "note: the answers show that the model knows %s by the numbers, as with "+
 			"--codes\n", strings.Join(codes, " and "))
 	}
 	return m, codes
+}
+
+// probeInputs finds how the file at path, imported as m, gets its columns.
+func probeInputs(path string, from model.ONNXSource, m *model.Model) parity.InputMapping {
+	var size int64
+	if info, err := os.Stat(path); err == nil {
+		size = info.Size()
+	}
+	mapping := parity.ProbeInputs(m, from, size, importer(path))
+	mapping.Converted, mapping.XGBoost = IsONNX(path), boosterKind(path) == modelimport.XGBoost
+	return mapping
+}
+
+func importer(path string) parity.Importer {
+	return func(from model.ONNXSource) (*model.Model, error) { return readONNX(path, from) }
 }
 
 // referenceColumns returns the columns that --answers names; none if it names a file.
@@ -147,7 +131,7 @@ func (s Source) referenceColumns() []string {
 	return strings.Split(s.Answers, ",")
 }
 
-// readValidation reads the validation rows, without any columns of answers.
+// readValidation reads the validation rows, without the columns that --answers names.
 func (s Source) readValidation(t *cli.Terminal, schema *schemas.Schema) (table, error) {
 	without := *schema
 	for _, name := range s.referenceColumns() {
@@ -166,7 +150,8 @@ func (s Source) readValidation(t *cli.Terminal, schema *schemas.Schema) (table, 
 	return rows.inFileOrder(s.Validation, schema)
 }
 
-// referencePredictions returns the original's answers for each row, with classes in the schema's order.
+// referencePredictions returns the original's predictions for each row, with classes in the
+// schema's order.
 func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]float32, error) {
 	if s.referenceColumns() != nil {
 		return s.referenceFromColumns(schema, rows)
@@ -194,7 +179,7 @@ func (s Source) referencePredictions(schema *schemas.Schema, rows table) ([][]fl
 	return m.Rows, err
 }
 
-// referenceFromColumns reads the validation file again, for its columns of answers.
+// referenceFromColumns reads the validation file again, for the columns that --answers names.
 func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]float32, error) {
 	only := &schemas.Schema{Name: schema.Name, Unit: schema.Unit, Label: schema.Label, Grow: true}
 	for _, name := range s.referenceColumns() {
@@ -202,7 +187,7 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 			Min: -maxReference, Max: maxReference, Required: true})
 	}
 	only.Columns = append(only.Columns, *schema.LabelColumn())
-	s.AsIs = true // the first reading has judged the file
+	s.AsIs = true // the first reading has validated the file
 	read, err := s.read(&cli.Terminal{Err: io.Discard}, s.Validation, only, true)
 	if err != nil {
 		return nil, usererr.WithHint(fmt.Errorf("--answers: %v", err),
@@ -214,15 +199,15 @@ func (s Source) referenceFromColumns(schema *schemas.Schema, rows table) ([][]fl
 			byLine[read.lines[i]] = append(byLine[read.lines[i]], float32(x))
 		}
 	}
-	var answers [][]float32
+	var predictions [][]float32
 	for _, line := range rows.lines {
 		if len(byLine[line]) != len(only.Columns)-1 {
 			return nil, fmt.Errorf("%s:%d has no answer in %s", s.Validation, line, s.Answers)
 		}
-		answers = append(answers, byLine[line])
+		predictions = append(predictions, byLine[line])
 	}
-	return answers, nil
+	return predictions, nil
 }
 
-// maxReference bounds the numbers in a column of answers.
+// maxReference bounds the numbers in a column of predictions.
 const maxReference = math.MaxInt64

@@ -24,8 +24,8 @@ func TestOutputsThatLookLikeProbabilities(t *testing.T) {
 	}
 	for weight, warned := range map[float32]bool{.8: true, 1.2: false, -.2: false} {
 		m := &model.Model{Schema: s, Statistics: stats, Network: network, Params: []float32{weight, .1}}
-		if warning := OutputDoubt(m, rows); (warning != "") != warned {
-			t.Errorf("the outputs .1 and %v give the doubt %q", weight+.1, warning)
+		if warning := outputWarning(m, rows); (warning != "") != warned {
+			t.Errorf("the outputs .1 and %v give the warning %q", weight+.1, warning)
 		}
 	}
 }

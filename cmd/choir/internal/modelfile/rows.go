@@ -1,0 +1,94 @@
+package modelfile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"choir.example/cmd/choir/internal/cli"
+	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/modelimport"
+	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/parity"
+	"choir.example/model/data"
+)
+
+// table has the rows of a file.
+type table struct {
+	rows  []schemas.Row
+	lines []int // of each row
+	// how an imported model reads them; with --answers, only its codes
+	mapping parity.InputMapping
+	// the categories that only the model has, or only the schema
+	unmatched []modelimport.UnmatchedCategories
+}
+
+// Rows reads a file of rows. If they may be unlabelled, a missing label is NaN.
+func (s Source) Rows(
+	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
+) ([]schemas.Row, error) {
+	all, err := s.read(t, path, schema, unlabelled)
+	return all.rows, err
+}
+
+func (s Source) read(
+	t *cli.Terminal, path string, schema *schemas.Schema, unlabelled bool,
+) (all table, _ error) {
+	format, how, err := s.How("")
+	if err != nil {
+		return all, err
+	}
+	f, err := how.Open(path, schema)
+	if err != nil {
+		return all, usererr.FileError("data", err)
+	}
+	defer f.Close()
+	how.Unlabelled = unlabelled
+	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
+		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
+		if n := len(all.rows); n&(n-1) == 0 { // at each doubling: rows take twice what features do
+			return data.CheckMemory(schema, 2*n)
+		}
+		return nil
+	})
+	if hint := rowsfile.Hint(err); hint != "" {
+		return all, usererr.WithHint(err, hint)
+	}
+	if err == nil && len(all.rows) == 0 {
+		err = fmt.Errorf("%s has no rows", path)
+	}
+	rowsfile.PrintSkipped(t, skipped)
+	return all, err
+}
+
+// RowsInFileOrder reads rows that may lack labels, in the order of their lines.
+func (s Source) RowsInFileOrder(
+	t *cli.Terminal, path string, schema *schemas.Schema,
+) ([]schemas.Row, error) {
+	all, err := s.read(t, path, schema, true)
+	if err == nil {
+		all, err = all.inFileOrder(path, schema)
+	}
+	return all.rows, err
+}
+
+// inFileOrder undoes the sorting by time with which histories are gathered.
+func (t table) inFileOrder(path string, schema *schemas.Schema) (sorted table, _ error) {
+	if !schema.Gathers() {
+		return t, nil
+	}
+	order := make([]int, len(t.rows))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(t.lines[a], t.lines[b]) })
+	for k, i := range order {
+		if k > 0 && t.lines[i] == sorted.lines[k-1] {
+			return sorted, usererr.WithHint(fmt.Errorf("%s:%d has several rows, so their answers cannot "+
+				"be found", path, t.lines[i]), "write a line for each row, as CSV or JSON lines")
+		}
+		sorted.rows, sorted.lines = append(sorted.rows, t.rows[i]), append(sorted.lines, t.lines[i])
+	}
+	return sorted, nil
+}

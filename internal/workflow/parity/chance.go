@@ -1,0 +1,62 @@
+package parity
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/model"
+	"choir.example/model/task"
+)
+
+// ChanceLevel describes a model that does not clearly beat guessing.
+type ChanceLevel struct {
+	Rows            int    // number of rows evaluated
+	Metric          string // its title
+	Value, Guessing float64
+}
+
+// CheckChance evaluates a model on a sample of labelled rows. It returns nil if the model clearly
+// beats guessing, or cannot be evaluated. The usual cause of a failure is a graph that expects other
+// inputs than the raw values.
+func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
+	const maxRows, maxFLOPs = 2000, 2e11
+	m, external := m.Native()
+	if external != nil || len(rows) == 0 {
+		return nil, nil
+	}
+	t, err := task.OfModel(m)
+	if err != nil {
+		return nil, err
+	}
+	rows = Sample(rows, affordableRows(m, maxRows, maxFLOPs))
+	e := task.EvaluateByBatch(t, m.Predictor(), m.Network.Outputs(), m.Statistics, rows)
+	key, chance, stdErr := guessing(m.Schema, rows)
+	at := slices.IndexFunc(t.Figures(), func(f task.Figure) bool { return f.Key == key })
+	value := task.Values(t, &e)[at]
+	if value == task.Unknown || chance >= 1 || float64(value)/1e6 > min(chance+2*stdErr, .99) {
+		return nil, nil
+	}
+	return &ChanceLevel{len(rows), t.Figures()[at].Title, float64(value) / 1e6, chance}, nil
+}
+
+// guessing names a metric, and returns what a model that ignores its inputs gets on the rows, with
+// the standard error.
+func guessing(s *schemas.Schema, rows []schemas.Row) (key string, chance, stdErr float64) {
+	n, counts, majority := float64(len(rows)), map[float32]float64{}, 0.
+	for _, row := range rows {
+		counts[row.Label(s)]++
+		majority = max(majority, counts[row.Label(s)])
+	}
+	switch s.LabelColumn().Kind {
+	case schemas.Numeric:
+		return "r2", 0, 0
+	case schemas.Boolean: // the deviation of the Mann-Whitney statistic
+		return "auc", .5, math.Sqrt((n + 1) / (12 * counts[0] * counts[1]))
+	case schemas.ID:
+		key, chance = "hr@10", min(1, 10/float64(s.Classes()-1))
+	default:
+		key, chance = "accuracy", majority/n
+	}
+	return key, chance, math.Sqrt(chance * (1 - chance) / n)
+}
