@@ -92,6 +92,10 @@ var layers = map[string][]string{
 
 	"internal/present/metricfmt": {"model", "proto"},
 
+	// These two workflows run no federation.
+	"internal/workflow/modelcompress": sharedAnd("coordinator/state"),
+	"internal/workflow/parity":        {"model", "internal/predict"},
+
 	"internal/auditreport": {"internal/job", "internal/present", "model", "fedavg", "privacy",
 		"proto"},
 	"internal/testutil/audittest": {"internal/job", "model", "fedavg", "privacy"},
