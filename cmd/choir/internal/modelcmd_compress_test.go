@@ -46,7 +46,8 @@ func linesFile(t *testing.T, name string, lines ...string) string {
 	return path
 }
 
-// stripedImages returns images of 6 × 6 pixels with a bright row or column, and a teacher's outputs.
+// stripedImages returns images of 6 × 6 pixels with a bright row or column, and a teacher's
+// outputs.
 func stripedImages(n int, seed uint64) (rows, outputs []string) {
 	rng, header := rand.New(rand.NewPCG(seed, 1)), "y"
 	for k := range 36 {

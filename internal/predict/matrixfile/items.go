@@ -17,7 +17,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// Ranking is what a recommender answered to one row: one or more different ids with their finite
+// Ranking is a recommender's prediction for one row: one or more distinct ids with their finite
 // scores, the best first.
 type Ranking struct {
 	Items  []int32
@@ -30,7 +30,7 @@ const maxRanked = 100
 const itemsHint = "write a row's k best items and then their k scores, without an index: " +
 	`scores, items = logits.topk(50); numpy.save(path, torch.cat([items, scores], 1).numpy())`
 
-// ReadItems reads a recommender's answers to so many rows, from a CSV or .npy file. A line has k
+// ReadItems reads a recommender's ranking for each of rows from a CSV or .npy file. A line has k
 // items and their k scores, in either order, or a score for each id from 0. Items are written as in
 // the label's column. A score of -inf, or an empty one, leaves its item out.
 func ReadItems(path string, label *schemas.Column, rows int) ([]Ranking, error) {
@@ -85,7 +85,9 @@ type cell struct {
 	number float64 // NaN if it is none
 }
 
-func (c cell) isInteger() bool { return c.number == math.Trunc(c.number) && !math.IsInf(c.number, 0) }
+func (c cell) isInteger() bool {
+	return c.number == math.Trunc(c.number) && !math.IsInf(c.number, 0)
+}
 
 func (c cell) String() string {
 	if c.text != "" {
@@ -319,7 +321,7 @@ func topN(ids []int32, scores []cell, n int) (r Ranking, _ error) {
 	return r, nil
 }
 
-// hint says how to mend an error in a row.
+// hint says how to fix an error in a row.
 func (c catalogue) hint(err error) string {
 	switch {
 	case errors.Is(err, errDuplicate):

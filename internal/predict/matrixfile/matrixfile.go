@@ -1,4 +1,4 @@
-// Package matrixfile reads what another program's model has answered, from a CSV or .npy file.
+// Package matrixfile reads the predictions of another program's model from a CSV or .npy file.
 package matrixfile
 
 import (
@@ -127,8 +127,8 @@ func (m *Matrix) TakeHeader(classes []string) {
 	}
 }
 
-// ReorderColumns brings the columns into the order of the classes, if the header names them. Other headers,
-// such as p0,p1, say nothing.
+// ReorderColumns brings the columns into the order of the classes, if the header names them. Other
+// headers, such as p0,p1, say nothing.
 func (m *Matrix) ReorderColumns(classes []string) error {
 	var from []int
 	for _, class := range classes {

@@ -78,7 +78,8 @@ func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, err
 	if b.owned == nil {
 		b.owned = schemas.NewHoldings(m.Schema, b.rows).Before(b.rows)
 	}
-	sums := task.EvaluateByBatch(objective, l, m.Network.Outputs(), m.Statistics, b.rows, b.owned...)
+	sums := task.EvaluateByBatch(objective, l, m.Network.Outputs(), m.Statistics, b.rows,
+		b.owned...)
 	return &evaluation{objective, sums, recorder, l.argmax}, nil
 }
 

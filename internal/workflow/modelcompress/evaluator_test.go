@@ -30,7 +30,7 @@ func TestGatesSeeProbabilities(t *testing.T) {
 	if m.Network, err = model.MLP(1).Compile(); err != nil {
 		t.Fatal(err)
 	}
-	ask := func(slope float64) *evaluation {
+	evaluate := func(slope float64) *evaluation {
 		var outputs []float32
 		for _, row := range b.rows {
 			outputs = append(outputs, float32(slope*row[0]-5))
@@ -41,14 +41,14 @@ func TestGatesSeeProbabilities(t *testing.T) {
 		}
 		return a
 	}
-	full := ask(4)
+	full := evaluate(4)
 	for _, c := range []struct {
-		slope, least, most float64
-		want               string
+		slope, low, high float64
+		want             string
 	}{{4.01, .999, .99999, ""}, {3.6, .5, .9, "agreement 0."}, {0, 0, 0, "AUC 0.5000 against"}} {
-		a := ask(c.slope)
+		a := evaluate(c.slope)
 		agreement, why := a.agreement(s, full), a.gateFailure(model.VariantPrunedInt8, full, 5000)
-		if agreement < c.least || agreement > c.most || !strings.HasPrefix(why, c.want) ||
+		if agreement < c.low || agreement > c.high || !strings.HasPrefix(why, c.want) ||
 			c.want == "" && why != "" {
 			t.Errorf("slope %v: agreement %v, %q", c.slope, agreement, why)
 		}

@@ -42,8 +42,8 @@ func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration,
 	return times[len(times)/2], nil
 }
 
-// request returns the values that a caller sends for a row. A row keeps only hashes of some texts and
-// ids, so these are replaced by others that take as long.
+// request returns the values that a caller sends for a row. A row keeps only hashes of some texts
+// and ids, so these are replaced by others that take as long.
 func request(s *schemas.Schema, row schemas.Row) map[string]any {
 	values := map[string]any{}
 	for i := range s.Columns {

@@ -29,8 +29,8 @@ type Config struct {
 	// Validation has labelled rows. Variants of Model are measured on them. With Recorded they are
 	// optional, and only give the students' metrics.
 	Validation []schemas.Row
-	// Public has the rows that the student trains on; missing labels are NaN, and may be overwritten.
-	// It is optional with Model: see SplitValidation.
+	// Public has the rows that the student trains on; missing labels are NaN, and may be
+	// overwritten. It is optional with Model: see SplitValidation.
 	Public []schemas.Row
 
 	Prune   setting.Percent // share of the weights that pruned-int8 drops; 0 for no such variant

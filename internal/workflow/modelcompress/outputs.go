@@ -147,8 +147,8 @@ func checkAligned(s *schemas.Schema, rows []schemas.Row, outputs [][]float32) er
 		for k := range sums {
 			a, b, t := label, float64(outputs[i][0]), &sums[k]
 			if width > 1 {
-				a, b = indicator(label == float64(k)), float64(outputs[i][k]-outputs[i][int(predicted)])
-				b = math.Exp(b)
+				a = indicator(label == float64(k))
+				b = math.Exp(float64(outputs[i][k] - outputs[i][int(predicted)]))
 			}
 			t.a, t.b, t.ab, t.aa, t.bb = t.a+a, t.b+b, t.ab+a*b, t.aa+a*a, t.bb+b*b
 		}

@@ -23,7 +23,8 @@ type Plan struct {
 	maker variants.Maker
 	names []string
 	eval  evaluator
-	// a recorded teacher's outputs for the evaluator's rows; nil if the first variant is the teacher
+	// a recorded teacher's outputs for the evaluator's rows; nil if the first variant is the
+	// teacher
 	recorded []float32
 
 	// Only a model with encoders has these.
@@ -86,8 +87,8 @@ func (b planner) fromModel(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	if len(p.names) == 1 {
-		return nil, fmt.Errorf("%s has no weights to quantise, prune or distil; to teach a student "+
-			"its answers, use --teacher-outputs", b.Name)
+		return nil, fmt.Errorf("%s has no weights to quantise, prune or distil; to teach a "+
+			"student its answers, use --teacher-outputs", b.Name)
 	}
 	p.eval = evaluator{rows: validation, labelled: true}
 	return p, nil

@@ -67,7 +67,8 @@ func TestStudentOffersRepeatsIfRowsAndTeacherDo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !o.saved[model.VariantStudentInt8].Network.Repeats() || !strings.Contains(o.notes, "repeat") {
+	m := o.saved[model.VariantStudentInt8]
+	if !m.Network.Repeats() || !strings.Contains(o.notes, "repeat") {
 		t.Errorf("no repeats: %s", o.notes)
 	}
 }

@@ -17,8 +17,8 @@ type ChanceLevel struct {
 }
 
 // CheckChance evaluates a model on a sample of labelled rows. It returns nil if the model clearly
-// beats guessing, or cannot be evaluated. The usual cause of a failure is a graph that expects other
-// inputs than the raw values.
+// beats guessing, or cannot be evaluated. The usual cause of a failure is a graph that expects
+// other inputs than the raw values.
 func CheckChance(m *model.Model, rows []schemas.Row) (*ChanceLevel, error) {
 	const maxRows, maxFLOPs = 2000, 2e11
 	m, external := m.Native()

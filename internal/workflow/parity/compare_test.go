@@ -182,7 +182,8 @@ func TestWarnsOfCodesThatDifferFromIndices(t *testing.T) {
 
 func TestAListOfIDsHasItsOwnHint(t *testing.T) {
 	id := input{Column: &schemas.Column{Kind: schemas.ID, Categories: []string{"7", "9"}}}
-	if how := id.encodingMismatch(); !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
+	how := id.encodingMismatch()
+	if !strings.Contains(how, "2 for 9") || strings.Contains(how, "--codes") {
 		t.Errorf("ids 7 and 9: %q", how)
 	}
 	id.Categories = []string{"1", "2"}

@@ -206,7 +206,8 @@ func (in input) hint(whereMissing bool) string {
 	return text + "list its values in the model's order, and spell them as the model does"
 }
 
-// misreadCodes names a column that the graph may know by other numbers. It can make all rows differ.
+// misreadCodes names a column that the graph may know by other numbers. It can make all rows
+// differ.
 func (c *comparison) misreadCodes() string {
 	for _, in := range inputsOf(c.Model.Schema, c.Mapping.Codes) {
 		if how := in.encodingMismatch(); how != "" {

@@ -77,7 +77,8 @@ func TestItemsAgreeInEachKindOfScore(t *testing.T) {
 func TestOnlyTheOwnersItemsMayBeLeftOut(t *testing.T) {
 	r := recommender(t)
 	first := r.Rankings[4].Items[0]
-	r.Rankings[4] = matrixfile.Ranking{Items: r.Rankings[4].Items[1:], Scores: r.Rankings[4].Scores[1:]}
+	r.Rankings[4] = matrixfile.Ranking{Items: r.Rankings[4].Items[1:],
+		Scores: r.Rankings[4].Scores[1:]}
 	if got := failure(Check(r)); !strings.HasPrefix(got, "1 of 9: line 6") {
 		t.Errorf("without the best item: %s", got)
 	}

@@ -76,7 +76,8 @@ func rotateNames(s *schemas.Schema, codes []string) ([]schemas.Column, []string)
 
 // InferCodes finds the columns that the original was trained on as numbers, not as indices. It
 // imports the model with each choice of them, and returns the one with the fewest mismatches. If no
-// choice improves on cfg.Model, it returns that and no codes. It ignores errors, which Check reports.
+// choice improves on cfg.Model, it returns that and no codes. It ignores errors, which Check
+// reports.
 func InferCodes(
 	cfg Config, from model.ONNXSource, reimport Importer,
 ) (best *model.Model, codes []string) {

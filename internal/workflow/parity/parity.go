@@ -24,8 +24,8 @@ type Config struct {
 	// Predictions has, for each row, a number, or the probabilities or logits of the classes in the
 	// schema's order. For two classes, a single value is that of the second.
 	Predictions [][]float32
-	// Rankings has a recommender's best items for each row. The original may or may not have left out
-	// the owner's earlier items. Its scores are logits, a softmax over any items, or sigmoids.
+	// Rankings has a recommender's best items for each row. The original may or may not have left
+	// out the owner's earlier items. Its scores are logits, a softmax over any items, or sigmoids.
 	Rankings []matrixfile.Ranking
 
 	Mapping   InputMapping // a comparison needs only its Codes

@@ -53,8 +53,8 @@ func stdDev(all []float64) float64 {
 	return math.Sqrt(variance)
 }
 
-// roundingError returns the error of numbers that were written with few decimals. With fewer than three
-// they may well be exact, as the shares of a forest's votes are.
+// roundingError returns the error of numbers that were written with few decimals. With fewer than
+// three they may well be exact, as the shares of a forest's votes are.
 func roundingError(all []float64) float64 {
 	for step := 1e-3; step > absTolerance/2; step /= 10 {
 		between := func(x float64) bool {

@@ -28,12 +28,14 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 		if r.XGBoost && r.ByPosition && slices.ContainsFunc(rows, in.isZero) {
 			zeros = append(zeros, in.Name)
 		}
-		at := slices.IndexFunc(rows, func(row schemas.Row) bool { return math.IsNaN(row[in.index]) })
+		at := slices.IndexFunc(rows,
+			func(row schemas.Row) bool { return math.IsNaN(row[in.index]) })
 		switch inputs := m.Schema.Inputs(); {
 		case at < 0:
 		case inputs == schemas.InputsRawNaN && r.Converted:
 			withMissing = append(withMissing, in.Name)
-		case inputs == schemas.InputsRaw && in.Kind == schemas.Category && !in.hasMissingInput(m, rows[at]):
+		case inputs == schemas.InputsRaw && in.Kind == schemas.Category &&
+			!in.hasMissingInput(m, rows[at]):
 			all = append(all, "column "+in.Name+": where it is missing, the model gets the most "+
 				"frequent category; if it has learnt from the gaps, give them a category of their own")
 		}
@@ -49,8 +51,8 @@ func inputWarnings(m *model.Model, rows []schemas.Row, r InputMapping) (all []st
 	}
 	warn(words, "the file does not name the categories, so the model gets their places in the "+
 		"schema's list; list them as its encoder numbered them, which is usually sorted")
-	warn(withMissing, "some values are missing, and converters may lose what trees have learnt from gaps; "+
-		"check such rows with --answers")
+	warn(withMissing, "some values are missing, and converters may lose what trees have "+
+		"learnt from gaps; check such rows with --answers")
 	warn(zeros, "some values are 0; if the model was trained on a sparse matrix, "+sparseAdvice)
 	return all
 }

@@ -20,7 +20,7 @@ type ArchitectureFlags struct {
 	Outputs int    `help:"With a name: the number of outputs, one for each class, or 1. Default: the architecture's own." placeholder:"N"`
 }
 
-// Read reads the architecture that the flags name. Warnings go to talk.
+// Read reads the architecture that the flags name. Warnings go to the writer.
 func (f ArchitectureFlags) Read(warnings io.Writer) (model.Spec, error) {
 	_, err := os.Stat(f.Spec)
 	if file := err == nil || strings.ContainsAny(f.Spec, "./"); file {

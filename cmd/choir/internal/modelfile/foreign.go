@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 )
 
-// IsForeign reports whether a file begins like a safetensors file of another program: eight bytes
-// of length, and a JSON header without choir's metadata.
-func IsForeign(file []byte) bool {
+// IsForeignSafetensors reports whether a file begins like a safetensors file of another program:
+// eight bytes of length, and a JSON header without choir's metadata.
+func IsForeignSafetensors(file []byte) bool {
 	var header struct {
 		Metadata map[string]string `json:"__metadata__"`
 	}

@@ -62,7 +62,8 @@ func readAndMatch(
 	var found []modelimport.UnmatchedCategories
 	from.Dir = root.FS()
 	from.Unmatched = func(column string, onlyModel, onlySchema []string) {
-		found = append(found, modelimport.UnmatchedCategories{Column: column, Model: onlyModel, Schema: onlySchema})
+		found = append(found, modelimport.UnmatchedCategories{Column: column,
+			Model: onlyModel, Schema: onlySchema})
 	}
 	m, err := model.ImportONNX(file, from)
 	if err != nil {

@@ -22,7 +22,7 @@ const Suffix = ".safetensors"
 func IsFile(name string) bool { return strings.HasSuffix(name, Suffix) || IsImported(name) }
 
 // Read reads what choir train, choir model pull or choir model export wrote, or another program's
-// ONNX graph. A network without a schema has a variant, too. Warnings go to talk.
+// ONNX graph. A network without a schema has a variant, too. Warnings go to the writer.
 func Read(path string, warnings io.Writer) (*model.Model, error) {
 	return ReadWith(path, &encoderloader.Files{}, warnings)
 }
@@ -56,8 +56,8 @@ func ReadWith(path string, files *encoderloader.Files, warnings io.Writer) (*mod
 	return m, nil
 }
 
-// AsVariant returns the model as another variant: the same one, or an int8 variant of float weights. prune
-// is the share of weights that pruned-int8 lacks.
+// AsVariant returns the model as another variant: the same one, or an int8 variant of float
+// weights. prune is the share of weights that pruned-int8 lacks.
 func AsVariant(m *model.Model, variant string, prune cli.Percent) (*model.Model, error) {
 	possible := map[string][]string{model.VariantFloat32: {model.VariantInt8, model.VariantPrunedInt8},
 		model.VariantStudent: {model.VariantStudentInt8}}[m.Variant]

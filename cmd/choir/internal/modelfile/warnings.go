@@ -35,7 +35,8 @@ func warnOfScaling(w io.Writer, path string, s *schemas.Schema) {
 	}
 	if numbers != nil {
 		fmt.Fprintf(w, "warning: %s: a scaler before trees rounds otherwise in ONNX, so a value right "+
-			"at a threshold may go the other way; trees need no scaler\n", parity.FormatColumns(numbers))
+			"at a threshold may go the other way; trees need no scaler\n",
+			parity.FormatColumns(numbers))
 	}
 }
 
@@ -62,8 +63,8 @@ func warnOfChance(w io.Writer, m *model.Model, rows []schemas.Row) error {
 	if c == nil {
 		return err
 	}
-	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: %s is %.3f, "+
-		"and guessing gets %.3f\n", c.Rows, c.Metric, c.Value, c.Guessing)
+	fmt.Fprintf(w, "warning: the model is no better than chance on %d validation rows: "+
+		"%s is %.3f, and guessing gets %.3f\n", c.Rows, c.Metric, c.Value, c.Guessing)
 	fmt.Fprintln(w, "hint: an imported model gets raw values, and pixels from 0 to 255; its file "+
 		"must hold any normalisation. Check the order of columns, categories and classes")
 	return nil

@@ -68,8 +68,8 @@ that choir predict and choir model push read.
 Example: choir model export purchase --variant int8 --format onnx --to purchase.onnx`
 }
 
-// exported says what was written.
-type exported struct {
+// exportResult says what was written.
+type exportResult struct {
 	File    string `json:"file"`
 	Model   string `json:"model"`             // the release's, or the file that was read
 	Version uint64 `json:"version,omitempty"` // of the release
@@ -106,11 +106,11 @@ func (c *exportCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	case "safetensors":
 		modelfile.WarnNotONNX(t, c.To)
 	case "onnx":
-		for _, line := range feedingAdvice(m, c.MissingBooleans) {
+		for _, line := range onnxInputWarnings(m, c.MissingBooleans) {
 			fmt.Fprintln(t.Err, line)
 		}
 	}
-	done := exported{c.To, c.Name, version, m.Variant, len(out), c.Format}
+	done := exportResult{c.To, c.Name, version, m.Variant, len(out), c.Format}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, done)
 	}

@@ -88,7 +88,7 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if p.Format, p.How, err = c.How(""); err != nil {
 		return err
 	}
-	if p.Model, err = c.model(ctx, t); err != nil {
+	if p.Model, err = c.loadModel(ctx, t); err != nil {
 		return err
 	}
 	if err := c.applyToPush(&p, modelfile.IsImported(c.File)); err != nil {
@@ -99,10 +99,10 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	if err := c.settings(ctx, t, f, &p, served); err != nil {
+	if err := c.resolveSettings(ctx, t, f, &p, served); err != nil {
 		return err
 	}
-	if p.Masks, err = c.masks(ctx, t, f); err != nil {
+	if p.Masks, err = c.requiredMasks(ctx, t, f); err != nil {
 		return err
 	}
 	if err := p.FitZone(ctx, f); err != nil {
@@ -112,8 +112,8 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 		return client.Explain(err)
 	}
 	req, file, err := p.Job()
-	if cure := rowsfile.Hint(err); cure != "" {
-		return usererr.WithHint(err, cure)
+	if hint := rowsfile.Hint(err); hint != "" {
+		return usererr.WithHint(err, hint)
 	} else if err != nil {
 		return err
 	}
@@ -141,9 +141,9 @@ func (c *pushCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	_, r, err := pushedRelease(ctx, f, req.Spec)
 	if r != nil {
-		c.tellRollout(t.Err, r)
-		c.tellCompared(t.Err, r)
-		warnOfLosses(t.Err, r, served)
+		c.printRollout(t.Err, r)
+		c.printParityNote(t.Err, r)
+		warnOfRegression(t.Err, r, served)
 	}
 	return err
 }
@@ -162,8 +162,8 @@ func (c *pushCommand) sendEncoders(
 	}, t.Err)
 }
 
-// tellCompared says that nodes serve another variant than the one that --answers has checked.
-func (c *pushCommand) tellCompared(w io.Writer, r *choirv1.Release) {
+// printParityNote says that nodes serve another variant than the one that --answers has checked.
+func (c *pushCommand) printParityNote(w io.Writer, r *choirv1.Release) {
 	for _, v := range r.Variants {
 		if c.Answers != "" && v.Published && v.Name == model.VariantInt8 {
 			fmt.Fprintln(w, "note: the original was compared with float32; nodes serve int8 by default, "+
@@ -173,8 +173,9 @@ func (c *pushCommand) tellCompared(w io.Writer, r *choirv1.Release) {
 	}
 }
 
-// masks returns the masks that the policy requires of the nodes' measurements, if they make any.
-func (c *pushCommand) masks(
+// requiredMasks returns the masks that the policy requires of the nodes' measurements, if they make
+// any.
+func (c *pushCommand) requiredMasks(
 	ctx context.Context, t *cli.Terminal, f *client.Federation,
 ) (none mechanism.Masks, err error) {
 	if c.Validation != "" {
@@ -228,9 +229,9 @@ func servedRelease(
 	return served, client.Explain(err)
 }
 
-// settings takes thresholds and pruning from the flags, or else from the file, or else from the
-// served release, which may be nil.
-func (c *pushCommand) settings(
+// resolveSettings takes thresholds and pruning from the flags, or else from the file, or else from
+// the served release, which may be nil.
+func (c *pushCommand) resolveSettings(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, p *jobfile.Pushed,
 	served *choirv1.Release,
 ) error {

@@ -18,8 +18,8 @@ func (c *pushCommand) source() modelfile.Source {
 		ParityFlags: c.ParityFlags, Flags: c.Flags, Encoders: &c.encoders}
 }
 
-// imported reads an ONNX file, or any file that is to be compared with its original.
-func (c *pushCommand) imported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+// loadImported reads an ONNX file, or any file that is to be compared with its original.
+func (c *pushCommand) loadImported(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.Like != "" {
 		return nil, usererr.Usage("--like is for a .safetensors file, and --schema for an .onnx file",
 			"--answers and --codes cannot be used with --like, either")
@@ -36,15 +36,15 @@ func (c *pushCommand) errInt8() error {
 		"push the file that they were made from; coordinators make int8 themselves")
 }
 
-// model reads the file. With --like it takes everything but the parameters from a release.
-func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
+// loadModel reads the file. With --like it takes everything but the parameters from a release.
+func (c *pushCommand) loadModel(ctx context.Context, t *cli.Terminal) (*model.Model, error) {
 	if c.TeacherOutputs != "" && c.Like != "" {
 		return nil, usererr.Usage("--like is for a .safetensors file; --teacher-outputs needs --schema", "")
 	} else if c.TeacherOutputs != "" {
 		return c.distil(ctx, t)
 	}
 	if modelfile.IsImported(c.File) || c.Schema != "" || c.Given() {
-		return c.imported(ctx, t)
+		return c.loadImported(ctx, t)
 	}
 	body, err := os.ReadFile(c.File)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *pushCommand) model(ctx context.Context, t *cli.Terminal) (*model.Model,
 			c.File), "")
 	case err == nil && m.Schema != nil:
 		return m, nil
-	case c.Like == "" && err != nil && !modelfile.IsForeign(body):
+	case c.Like == "" && err != nil && !modelfile.IsForeignSafetensors(body):
 		return nil, fmt.Errorf("%s: %w", c.File, err)
 	case c.Like == "":
 		return nil, usererr.WithHint(fmt.Errorf("%s does not say which columns the model reads", c.File),
@@ -113,8 +113,8 @@ func (c *pushCommand) distil(ctx context.Context, t *cli.Terminal) (*model.Model
 		return nil, err
 	}
 	if passes := r.Variants[1].Passes; passes != nil && !*passes {
-		fmt.Fprintln(t.Err, "warning: the student is released, though it is worse than its teacher "+
-			"by more than the gate; more rows or a larger --student may help")
+		fmt.Fprintln(t.Err, "warning: the student is released, though it is worse than its "+
+			"teacher by more than the gate; more rows or a larger --student may help")
 	}
 	student.Variant = model.VariantFloat32
 	return student, nil

@@ -48,8 +48,8 @@ func pushedHint(
 	return fmt.Sprintf("choir model rollback %s --to %d brings it back", r.Model, r.Version)
 }
 
-// tellRollout says what became of --canary.
-func (c *pushCommand) tellRollout(w io.Writer, r *choirv1.Release) {
+// printRollout says what became of --canary.
+func (c *pushCommand) printRollout(w io.Writer, r *choirv1.Release) {
 	switch {
 	case r.Canary != nil:
 		fmt.Fprintf(w, "release %d is a canary: %s\n", r.Version, rolloutText(r))
@@ -63,13 +63,13 @@ func (c *pushCommand) tellRollout(w io.Writer, r *choirv1.Release) {
 	}
 }
 
-// clearlyWorse is the share of a figure that a pushed model may lose without a warning. Releases
+// minDegradation is the share of a metric that a pushed model may lose without a warning. Releases
 // are often measured on different rows, so small differences mean nothing.
-const clearlyWorse = 0.01
+const minDegradation = 0.01
 
-// warnOfLosses warns if a pushed release lacks a variant of the served one, which may be nil, or
-// measures clearly worse.
-func warnOfLosses(w io.Writer, r, served *choirv1.Release) {
+// warnOfRegression warns if a pushed release lacks a variant of the served one, which may be nil,
+// or measures clearly worse.
+func warnOfRegression(w io.Writer, r, served *choirv1.Release) {
 	if served == nil {
 		return
 	}
@@ -84,7 +84,7 @@ func warnOfLosses(w io.Writer, r, served *choirv1.Release) {
 	before := metricfmt.Of(served.Variants[0].Evaluation).First()
 	if now == nil || !metricfmt.Better(before, now) ||
 		math.Abs(float64(before.Millionths-now.Millionths)) <=
-			clearlyWorse*math.Abs(float64(before.Millionths)) {
+			minDegradation*math.Abs(float64(before.Millionths)) {
 		return
 	}
 	fmt.Fprintf(w, "warning: release %d is published, but worse than release %d: %s %s against "+

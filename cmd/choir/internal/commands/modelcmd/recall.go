@@ -64,12 +64,12 @@ func (c *recallCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	if view == nil && strings.TrimSpace(c.Reason) == "" {
 		return usererr.Usage("a recall needs a reason", "add --reason TEXT")
 	}
-	log, gave, err := c.giveAll(ctx, t, f, o, view == nil)
+	log, issued, err := c.issueOrders(ctx, t, f, o, view == nil)
 	if err != nil {
 		return err
 	}
 	result := recallResult{Model: c.Name, Version: c.Version}
-	if result.recallView, err = c.await(ctx, f, gave, o, log.copies()); err != nil {
+	if result.recallView, err = c.await(ctx, f, issued, o, log.copies()); err != nil {
 		return err
 	}
 	if err := result.complete(ctx, f, log); err != nil {
@@ -104,33 +104,34 @@ func variantBlobs(r *choirv1.Release) (blobs [][32]byte) {
 	return blobs
 }
 
-// giveAll recalls the release if it is due, and with a reason also its copies. Nodes know only
+// issueOrders recalls the release if it is due, and with a reason also its copies. Nodes know only
 // files, so each copy gets an order of its own. It reads the log again until no copy is left, since
 // one may have been released meanwhile, and returns the last reading.
-func (c *recallCommand) giveAll(
+func (c *recallCommand) issueOrders(
 	ctx context.Context, t *cli.Terminal, f *client.Federation, o *audit.Order, due bool,
-) (log *recallLog, gave bool, _ error) {
-	for ; ; due, gave = false, true {
+) (log *recallLog, issued bool, _ error) {
+	for ; ; due, issued = false, true {
 		log = readRecallLog(ctx, t, f, o)
 		var orders []*audit.Order
 		if due {
 			orders = append(orders, o)
 		}
 		if strings.TrimSpace(c.Reason) != "" {
-			orders = log.addDue(orders, c.Reason)
+			orders = log.addPendingCopies(orders, c.Reason)
 		}
 		if len(orders) == 0 {
-			return log, gave, nil
+			return log, issued, nil
 		}
 		if err := cli.Confirm(t, c.Yes, recallQuestion(orders)); err != nil {
-			return nil, gave, err
+			return nil, issued, err
 		}
 		for _, one := range orders {
 			if err := f.Give(ctx, one, nil); err != nil && one != o {
-				return nil, gave, usererr.WithHint(fmt.Errorf("recall the copy %s, release %d: %w", one.Model,
-					one.Version, err), "run this command again; it recalls the copies that are left")
+				return nil, issued, usererr.WithHint(
+					fmt.Errorf("recall the copy %s, release %d: %w", one.Model, one.Version, err),
+					"run this command again; it recalls the copies that are left")
 			} else if err != nil {
-				return nil, gave, err
+				return nil, issued, err
 			}
 		}
 	}
@@ -223,8 +224,8 @@ func (l *recallLog) copies() (all []*audit.Order) {
 	return all
 }
 
-// addDue adds the recalls of those copies that have a file which no order names yet.
-func (l *recallLog) addDue(orders []*audit.Order, reason string) []*audit.Order {
+// addPendingCopies adds the recalls of those copies that have a file which no order names yet.
+func (l *recallLog) addPendingCopies(orders []*audit.Order, reason string) []*audit.Order {
 	isWeights := func(r audit.Record) bool { return r.Kind() == audit.KindWeights }
 	if !slices.ContainsFunc(l.records, isWeights) {
 		return orders // before protocol 4, copies share a file, and one order is all that they can get

@@ -52,8 +52,8 @@ type keptJobView struct {
 	Ended bool   `json:"ended"`
 }
 
-// doubtfulView is a release of which the log cannot tell whether it descends.
-type doubtfulView struct {
+// uncertainView is a release of which the log cannot tell whether it descends.
+type uncertainView struct {
 	Model   string `json:"model"`
 	Version uint64 `json:"version"`
 }
@@ -66,7 +66,7 @@ type recallResult struct {
 	Serves      uint64           `json:"serves"`                // release that nodes get now; 0: none
 	ServesFrom  uint64           `json:"serves_from,omitempty"` // earlier release whose model it has
 	Descendants []descendantView `json:"descendants"`
-	Doubtful    []doubtfulView   `json:"doubtful"`
+	Uncertain   []uncertainView  `json:"doubtful"`
 	Lost        bool             `json:"lost,omitempty"` // the log lacks it, and so its descendants
 	Jobs        []keptJobView    `json:"jobs"`
 }
@@ -76,16 +76,16 @@ func (r *recallResult) complete(ctx context.Context, f *client.Federation, log *
 	if log.err != nil {
 		return fmt.Errorf("its copies are not known: %w", log.err)
 	}
-	r.addReach(log)
+	r.addLineage(log)
 	return r.addServed(ctx, f)
 }
 
-// addReach adds the releases and jobs that have to do with the model.
-func (r *recallResult) addReach(log *recallLog) {
+// addLineage adds the releases and jobs that have to do with the model.
+func (r *recallResult) addLineage(log *recallLog) {
 	recalled := func(r *audit.Released) bool {
 		return log.orders.Recalling(r.Model, r.Version, r.Blobs()...) != nil
 	}
-	r.Descendants, r.Doubtful, r.Jobs = []descendantView{}, []doubtfulView{}, []keptJobView{}
+	r.Descendants, r.Uncertain, r.Jobs = []descendantView{}, []uncertainView{}, []keptJobView{}
 	r.Lost = log.lost
 	for _, d := range log.Descendants {
 		r.Descendants = append(r.Descendants, descendantView{d.Model, d.Version, d.Job, d.Parent.Model,
@@ -94,7 +94,7 @@ func (r *recallResult) addReach(log *recallLog) {
 	}
 	for _, d := range log.Doubtful {
 		if !recalled(d) {
-			r.Doubtful = append(r.Doubtful, doubtfulView{d.Model, d.Version})
+			r.Uncertain = append(r.Uncertain, uncertainView{d.Model, d.Version})
 		}
 	}
 	ended, deleted := map[string]bool{}, map[string]bool{}
@@ -143,13 +143,13 @@ func (r *recallResult) print(w io.Writer) error {
 	default:
 		fmt.Fprintf(w, "nodes get release %d\n", r.Serves)
 	}
-	if len(r.Descendants)+len(r.Doubtful) == 0 && !r.Lost {
+	if len(r.Descendants)+len(r.Uncertain) == 0 && !r.Lost {
 		fmt.Fprintln(w, "no release descends from it")
 	}
 	if err := r.printDescendants(w); err != nil {
 		return err
 	}
-	r.printDoubts(w)
+	r.printUncertain(w)
 	return r.printJobs(w)
 }
 
@@ -160,18 +160,18 @@ func (r *recallResult) printDescendants(w io.Writer) error {
 	fmt.Fprintln(w, "\nthese releases descend from it:")
 	tab, left := cli.NewTable("MODEL", "VERSION", "JOB", "DESCENT", "TO RECALL IT"), false
 	for _, d := range r.Descendants {
-		how, cure := "trained from", "is recalled"
+		how, hint := "trained from", "is recalled"
 		if d.Same {
 			how = "the model of"
 		} else if d.Round > 0 {
 			how = fmt.Sprintf("from round %d on the way to", d.Round)
 		}
 		if !d.Recalled {
-			cure = fmt.Sprintf("choir model recall %s --version %d --reason TEXT", d.Model, d.Version)
+			hint = fmt.Sprintf("choir model recall %s --version %d --reason TEXT", d.Model, d.Version)
 			left = left || d.Copy
 		}
 		tab.Add(d.Model, d.Version, d.Job,
-			fmt.Sprintf("%s %s %d", how, d.ParentModel, d.ParentVersion), cure)
+			fmt.Sprintf("%s %s %d", how, d.ParentModel, d.ParentVersion), hint)
 	}
 	err := tab.Print(w, "")
 	if left {
@@ -180,12 +180,12 @@ func (r *recallResult) printDescendants(w io.Writer) error {
 	return err
 }
 
-func (r *recallResult) printDoubts(w io.Writer) {
+func (r *recallResult) printUncertain(w io.Writer) {
 	if r.Lost {
 		fmt.Fprintln(w, "\nchoir cannot tell which releases descend from it: the audit log lacks it")
 	}
 	var names []string
-	for _, d := range r.Doubtful {
+	for _, d := range r.Uncertain {
 		names = append(names, fmt.Sprintf("%s %d", d.Model, d.Version))
 	}
 	if len(names) > 0 {
@@ -202,11 +202,11 @@ func (r *recallResult) printJobs(w io.Writer) error {
 	fmt.Fprintln(w, "\ncoordinators keep the models of these jobs, which led to it or come from it:")
 	tab := cli.NewTable("JOB", "TO DELETE THEM")
 	for _, j := range r.Jobs {
-		cure := "choir job delete " + j.Name
+		hint := "choir job delete " + j.Name
 		if !j.Ended {
-			cure = "choir job stop " + j.Name + ", then " + cure
+			hint = "choir job stop " + j.Name + ", then " + hint
 		}
-		tab.Add(j.Name, cure)
+		tab.Add(j.Name, hint)
 	}
 	return tab.Print(w, "")
 }

@@ -63,11 +63,11 @@ type releaseName struct {
 func (n releaseName) get(
 	ctx context.Context, t *cli.Terminal,
 ) (*client.Federation, *choirv1.Release, error) {
-	return n.ask(ctx, t, false)
+	return n.fetch(ctx, t, false)
 }
 
-// ask fetches the release. With fleet it also asks which releases the nodes serve.
-func (n releaseName) ask(
+// fetch fetches the release. With fleet it also asks which releases the nodes serve.
+func (n releaseName) fetch(
 	ctx context.Context, t *cli.Terminal, fleet bool,
 ) (*client.Federation, *choirv1.Release, error) {
 	f, err := n.Open(t)

@@ -24,7 +24,7 @@ func (showCommand) Help() string { return "Example: choir model show purchase -o
 
 // Run shows a release.
 func (c *showCommand) Run(ctx context.Context, t *cli.Terminal) error {
-	f, r, err := c.ask(ctx, t, true)
+	f, r, err := c.fetch(ctx, t, true)
 	if err != nil {
 		return err
 	}
