@@ -147,7 +147,7 @@ var contained = map[string][]string{
 	"golang.org/x/sys/cpu":           {"model/kernel"},
 	"golang.org/x/time":              {"node/..."},
 	"golang.org/x/crypto":            {"privacy/seal", "privacy/secagg"},
-	"gonum.org/v1/gonum":             {"model/kernel", "simulate"},
+	"gonum.org/v1/gonum":             {"model/kernel", "simulate", evalCore},
 	"github.com/alecthomas/kong":     {"cmd/choir", "cmd/choir/internal/commands/..."},
 	"github.com/schollz/progressbar": {"cmd/choir/internal/commands/...", "cmd/choir", "cmd/choir/internal/cli"},
 	"go.yaml.in/yaml":                {"internal/config/yamlfile"},

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/gate"
-	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
@@ -229,7 +229,7 @@ func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSu
 	}
 	if e.MeanRatio > 0 {
 		out.Figures = append(out.Figures,
-			&choirv1.Figure{Key: meanratio.Key, Title: meanratio.Title, Millionths: int64(e.MeanRatio)})
+			&choirv1.Figure{Key: eval.MeanRatioKey, Title: eval.MeanRatioTitle, Millionths: int64(e.MeanRatio)})
 	}
 	return out
 }

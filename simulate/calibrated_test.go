@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/tier"
 	"choir.example/simulate/partition"
 )
@@ -90,7 +90,7 @@ func calibration(t *testing.T, x Experiment, seed uint64) (figures string, calib
 		t.Fatal(err)
 	}
 	figures = fmt.Sprintf("%s %.3f", r.Decides, r.Figures[r.Decides])
-	if ratio, ok := r.Figures[meanratio.Key]; ok {
+	if ratio, ok := r.Figures[eval.MeanRatioKey]; ok {
 		return fmt.Sprintf("%s, ratio %.2f", figures, ratio),
 			math.Abs(ratio-1) <= .15 && !r.Chance && r.Figures["r2"] >= 0
 	}
@@ -131,8 +131,8 @@ func TestMostlyZeroLabelKeepsItsMean(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Logf("seed %d: ratio %.2f", seed, r.Figures[meanratio.Key])
-		mean += r.Figures[meanratio.Key] / seeds
+		t.Logf("seed %d: ratio %.2f", seed, r.Figures[eval.MeanRatioKey])
+		mean += r.Figures[eval.MeanRatioKey] / seeds
 	}
 	if math.Abs(mean-1) > .15 {
 		t.Errorf("the mean ratio is %.2f, want .85 to 1.15", mean)

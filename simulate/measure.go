@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -110,8 +110,8 @@ func (t *trial) figures(ctx context.Context) (map[string]float64, error) {
 	for _, v := range values {
 		all[v.Key] = v.Value
 	}
-	if ratio, ok := meanratio.Of(t.data.Statistics, out, set.Y); ok && t.x.Privacy.Protects() {
-		all[meanratio.Key] = ratio
+	if ratio, ok := eval.MeanRatio(t.data.Statistics, out, set.Y); ok && t.x.Privacy.Protects() {
+		all[eval.MeanRatioKey] = ratio
 	}
 	if mean, ok := meanOverOwners(asked, out, set.Y, t.data.TestOwners); ok {
 		all[asked.Figures()[0].Key+"_mean_over_owners"] = mean

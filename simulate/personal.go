@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
+	"slices"
 	"sync/atomic"
 
 	"choir.example/fedavg"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval"
 	"choir.example/model/task"
 	"choir.example/simulate/federation"
 
@@ -38,18 +39,10 @@ type Spread struct {
 	Worst     float64 `json:"worst"`     // lowest value
 }
 
-// spread summarises values.
+// spread summarises values, of which there is at least one.
 func spread(values []float64) Spread {
-	s := Spread{Worst: math.Inf(1)}
-	for _, v := range values {
-		s.Mean += v / float64(len(values))
-		s.Worst = min(s.Worst, v)
-	}
-	for _, v := range values {
-		s.Deviation += (v - s.Mean) * (v - s.Mean) / float64(len(values))
-	}
-	s.Deviation = math.Sqrt(s.Deviation)
-	return s
+	mean, stdDev := eval.MeanStdDev(values)
+	return Spread{Mean: mean, Deviation: stdDev, Worst: slices.Min(values)}
 }
 
 // personal measures every node, if the experiment asks for it.

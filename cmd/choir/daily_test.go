@@ -18,7 +18,7 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
@@ -427,7 +427,8 @@ func (d *daily) measure() {
 		rows = append(rows, slices.Clone(row))
 		return nil
 	}))
-	ratio, _ := meanratio.OfRows(m, rows)
+	ratio, _ := eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(), m.Statistics,
+		rows)
 	d.ratios = []float64{ratio}
 	switch m.Schema.LabelColumn().Kind {
 	case schemas.Boolean:

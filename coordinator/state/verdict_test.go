@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 )
 
@@ -13,11 +14,11 @@ import (
 // errors over the served one.
 func reviewOf(nodes, worse, rows int, errors float64) string {
 	// the gains have a deviation of about a half
-	sum := int64(errors * .5 * 10 * float64(rows) / 100 * review.Grid)
+	sum := int64(errors * .5 * 10 * float64(rows) / 100 * eval.Grid)
 	ages := fmt.Sprintf("ages { count: %d }", rows) + strings.Repeat(" ages {}", review.Bands-1)
 	return fmt.Sprintf(`review { nodes: %d rows: [%s0] models { %s nodes: %[1]d worse_nodes: %[4]d
 		gain { count: %d sum: %d squares: %d } } models { %[3]s } }`, nodes,
-		strings.Repeat("0, ", review.Bands-1), ages, worse, rows, sum, rows*review.Grid/4)
+		strings.Repeat("0, ", review.Bands-1), ages, worse, rows, sum, rows*eval.Grid/4)
 }
 
 // withWorseRows says how many rows the nodes have that call the model worse.

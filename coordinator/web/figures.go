@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"choir.example/coordinator/state"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/present/plot"
 	"choir.example/model/task"
 )
@@ -36,7 +36,7 @@ func figures(judge task.Task, e state.Evaluation) (all []figure) {
 
 // meanRatio returns the calibration of a private model.
 func meanRatio(e state.Evaluation) figure {
-	f := figure{Title: strings.ToUpper(meanratio.Title[:1]) + meanratio.Title[1:]}
+	f := figure{Title: strings.ToUpper(eval.MeanRatioTitle[:1]) + eval.MeanRatioTitle[1:]}
 	if e.MeanRatio > 0 {
 		f.Value = fmt.Sprintf("%.4f", float64(e.MeanRatio)/1e6)
 	}

@@ -61,3 +61,8 @@ func AveragePrecision(scores, targets []float32) float64 {
 	}
 	return area / positives
 }
+
+// ChanceAUCStdErr returns the standard error of the AUC of random scores (Mann and Whitney 1947).
+func ChanceAUCStdErr(positives, negatives float64) float64 {
+	return math.Sqrt((positives + negatives + 1) / (12 * positives * negatives))
+}

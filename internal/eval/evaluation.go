@@ -1,7 +1,3 @@
-// Package eval measures a model's outputs: as integer sums that add up over nodes (Evaluation),
-// or over all outputs at once. It runs no model, and knows no schema.
-//
-// Package model validates the arguments of its public metrics, and this package does not.
 package eval
 
 import (
@@ -14,16 +10,16 @@ import (
 // Bins is the number of bins of a score histogram.
 const Bins = 1024
 
-// lossUnit is the fixed-point unit of losses: 2^-20 nat.
-const lossUnit = 1 << 20
+// LossUnit is one nat in the fixed point of Evaluation.Loss.
+const LossUnit = 1 << 20
 
-// maxLoss is the largest loss that one example adds, in nat.
-const maxLoss = 64
+// MaxCrossEntropy caps the loss that one example adds to an Evaluation, in nat.
+const MaxCrossEntropy = 64
 
 // Evaluation is how well a model does on some examples, in integers that add up exactly over nodes.
 // The histograms count the logits of positive and negative examples by Bin. They are nil without
 // examples, and for models with several classes. A logit that is NaN counts as infinitely wrong, so
-// that a model with nonsense answers never looks better for it.
+// that a model with invalid outputs never looks better for it.
 type Evaluation struct {
 	Examples int64 // at least 0; the sum of the histograms
 	Correct  int64 // examples whose class the model names
@@ -67,19 +63,17 @@ func Measure(logits []float32, classes int, y []float32) (e Evaluation) {
 // Reported returns the sums of examples that another program measured, with their mean loss.
 func Reported(examples, correct int, loss float64) Evaluation {
 	return Evaluation{Examples: int64(examples), Correct: int64(correct),
-		Loss: int64(min(loss, maxLoss) * lossUnit * float64(examples))}
+		Loss: int64(min(loss, MaxCrossEntropy) * LossUnit * float64(examples))}
 }
 
 // count adds one row.
 func (e *Evaluation) count(logits []float32, target float32) {
 	e.Examples++
 	loss := CrossEntropy(logits, target)
-	if math.IsNaN(loss) {
-		loss = maxLoss
-	} else if Correct(logits, target) {
+	if !math.IsNaN(loss) && Correct(logits, target) {
 		e.Correct++
 	}
-	e.Loss += int64(math.RoundToEven(min(loss, maxLoss) * lossUnit))
+	e.Loss += int64(math.RoundToEven(CapLoss(loss, MaxCrossEntropy) * LossUnit))
 	if len(logits) > 1 {
 		return
 	}
@@ -128,7 +122,7 @@ func (e Evaluation) Accuracy() float64 { return float64(e.Correct) / float64(max
 
 // MeanLoss is the mean cross entropy in nat, 0 without examples.
 func (e Evaluation) MeanLoss() float64 {
-	return float64(e.Loss) / lossUnit / float64(max(e.Examples, 1))
+	return float64(e.Loss) / LossUnit / float64(max(e.Examples, 1))
 }
 
 // AUC is the area under the ROC curve according to the histograms. Pairs within a bin count half.

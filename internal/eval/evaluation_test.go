@@ -17,7 +17,7 @@ var (
 // TestEvaluateByHand evaluates one example at a time and checks all counts. A logit z belongs to
 // bin ⌊512·(1 + z/(1+|z|))⌋.
 func TestEvaluateByHand(t *testing.T) {
-	nats := func(v float64) int64 { return int64(math.RoundToEven(v * lossUnit)) }
+	nats := func(v float64) int64 { return int64(math.RoundToEven(v * LossUnit)) }
 	for _, c := range []struct {
 		logit, label float32
 		correct      int64
@@ -37,16 +37,16 @@ func TestEvaluateByHand(t *testing.T) {
 		{-511, 0, 1, 0, 1},
 		{-512, 0, 1, 0, 0},
 		{511, 1, 1, 0, 1023},
-		{50, 0, 0, 50 * lossUnit, 1013},
-		{100, 0, 0, 64 * lossUnit, 1018}, // the most that one example can add
+		{50, 0, 0, 50 * LossUnit, 1013},
+		{100, 0, 0, 64 * LossUnit, 1018}, // the most that one example can add
 		{-100, 0, 1, 0, 5},
 		{3e38, 1, 1, 0, 1023},
 		{-3e38, 0, 1, 0, 0},
 		{inf32, 1, 1, 0, 1023},
-		{inf32, 0, 0, 64 * lossUnit, 1023},
-		{-inf32, 1, 0, 64 * lossUnit, 0},
-		{nan32, 1, 0, 64 * lossUnit, 0}, // NaN is as wrong as possible for both labels
-		{nan32, 0, 0, 64 * lossUnit, 1023},
+		{inf32, 0, 0, 64 * LossUnit, 1023},
+		{-inf32, 1, 0, 64 * LossUnit, 0},
+		{nan32, 1, 0, 64 * LossUnit, 0}, // NaN is as wrong as possible for both labels
+		{nan32, 0, 0, 64 * LossUnit, 1023},
 	} {
 		t.Run(fmt.Sprintf("logit %v, label %v", c.logit, c.label), func(t *testing.T) {
 			e := Measure([]float32{c.logit}, 1, []float32{c.label})

@@ -26,8 +26,38 @@ func LogLoss(outputs []float32, classes int, targets []float32) float64 {
 	return sum / float64(len(targets))
 }
 
+// ClippedLogLoss returns the log loss of a prediction that gives the true label the probability p.
+// The floor minP caps it at -ln(minP).
+func ClippedLogLoss(p, minP float64) float64 { return -math.Log(max(p, minP)) }
+
+// CapLoss limits a row's loss, so that one row cannot decide a mean. NaN gives the limit.
+func CapLoss(loss, limit float64) float64 {
+	if loss < limit {
+		return loss
+	}
+	return limit
+}
+
+// ToProbabilities replaces the logits of one example by probabilities: the logistic function of a
+// single logit, or the softmax of several. It computes in float64.
+func ToProbabilities[F Float](logits []F) {
+	if len(logits) == 1 {
+		logits[0] = F(logistic(float64(logits[0])))
+		return
+	}
+	top, sum := float64(slices.Max(logits)), 0.0
+	for _, z := range logits {
+		sum += math.Exp(float64(z) - top)
+	}
+	for i, z := range logits {
+		logits[i] = F(math.Exp(float64(z)-top) / sum)
+	}
+}
+
 // Probability is the probability of the positive class for a logit.
-func Probability(logit float32) float64 { return 1 / (1 + math.Exp(-float64(logit))) }
+func Probability(logit float32) float64 { return logistic(float64(logit)) }
+
+func logistic(z float64) float64 { return 1 / (1 + math.Exp(-z)) }
 
 // softplus is log(1+e^z), computed so that e^z cannot overflow.
 func softplus(z float64) float64 { return max(z, 0) + math.Log1p(math.Exp(-math.Abs(z))) }

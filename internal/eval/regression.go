@@ -1,6 +1,10 @@
 package eval
 
-import "math"
+import (
+	"math"
+
+	"choir.example/internal/data/schemas"
+)
 
 // Float is the type of predictions and targets.
 type Float interface{ float32 | float64 }
@@ -21,4 +25,11 @@ func meanError[F Float](predictions, targets []F, loss func(float64) float64) fl
 		sum += loss(float64(predictions[i]) - float64(y))
 	}
 	return sum / float64(len(targets))
+}
+
+// LabelScale returns the mean and the standard deviation of a numeric label, in its own unit. For a
+// long-tailed label the deviation is the larger of the two sides.
+func LabelScale(stats *schemas.Statistics) (mean, stdDev float64) {
+	mean = stats.Value(0)
+	return mean, max(stats.Value(1)-mean, mean-stats.Value(-1))
 }

@@ -6,6 +6,7 @@ import (
 	"math/big"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -95,18 +96,12 @@ func (n number) Measure(outputs, y []float32) (e model.Evaluation) {
 }
 
 // bounded returns at most farthest, also for NaN.
-func bounded(x float64) float64 {
-	if x < farthest {
-		return x
-	}
-	return farthest
-}
+func bounded(x float64) float64 { return eval.CapLoss(x, farthest) }
 
 // unit returns the exponent of the power of two that the label's deviation is rounded up to, and
 // the label's mean.
 func (n number) unit() (exponent int, mean float64) {
-	mean = n.stats.Value(0)
-	deviation := max(n.stats.Value(1)-mean, mean-n.stats.Value(-1))
+	mean, deviation := eval.LabelScale(n.stats)
 	_, exponent = math.Frexp(deviation)
 	return min(max(exponent, 1-noExponent), noExponent), mean
 }

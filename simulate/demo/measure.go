@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/data"
 	"choir.example/model/task"
@@ -153,7 +153,8 @@ func (d *demo) measure(ctx context.Context) error {
 			d.result.Trained = slices.Insert(d.result.Trained, 0, judged)
 			d.point(d.cfg.Rounds, v.Evaluation)
 			if p := d.result.Privacy; p != nil {
-				p.MeanRatio, _ = meanratio.OfRows(m, all[0].Held) // the demo's rows have purchases
+				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(), m.Statistics,
+					all[0].Held) // the demo's rows have purchases
 			}
 			if d.result.HistogramGap, err = sumsGap(m, all[0].Validation); err != nil {
 				return err
@@ -209,9 +210,6 @@ func latency(m *model.Model, rows []schemas.Row) Latency {
 }
 
 func quantiles(times []time.Duration) Latency {
-	slices.Sort(times)
-	at := func(q float64) float64 {
-		return float64(times[min(int(q*float64(len(times))), len(times)-1)].Nanoseconds()) / 1e3
-	}
+	at := func(q float64) float64 { return float64(eval.UpperQuantile(times, q)) / 1e3 }
 	return Latency{at(0.5), at(0.99)}
 }

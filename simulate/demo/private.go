@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"choir.example/fedavg"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/simulate/federation"
@@ -82,5 +82,5 @@ func (r *DemoResult) PrivacyLine() string {
 	if alone >= auc {
 		line += fmt.Sprintf("; staying alone would have been as good (%.4f)", alone)
 	}
-	return line + fmt.Sprintf("; %s %.4f", meanratio.Title, p.MeanRatio)
+	return line + fmt.Sprintf("; %s %.4f", eval.MeanRatioTitle, p.MeanRatio)
 }

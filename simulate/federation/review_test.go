@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
@@ -74,7 +75,7 @@ func (s *shops) wantReview(settings fedavg.Settings, masked bool) {
 	if r == nil || r.Nodes != 3 || len(r.Models) != 1 {
 		s.t.Fatalf("review %+v\n%s", r, describe(job))
 	}
-	var all review.Moments
+	var all eval.Moments
 	for _, age := range r.Models[0].Ages {
 		all = all.Plus(age)
 	}

@@ -2,8 +2,9 @@ package canary
 
 import (
 	"fmt"
-	"math"
 	"time"
+
+	"choir.example/internal/eval"
 
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -75,13 +76,9 @@ func unknown(format string, args ...any) Verdict {
 	return Verdict{Unknown: fmt.Sprintf(format, args...)}
 }
 
-// higher reports whether the share a of n events is higher than b of m, by more than chance
-// explains.
+// higher reports whether a events in n trials are significantly more than b in m.
 func higher(a, n, b, m int64) bool {
-	own, other := float64(a)/float64(n), float64(b)/float64(m)
-	both := float64(a+b) / float64(n+m)
-	return a >= leastEvents &&
-		own-other > standardErrors*math.Sqrt(both*(1-both)*(1/float64(n)+1/float64(m)))
+	return a >= leastEvents && eval.ProportionHigher(a, n, b, m, standardErrors)
 }
 
 func share(a, n int64) string { return fmt.Sprintf("%.3g%%", 100*float64(a)/float64(n)) }

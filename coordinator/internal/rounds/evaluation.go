@@ -11,8 +11,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/gate"
-	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/job/jobspec"
@@ -118,7 +118,11 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	if err != nil {
 		return 0, err
 	}
-	ratio, ok := meanratio.OfRows(m, rows)
+	if !eval.HasMeanRatio(m.Schema) {
+		return 0, nil
+	}
+	ratio, ok := eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(), m.Statistics,
+		rows)
 	if !ok {
 		return 0, nil
 	}

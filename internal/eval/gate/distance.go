@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -52,30 +53,19 @@ func (l *Listener) Predict(x, outputs []float32) {
 		return
 	}
 	for row := range slices.Chunk(l.answers[from:], l.width) {
-		toProbabilities(row)
+		eval.ToProbabilities(row)
+		for i, p := range row {
+			row[i] = finite(float64(p))
+		}
 	}
 }
 
 // toValues converts outputs to the values that nodes serve, in deviations from the label's mean.
 func toValues(outputs []float32, stats *schemas.Statistics) {
-	mean := stats.Value(0)
-	deviation := max(stats.Value(1)-mean, mean-stats.Value(-1), math.SmallestNonzeroFloat32)
+	mean, deviation := eval.LabelScale(stats)
+	deviation = max(deviation, math.SmallestNonzeroFloat32)
 	for i, z := range outputs {
 		outputs[i] = finite(min(max((stats.Value(z)-mean)/deviation, -farthest), farthest))
-	}
-}
-
-func toProbabilities(logits []float32) {
-	if len(logits) == 1 {
-		logits[0] = finite(model.Probability(logits[0]))
-		return
-	}
-	top, sum := float64(slices.Max(logits)), 0.0
-	for _, z := range logits {
-		sum += math.Exp(float64(z) - top)
-	}
-	for i, z := range logits {
-		logits[i] = finite(math.Exp(float64(z)-top) / sum)
 	}
 }
 

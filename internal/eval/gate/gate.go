@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"math/big"
 
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -29,7 +30,6 @@ const (
 	// on top of the model's.
 	copyFactor, studentFactor = 5, 10
 
-	nat = 1 << 20 // in the unit of model.Evaluation.Loss
 	// leastLoss is the smallest cross entropy that a rise is a share of, in millionths of a nat. A
 	// model that hardly errs can double its own without answering otherwise.
 	leastLoss = 50_000
@@ -86,7 +86,7 @@ func hasCrossEntropy(judge task.Task) bool {
 
 func meanLoss(e *model.Evaluation) *big.Rat {
 	mean := big.NewRat(e.Loss, e.Examples)
-	return mean.Quo(mean, big.NewRat(nat, 1))
+	return mean.Quo(mean, big.NewRat(eval.LossUnit, 1))
 }
 
 // decimal writes millionths with four digits after the point, cut off.

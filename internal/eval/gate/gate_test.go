@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -142,3 +143,5 @@ func TestLimitsAreExact(t *testing.T) {
 		}
 	}
 }
+
+const nat = eval.LossUnit

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/eval"
+
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -165,15 +167,15 @@ func belowPromise(metric *choirv1.Figure, recent []series, live float64) (_ Fall
 			nodes = append(nodes, s.node)
 		}
 	}
-	middle, promised := quantile(values, .5), badness(key, promise)
+	middle, promised := eval.Quantile(values, .5), badness(key, promise)
 	chance := fleetErrors * spread(key, promised) / math.Sqrt(weight)
-	far := min(middle, quantile(last, .5)) > badness(key, limit)
+	far := min(middle, eval.Quantile(last, .5)) > badness(key, limit)
 	if len(values) < least || promise <= 0 || !far ||
 		middle-promised < max(leastFall(key, promised), chance) {
 		return Fall{}, false
 	}
 	if badness(key, live) <= badness(key, limit) { // a few large nodes do well
-		live = valueOf(key, quantile(last, .5))
+		live = valueOf(key, eval.Quantile(last, .5))
 	}
 	slices.Sort(nodes)
 	text := fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,

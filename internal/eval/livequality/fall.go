@@ -3,6 +3,8 @@ package livequality
 import (
 	"math"
 	"slices"
+
+	"choir.example/internal/eval"
 )
 
 // Shops differ, so each node is compared with the median of its own earlier figures. A fall must be
@@ -68,19 +70,9 @@ func spread(key string, usual float64) float64 {
 	return math.Sqrt(variance)
 }
 
-// quantile sorts the values. It is 0 without any.
-func quantile(values []float64, share float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	slices.Sort(values)
-	at := share * float64(len(values)-1)
-	return (values[int(at)] + values[int(math.Ceil(at))]) / 2
-}
-
 // scatter estimates a standard deviation from the sizes of deviations. It heeds what happens once a
 // week.
-func scatter(sizes []float64) float64 { return quantile(sizes, .93) / 1.812 }
+func scatter(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 1.812 }
 
 // test compares the newest figures of nodes with their earlier ones.
 type test struct {

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -15,12 +16,12 @@ func fires(
 	const tries = 2000
 	rng := rand.New(rand.NewPCG(uint64(rows), 1))
 	for range tries {
-		c := Comparison{least: least}
+		var c eval.Comparison
 		for range rows {
 			before, now := losses(rng)
 			c.Add(float32(before), float32(now))
 		}
-		if c.ClearlyWorse(voteErrors) {
+		if c.Worse(voteErrors, eval.MinEffect{Relative: minRelativeRise, Absolute: least}) {
 			share++
 		}
 	}
@@ -54,15 +55,15 @@ func TestHowOftenANodeCallsAModelWorse(t *testing.T) {
 		share       float64
 		least, most float64
 	}{
-		{"AUC .68 against .79, 40 rows", fires(leastEntropy, 40, scores(auc79, auc68, .58)), .25, 1},
-		{"AUC .68 against .79, 400 rows", fires(leastEntropy, 400, scores(auc79, auc68, .58)), .95, 1},
-		{"RMSE 189 against 2.8, 10 rows", fires(leastSquare, 10, errs(2.8, 189, 0)), .995, 1},
-		{"the same with a long tail", fires(leastSquare, 10, errs(2.8, 189, 1)), .98, 1},
-		{"equal AUC, 5 rows", fires(leastEntropy, 5, scores(auc79, auc79, .9)), 0, .04},
-		{"equal AUC, 40 rows", fires(leastEntropy, 40, scores(auc79, auc79, .9)), 0, .04},
-		{"equal RMSE, 10 rows", fires(leastSquare, 10, errs(1, 1, 0)), 0, .04},
-		{"a better RMSE", fires(leastSquare, 10, errs(189, 2.8, 0)), 0, 0},
-		{"two rows", fires(leastSquare, 2, errs(2.8, 189, 0)), 0, 0},
+		{"AUC .68 against .79, 40 rows", fires(minEntropyRise, 40, scores(auc79, auc68, .58)), .25, 1},
+		{"AUC .68 against .79, 400 rows", fires(minEntropyRise, 400, scores(auc79, auc68, .58)), .95, 1},
+		{"RMSE 189 against 2.8, 10 rows", fires(minSquaredErrorRise, 10, errs(2.8, 189, 0)), .995, 1},
+		{"the same with a long tail", fires(minSquaredErrorRise, 10, errs(2.8, 189, 1)), .98, 1},
+		{"equal AUC, 5 rows", fires(minEntropyRise, 5, scores(auc79, auc79, .9)), 0, .04},
+		{"equal AUC, 40 rows", fires(minEntropyRise, 40, scores(auc79, auc79, .9)), 0, .04},
+		{"equal RMSE, 10 rows", fires(minSquaredErrorRise, 10, errs(1, 1, 0)), 0, .04},
+		{"a better RMSE", fires(minSquaredErrorRise, 10, errs(189, 2.8, 0)), 0, 0},
+		{"two rows", fires(minSquaredErrorRise, 2, errs(2.8, 189, 0)), 0, 0},
 	} {
 		t.Logf("%s: %.3f", c.name, c.share)
 		if c.share < c.least || c.share > c.most {
@@ -76,12 +77,12 @@ func TestASureLossMustBeNoticeable(t *testing.T) {
 		before, now float32
 		worse       bool
 	}{{.5, .502, false}, {.5, .51, true}, {1e-6, 9e-6, false}, {0, 0, false}} {
-		both := Comparison{least: leastEntropy}
+		var both eval.Comparison
 		for range 1000 {
 			both.Add(c.before, c.now)
 			both.Add(float32(math.NaN()), 1)
 		}
-		if both.ClearlyWorse(3) != c.worse || both.Rows() != 1000 {
+		if both.Worse(3, new(Loss).MinEffect()) != c.worse || both.Rows() != 1000 {
 			t.Errorf("%+v on %d rows", c, both.Rows())
 		}
 	}

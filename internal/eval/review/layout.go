@@ -213,7 +213,8 @@ func (e *exact) possible(rows int64) bool {
 	if !between(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false
 	}
-	most := product(e.count.Int64(), maxLoss, maxLoss, 1<<fraction, 1<<fraction)
+	most := new(big.Int).Mul(&e.count, big.NewInt(maxLoss*maxLoss))
+	most.Lsh(most, 2*fraction)
 	square, bound := new(big.Int).Mul(&e.sum, &e.sum), new(big.Int).Mul(&e.count, &e.squares)
 	return e.squares.Cmp(most) <= 0 && square.Cmp(bound) <= 0
 }

@@ -5,17 +5,21 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/family"
 	"choir.example/model"
 	"choir.example/model/kernel"
 	"choir.example/model/task"
 )
 
+// maxLoss caps the squared error of a row at that of 1,024 standard deviations.
+const maxLoss = 1 << 20
+
+// The smallest rises of a mean loss that count in a comparison.
 const (
-	// maxEntropy is the largest cross entropy of a row in nat, as in an evaluation.
-	maxEntropy = 64
-	// maxLoss is the largest squared error of a row: that of 1,024 deviations.
-	maxLoss = 1 << 20
+	minRelativeRise     = .01   // half a percent of an RMSE
+	minEntropyRise      = 1e-4  // in nat
+	minSquaredErrorRise = 1e-12 // in label variances; the precision of float32 outputs
 )
 
 // Loss computes a model's loss row by row: the squared error for a numeric label, the logarithm
@@ -42,18 +46,12 @@ func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss,
 	l := &Loss{judge: judge, predictor: task.Outputs(judge, p), stats: m.Statistics,
 		outputs: m.Network.Outputs()}
 	if m.Schema.LabelColumn().Kind == schemas.Numeric {
-		l.unit = deviation(unit)
+		l.unit = 1
+		if _, stdDev := eval.LabelScale(unit); stdDev > 0 {
+			l.unit = stdDev
+		}
 	}
 	return l, nil
-}
-
-// deviation returns that of a numeric label, or 1 if it has none.
-func deviation(stats *schemas.Statistics) float64 {
-	mean := stats.Value(0)
-	if d := max(stats.Value(1)-mean, mean-stats.Value(-1)); d > 0 {
-		return d
-	}
-	return 1
 }
 
 // Append appends the loss of each row. It is NaN for a row that does not count, because its owner
@@ -96,16 +94,17 @@ func (l *Loss) of(outputs []float32, label float32) float64 {
 	switch {
 	case l.unit > 0:
 		off := (l.stats.Value(outputs[0]) - l.stats.Value(label)) / l.unit
-		return atMost(off*off, maxLoss)
+		return eval.CapLoss(off*off, maxLoss)
 	case len(outputs) == 1:
-		return atMost(model.CrossEntropy(outputs, label), maxEntropy)
+		return eval.CapLoss(eval.CrossEntropy(outputs, label), eval.MaxCrossEntropy)
 	}
 	right := outputs[int(label)]
 	if l.stats.Schema().LabelColumn().Kind == schemas.ID {
 		return logRank(outputs, right)
 	}
 	l.shares = resize(l.shares, len(outputs))
-	return atMost(max(float64(kernel.Softmax(l.shares, outputs)-right), 0), maxEntropy)
+	entropy := max(float64(kernel.Softmax(l.shares, outputs)-right), 0)
+	return eval.CapLoss(entropy, eval.MaxCrossEntropy)
 }
 
 // logRank returns the logarithm of a score's rank, with ties against it; NaN if it is left out.
@@ -116,7 +115,7 @@ func logRank(scores []float32, right float32) float64 {
 	case math.IsInf(float64(right), -1):
 		return math.NaN()
 	case right <= never || math.IsNaN(float64(right)):
-		return maxEntropy
+		return eval.MaxCrossEntropy
 	}
 	rank := 0
 	for _, z := range scores {
@@ -127,18 +126,10 @@ func logRank(scores []float32, right float32) float64 {
 	return math.Log(float64(rank))
 }
 
-// atMost returns most for NaN.
-func atMost(x, most float64) float64 {
-	if x < most {
-		return x
-	}
-	return most
-}
-
-// Compare returns an empty comparison for losses of this kind.
-func (l *Loss) Compare() Comparison {
+// MinEffect returns the smallest rise of this loss that users notice.
+func (l *Loss) MinEffect() eval.MinEffect {
 	if l.unit > 0 {
-		return Comparison{least: leastSquare}
+		return eval.MinEffect{Relative: minRelativeRise, Absolute: minSquaredErrorRise}
 	}
-	return Comparison{least: leastEntropy}
+	return eval.MinEffect{Relative: minRelativeRise, Absolute: minEntropyRise}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -58,7 +59,7 @@ func TestCrossEntropyOfEachRow(t *testing.T) {
 		want    []float64
 	}{
 		{`"kind":"boolean"`, constant{ln3}, []float64{math.Log(4), math.Log(4. / 3)}},
-		{`"kind":"boolean"`, constant{nan}, []float64{maxEntropy, maxEntropy}},
+		{`"kind":"boolean"`, constant{nan}, []float64{eval.MaxCrossEntropy, eval.MaxCrossEntropy}},
 		{`"kind":"category","categories":["a","b","c"]`, constant{0, ln3, 0},
 			[]float64{math.Log(5), math.Log(5. / 3)}},
 	} {
@@ -99,7 +100,7 @@ func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
 	job = modelOf(labelled(`"kind":"category","categories":["a","new","b"]`), 3, rows...)
 	e = model.Evaluation{}
 	loss = must(NewLossAs(old, constant{float32(math.Log(3)), 0}, job.Statistics))
-	wantLosses(t, loss.Evaluate(nil, rows, nil, &e), math.Log(4), maxEntropy, math.Log(4./3))
+	wantLosses(t, loss.Evaluate(nil, rows, nil, &e), math.Log(4), eval.MaxCrossEntropy, math.Log(4./3))
 	if e.Examples != 3 || e.Correct != 1 {
 		t.Errorf("%d of %d right", e.Correct, e.Examples)
 	}
@@ -125,7 +126,7 @@ func TestItemsThatAnOwnerHasDoNotCount(t *testing.T) {
 		math.Log(3), math.Log(2), math.NaN())
 	old := modelOf(purchases(3), 4, rows[1:]...)
 	wantLosses(t, must(NewLossAs(old, constant{0}, job.Statistics)).Append(nil, rows, has),
-		maxEntropy, 0, math.NaN())
+		eval.MaxCrossEntropy, 0, math.NaN())
 }
 
 func TestAnItemCostsTheLogarithmOfItsRank(t *testing.T) {
@@ -134,5 +135,5 @@ func TestAnItemCostsTheLogarithmOfItsRank(t *testing.T) {
 	for _, score := range scores[1:] {
 		got = append(got, float32(logRank(scores, score)))
 	}
-	wantLosses(t, got, 0, math.Log(3), math.Log(3), math.Log(4), maxEntropy)
+	wantLosses(t, got, 0, math.Log(3), math.Log(3), math.Log(4), eval.MaxCrossEntropy)
 }

@@ -3,14 +3,16 @@ package review
 import (
 	"slices"
 	"testing"
+
+	"choir.example/internal/eval"
 )
 
 func TestHideNodes(t *testing.T) {
 	r := &Review{CheckedRows: 500,
 		Columns: []Column{{Name: "total", LeftOutValues: 2, Beyond: 60}, {Name: "km", Beyond: 20},
 			{Name: "offer", LeftOutValues: 3}},
-		Models: []Model{{Gain: Moments{Count: 100}, WorseNodes: 1, WorseRows: 50},
-			{Gain: Moments{Count: 100}, WorseNodes: 1, WorseRows: 51}}}
+		Models: []Model{{Gain: eval.Moments{Count: 100}, WorseNodes: 1, WorseRows: 50},
+			{Gain: eval.Moments{Count: 100}, WorseNodes: 1, WorseRows: 51}}}
 	r.HideNodes()
 	want := []Column{{Name: "offer", LeftOutValues: 3}, {Name: "total", LeftOutValues: 2},
 		{Beyond: 60}}

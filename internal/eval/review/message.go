@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/eval"
+
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -21,8 +23,8 @@ func Of(m *choirv1.Review) *Review {
 	if m == nil {
 		return nil
 	}
-	moments := func(m *choirv1.Moments) Moments {
-		return Moments{m.GetCount(), m.GetSum(), m.GetSquares()}
+	moments := func(m *choirv1.Moments) eval.Moments {
+		return eval.Moments{Count: m.GetCount(), Sum: m.GetSum(), Squares: m.GetSquares()}
 	}
 	r := &Review{Nodes: m.Nodes, Exponent: m.Exponent, Rows: slices.Clone(m.Rows),
 		LeftOutRows: m.LeftOutRows, CheckedRows: m.CheckedRows, WindowRows: m.WindowRows,
@@ -47,7 +49,7 @@ func (r *Review) Message() *choirv1.Review {
 	if r == nil {
 		return nil
 	}
-	moments := func(m Moments) *choirv1.Moments {
+	moments := func(m eval.Moments) *choirv1.Moments {
 		return &choirv1.Moments{Count: m.Count, Sum: m.Sum, Squares: m.Squares}
 	}
 	m := &choirv1.Review{Nodes: r.Nodes, Exponent: r.Exponent, Rows: slices.Clone(r.Rows),
@@ -112,13 +114,14 @@ func (m Model) check(rows, least, most int64) error {
 	if len(m.Ages) != Bands {
 		return fmt.Errorf("%d bands, want %d", len(m.Ages), Bands)
 	}
-	var all Moments
+	var all eval.Moments
 	for band, age := range m.Ages {
-		if all = all.Plus(age); age.Sum < 0 || !age.possible(rows) || !all.possible(rows) {
+		all = all.Plus(age)
+		if age.Sum < 0 || !validMoments(age, rows) || !validMoments(all, rows) {
 			return fmt.Errorf("no rows have the losses of band %d", band+1)
 		}
 	}
-	if !m.Gain.possible(all.Count) {
+	if !validMoments(m.Gain, all.Count) {
 		return errors.New("no rows have its gains")
 	}
 	nodes := int64(m.Nodes)
@@ -133,10 +136,8 @@ func (m Model) check(rows, least, most int64) error {
 	return nil
 }
 
-// possible reports whether up to so many rows have these sums, and whether they are small enough
-// to add up.
-func (m Moments) possible(rows int64) bool {
-	return m.Count >= 0 && m.Count <= rows && m.Squares >= 0 && m.Squares>>(squareBits+1) == 0 &&
-		(m.Count > 0 || m.Squares == 0) &&
-		product(m.Sum, m.Sum).Cmp(product(m.Count, Grid, m.Squares)) <= 0
+// validMoments reports whether up to maxCount rows can have these sums, and whether they are small
+// enough to add up.
+func validMoments(m eval.Moments, maxCount int64) bool {
+	return m.Consistent() && m.Count <= maxCount && m.Squares>>(squareBits+1) == 0
 }

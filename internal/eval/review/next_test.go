@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/eval"
 	"choir.example/internal/testutil/tier"
 )
 
@@ -69,10 +70,10 @@ func (w *world) run(plan Plan, r *Review, released bool) {
 func (w *world) review(added int) *Review {
 	all := len(w.losses)
 	r := &Review{Rows: make([]int64, Bands), WindowRows: int64(all - w.forgot), NewRows: int64(added),
-		Models: []Model{{Ages: make([]Moments, Bands)}, {Ages: make([]Moments, Bands)}}}
+		Models: []Model{{Ages: make([]eval.Moments, Bands)}, {Ages: make([]eval.Moments, Bands)}}}
 	winner, served := &r.Models[0], &r.Models[1]
-	add := func(m *Moments, x float64) {
-		*m = m.Plus(Moments{1, int64(x * Grid), int64(x * x * Grid)})
+	add := func(m *eval.Moments, x float64) {
+		*m = m.Plus(eval.Moments{Count: 1, Sum: int64(x * eval.Grid), Squares: int64(x * x * eval.Grid)})
 	}
 	band := 0
 	for age := range all {
@@ -167,24 +168,6 @@ func TestMisfitStatisticsAreRenewedOnTheSameRows(t *testing.T) {
 	p.Plan = plan
 	if again, ok := Next(p, 1, false); ok {
 		t.Errorf("a second trial follows: %+v", again)
-	}
-}
-
-func TestExceeds(t *testing.T) {
-	// 1, 2 and 3 have the mean 2 and a standard error of 0.577, so they are 3.46 of them above 0.
-	up, down := Moments{3, 6 * Grid, 14 * Grid}, Moments{3, -6 * Grid, 14 * Grid}
-	for _, c := range []struct {
-		m      Moments
-		tenths int32
-		want   bool
-	}{
-		{up, 34, true}, {up, 35, false}, {up, 0, true}, {up, -10, true},
-		{down, -35, true}, {down, -34, false}, {down, 0, false}, {down, 10, false},
-		{Moments{}, -10, false}, {Moments{Count: 5}, 0, false},
-	} {
-		if got := c.m.Exceeds(c.tenths); got != c.want {
-			t.Errorf("%+v exceeds %d tenths: %v", c.m, c.tenths, got)
-		}
 	}
 }
 

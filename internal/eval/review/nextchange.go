@@ -1,6 +1,10 @@
 package review
 
-import "math"
+import (
+	"math"
+
+	"choir.example/internal/eval"
+)
 
 const (
 	// leastSide is the fewest validation rows on each side of a change.
@@ -18,7 +22,7 @@ const (
 // binary segmentation, as in Scott and Knott, "A cluster analysis method for grouping means in the
 // analysis of variance", 1974. A fall counts too: when returns get rare, an old model's loss falls,
 // although it overrates them.
-func steadySince(ages []Moments) (band int) {
+func steadySince(ages []eval.Moments) (band int) {
 	band = Bands - 1
 	for {
 		at, ok := clearestStep(ages)
@@ -30,15 +34,15 @@ func steadySince(ages []Moments) (band int) {
 }
 
 // clearestStep returns the last band before the clearest step, if there is one.
-func clearestStep(ages []Moments) (band int, ok bool) {
-	var all, newer Moments
+func clearestStep(ages []eval.Moments) (band int, ok bool) {
+	var all, newer eval.Moments
 	for _, m := range ages {
 		all = all.Plus(m)
 	}
 	clearest := 0.0
 	for i, m := range ages {
 		newer = newer.Plus(m)
-		older := all.minus(newer)
+		older := all.Minus(newer)
 		if !isStep(newer, older, all) {
 			continue
 		}
@@ -53,7 +57,7 @@ func clearestStep(ages []Moments) (band int, ok bool) {
 }
 
 // isStep reports whether the mean losses of two parts of all rows differ by more than chance.
-func isStep(newer, older, all Moments) bool {
+func isStep(newer, older, all eval.Moments) bool {
 	rows, errors := int64(leastSide), leastErrors
 	if newer.Mean() >= grossFactor*older.Mean() {
 		rows, errors = grossSide, grossErrors
@@ -62,7 +66,9 @@ func isStep(newer, older, all Moments) bool {
 		return false
 	}
 	// Losses are skewed, so a few rows often have both a low mean and a low variance.
-	variance := func(m Moments) float64 { return max(m.Variance(), all.Variance()) / float64(m.Count) }
+	variance := func(m eval.Moments) float64 {
+		return max(m.Variance(), all.Variance()) / float64(m.Count)
+	}
 	step := math.Abs(newer.Mean() - older.Mean())
 	return step >= leastStep*all.Mean() && step > errors*math.Sqrt(variance(newer)+variance(older))
 }

@@ -1,6 +1,10 @@
 package review
 
-import "math"
+import (
+	"math"
+
+	"choir.example/internal/eval"
+)
 
 // gainedSince returns the oldest of the newest bands on which a run has gained clearly more than on
 // older ones, if there are such bands. It looks no further than the band last.
@@ -21,7 +25,7 @@ func gainedSince(served, winner Model, last int) (band int, ok bool) {
 	clearest := leastErrors
 	for i := range bands {
 		newer = newer.plus(pair{served.Ages[i], winner.Ages[i]})
-		older := pair{all.served.minus(newer.served), all.winner.minus(newer.winner)}
+		older := pair{all.served.Minus(newer.served), all.winner.Minus(newer.winner)}
 		step := newer.gain() - older.gain()
 		if !newer.counts() || !older.counts() || min(step, newer.gain()) < leastStep*all.served.Mean() {
 			continue
@@ -35,7 +39,7 @@ func gainedSince(served, winner Model, last int) (band int, ok bool) {
 }
 
 // pair has the losses of two models.
-type pair struct{ served, winner Moments }
+type pair struct{ served, winner eval.Moments }
 
 func (p pair) plus(o pair) pair { return pair{p.served.Plus(o.served), p.winner.Plus(o.winner)} }
 
@@ -49,7 +53,7 @@ func (p pair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 // variance returns that of the mean gain. Nodes sum squared gains only over the judging window,
 // which dilutes a single large one. But the deviation of a difference is at least the difference of
 // the deviations.
-func (p pair) variance(judged Moments) float64 {
+func (p pair) variance(judged eval.Moments) float64 {
 	least := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
 	return max(judged.Variance(), least*least) / float64(p.served.Count)
 }

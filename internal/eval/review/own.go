@@ -3,6 +3,8 @@ package review
 import (
 	"math"
 	"math/big"
+
+	"choir.example/internal/eval"
 )
 
 const (
@@ -18,9 +20,10 @@ type Own struct {
 	Rows       [Bands]int64 // see Review
 	WindowRows int64
 	NewRows    int64
-	Ages       [][Bands]Tally // of each model's losses
-	Gains      []Comparison   // of each model that is compared, with the served one before it
-	Columns    []int64        // ColumnsLen counts
+	Ages       [][Bands]eval.Sample // of each model's losses
+	Gains      []eval.Comparison    // of each candidate with the served model
+	MinEffect  eval.MinEffect       // for the votes on Gains; see Loss.MinEffect
+	Columns    []int64              // ColumnsLen counts
 }
 
 // Scalars returns what the node sends. Under masks, thin bands join older ones: a coordinator sees
@@ -35,7 +38,9 @@ func (o *Own) Scalars(masked bool) []int64 {
 	}
 	for i, ages := range o.Ages {
 		if masked {
-			merge(ages[:], Tally.plus, func(t Tally, _ int) bool { return t.count >= leastMasked })
+			merge(ages[:], eval.Sample.Plus, func(t eval.Sample, _ int) bool {
+				return t.Count >= leastMasked
+			})
 		}
 		for band, tally := range ages {
 			t.ages[i][band].set(tally)
@@ -48,9 +53,9 @@ func (o *Own) Scalars(masked bool) []int64 {
 		t.rows[band].SetInt64(min(n, MaxCount))
 	}
 	for i, c := range o.Gains {
-		t.gains[i].set(c.gain)
+		t.gains[i].set(c.Gain)
 		t.gains[i].nodes.SetInt64(min(c.Rows(), 1))
-		if c.ClearlyWorse(voteErrors) {
+		if c.Worse(voteErrors, o.MinEffect) {
 			t.gains[i].worse.SetInt64(1)
 			t.gains[i].worseRows.SetInt64(c.Rows())
 		}
@@ -59,15 +64,15 @@ func (o *Own) Scalars(masked bool) []int64 {
 }
 
 // set rounds a node's sums. It keeps the variance from falling below 0.
-func (e *exact) set(t Tally) {
-	if t.count == 0 {
+func (e *exact) set(t eval.Sample) {
+	if t.Count == 0 {
 		return
 	}
-	e.count.SetInt64(t.count)
-	big.NewFloat(math.Ldexp(t.sum, fraction)).Int(&e.sum)
-	big.NewFloat(math.Ldexp(t.squares, 2*fraction)).Int(&e.squares)
+	e.count.SetInt64(t.Count)
+	big.NewFloat(math.Ldexp(t.Sum, fraction)).Int(&e.sum)
+	big.NewFloat(math.Ldexp(t.Squares, 2*fraction)).Int(&e.squares)
 	least := new(big.Int).Mul(&e.sum, &e.sum)
-	least.Quo(least.Add(least, big.NewInt(t.count-1)), &e.count)
+	least.Quo(least.Add(least, big.NewInt(t.Count-1)), &e.count)
 	if e.squares.Cmp(least) < 0 {
 		e.squares.Set(least)
 	}

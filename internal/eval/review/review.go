@@ -6,7 +6,9 @@
 //	if r.Models[0].Gain.Exceeds(20) { … } // better than the served model by two standard errors
 package review
 
-import "math"
+import (
+	"choir.example/internal/eval"
+)
 
 // Bands is the number of bands of age into which a node sorts its rows.
 const Bands = 25
@@ -38,12 +40,12 @@ type Review struct {
 // Model says how one model did.
 type Model struct {
 	// of the loss on the validation rows of each band. Thin bands have joined older ones.
-	Ages []Moments `json:",omitempty"`
+	Ages []eval.Moments `json:",omitempty"`
 	// of the served model's loss less this one's, row by row in the judging window
-	Gain       Moments `json:",omitzero"`
-	WorseNodes uint32  `json:",omitempty"` // nodes for which it is clearly worse than the served one
-	WorseRows  int64   `json:",omitempty"` // the rows in Gain that those nodes have
-	Nodes      uint32  `json:",omitempty"` // nodes that compared the two
+	Gain       eval.Moments `json:",omitzero"`
+	WorseNodes uint32       `json:",omitempty"` // nodes for which it is clearly worse than the served one
+	WorseRows  int64        `json:",omitempty"` // the rows in Gain that those nodes have
+	Nodes      uint32       `json:",omitempty"` // nodes that compared the two
 }
 
 // Column counts the values of a column that a job cannot use as they are.
@@ -52,32 +54,4 @@ type Column struct {
 	LeftOutRows   int64 `json:",omitempty"` // rows that are left out for their value
 	LeftOutValues int64 `json:",omitempty"` // values that count as unknown, or are cut to the range
 	Beyond        int64 `json:",omitempty"` // checked values beyond what the statistics have seen
-}
-
-// Moments are sums over rows, from which a mean and its standard error follow. Sum and Squares are
-// in units of 1/Grid.
-type Moments struct{ Count, Sum, Squares int64 }
-
-// Grid is the number of units in 1.
-const Grid = 1 << gridBits
-
-// Plus returns the sums over the rows of both.
-func (m Moments) Plus(o Moments) Moments {
-	return Moments{m.Count + o.Count, m.Sum + o.Sum, m.Squares + o.Squares}
-}
-
-func (m Moments) minus(o Moments) Moments {
-	return Moments{m.Count - o.Count, m.Sum - o.Sum, m.Squares - o.Squares}
-}
-
-// Mean is 0 without rows.
-func (m Moments) Mean() float64 { return float64(m.Sum) / Grid / float64(max(m.Count, 1)) }
-
-// Variance is that of one row, and 0 for fewer than two.
-func (m Moments) Variance() float64 {
-	if m.Count < 2 {
-		return 0
-	}
-	n, mean := float64(m.Count), m.Mean()
-	return math.Max(float64(m.Squares)/Grid-n*mean*mean, 0) / (n - 1)
 }

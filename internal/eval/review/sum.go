@@ -1,16 +1,19 @@
 package review
 
-import "math/big"
+import (
+	"math/big"
+
+	"choir.example/internal/eval"
+)
 
 const (
 	// leastPublished is the fewest rows in a band of a published review, unless it is the only one.
 	leastPublished = 10
 
-	gridBits = 20 // of Grid
 	// squareBits bounds the Squares of a model over all bands, so that no sum of Moments overflows.
 	squareBits = 56
 	// The range of Review.Exponent. At the least, Sum is as fine as a node's.
-	minExponent, maxExponent = gridBits - fraction, 32
+	minExponent, maxExponent = eval.GridBits - fraction, 32
 )
 
 // Read returns the review that the scalars of so many updates add up to. What fewer than least
@@ -31,7 +34,7 @@ func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
 		for band := range Bands {
 			m.Ages = append(m.Ages, t.ages[i][band].in(r.Exponent))
 		}
-		merge(m.Ages, Moments.Plus, func(sum Moments, band int) bool {
+		merge(m.Ages, eval.Moments.Plus, func(sum eval.Moments, band int) bool {
 			return sum.Count >= leastPublished && t.reached[band].Int64() >= least
 		})
 		if i < len(t.gains) && t.gains[i].nodes.Int64() >= least {
@@ -63,17 +66,17 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	excess := bits - (2*fraction - gridBits) - squareBits // at exponent 0
+	excess := bits - (2*fraction - eval.GridBits) - squareBits // at exponent 0
 	return int32(max((excess+1)>>1, minExponent))
 }
 
 // in rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below 0.
-func (e *exact) in(exponent int32) Moments {
+func (e *exact) in(exponent int32) eval.Moments {
 	one := big.NewInt(1)
-	unit := new(big.Int).Lsh(one, uint(fraction-gridBits+exponent))
+	unit := new(big.Int).Lsh(one, uint(fraction-eval.GridBits+exponent))
 	sum := new(big.Int).Quo(&e.sum, unit)
-	unit.Lsh(one, uint(2*fraction-gridBits+2*exponent))
+	unit.Lsh(one, uint(2*fraction-eval.GridBits+2*exponent))
 	squares := new(big.Int).Add(&e.squares, unit)
 	squares.Quo(squares.Sub(squares, one), unit)
-	return Moments{e.count.Int64(), sum.Int64(), squares.Int64()}
+	return eval.Moments{Count: e.count.Int64(), Sum: sum.Int64(), Squares: squares.Int64()}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/eval"
+
 	"google.golang.org/protobuf/proto"
 )
 
@@ -19,7 +21,7 @@ type judgedRow struct {
 }
 
 func ownOf(rows ...judgedRow) *Own {
-	o := &Own{Ages: make([][Bands]Tally, 2), Gains: make([]Comparison, 1),
+	o := &Own{Ages: make([][Bands]eval.Sample, 2), Gains: make([]eval.Comparison, 1),
 		Columns: make([]int64, ColumnsLen(twoModels.Schema))}
 	for _, r := range rows {
 		o.Rows[r.band]++
@@ -63,7 +65,7 @@ func summed(t *testing.T, least int64, nodes ...[]int64) *Review {
 	return r
 }
 
-func counts(ages []Moments) map[int]int64 {
+func counts(ages []eval.Moments) map[int]int64 {
 	all := map[int]int64{}
 	for band, m := range ages {
 		if m.Count > 0 {
@@ -82,7 +84,7 @@ func TestMomentsKeepTheirPrecision(t *testing.T) {
 		r := summed(t, 3, node, node, node)
 		unit := math.Ldexp(1, int(r.Exponent)) / float64(scale)
 		for _, c := range []struct {
-			Moments
+			eval.Moments
 			mean, variance float64
 		}{{r.Models[0].Ages[24], 2, 1}, {r.Models[1].Ages[24], 5, 9}, {r.Models[0].Gain, 3, 4}} {
 			mean, variance := c.Mean()*unit, c.Variance()*unit*unit*2999/3000
@@ -100,9 +102,11 @@ func TestTheLargestFleetDoesNotOverflow(t *testing.T) {
 	const nodes = 1 << 16
 	o := ownOf()
 	o.Rows[0], o.WindowRows, o.NewRows = math.MaxInt64, math.MaxInt64, math.MaxInt64
-	worst := Tally{maxRows, maxRows * maxLoss, maxRows * maxLoss * maxLoss}
-	o.Ages[0][0], o.Ages[1][0] = worst, Tally{count: maxRows}
-	o.Gains[0] = Comparison{now: worst.sum, gain: Tally{maxRows, -worst.sum, worst.squares}}
+	worst := eval.Sample{Count: maxRows, Sum: maxRows * maxLoss,
+		Squares: maxRows * maxLoss * maxLoss}
+	o.Ages[0][0], o.Ages[1][0] = worst, eval.Sample{Count: maxRows}
+	o.Gains[0] = eval.Comparison{Candidate: worst.Sum,
+		Gain: eval.Sample{Count: maxRows, Sum: -worst.Sum, Squares: worst.Squares}}
 	sum := o.Scalars(false)
 	for i := range sum {
 		sum[i] *= nodes
@@ -133,9 +137,9 @@ func TestNothingIsPublishedOfTooFewNodesOrRows(t *testing.T) {
 			t.Errorf("with at least %d nodes the bands have %v rows, want %v", least, got, want)
 		}
 	}
-	small.Gains[0] = Comparison{} // it has no rows in the judging window
+	small.Gains[0] = eval.Comparison{} // it has no rows in the judging window
 	if m := summed(t, 2, large.Scalars(false), small.Scalars(false)).Models[0]; m.Nodes != 0 ||
-		m.Gain != (Moments{}) {
+		m.Gain != (eval.Moments{}) {
 		t.Errorf("the comparison of one node: %+v", m)
 	}
 }

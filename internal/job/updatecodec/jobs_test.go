@@ -11,6 +11,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/mechanism"
@@ -164,8 +165,9 @@ func (j *job) train(round uint64) {
 // review compares the model with one that has half its losses, so the gains are negative.
 func (j *job) review(rows []schemas.Row) []int64 {
 	loss := must(review.NewLoss(j.model, j.model.Predictor(), j.model.Statistics))(j)
-	own := review.Own{Ages: make([][review.Bands]review.Tally, 2),
-		Gains: []review.Comparison{loss.Compare()}, Columns: make([]int64, review.ColumnsLen(j.Schema))}
+	own := review.Own{Ages: make([][review.Bands]eval.Sample, 2),
+		Gains: make([]eval.Comparison, 1), MinEffect: loss.MinEffect(),
+		Columns: make([]int64, review.ColumnsLen(j.Schema))}
 	for i, l := range loss.Append(nil, rows, nil) {
 		own.Ages[0][i%review.Bands].Add(float64(l))
 		own.Ages[1][i%review.Bands].Add(float64(l / 2))

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 )
 
 const (
@@ -155,14 +156,12 @@ func (m *Model) loss(rows []attempt, of guess) (sum float64) {
 
 // isWorse reports whether one blend's loss is above another's by so many standard errors.
 func (m *Model) isWorse(rows []attempt, one, than guess, errors float64) bool {
-	var sum, squares float64
+	var rise eval.Sample
 	for i := range rows {
 		a := &rows[i]
-		d := m.Label.loss(one(a), a.y) - m.Label.loss(than(a), a.y)
-		sum, squares = sum+d, squares+d*d
+		rise.Add(m.Label.loss(one(a), a.y) - m.Label.loss(than(a), a.y))
 	}
-	n := float64(len(rows))
-	return n > 1 && sum > errors*math.Sqrt(max(squares-sum*sum/n, 0)*n/(n-1))
+	return rise.MeanAboveZero(errors)
 }
 
 // least returns the first of n choices with the least loss.

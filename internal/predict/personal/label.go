@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 )
 
@@ -40,7 +41,7 @@ func (l label) write(out, margins []float32) {
 func (l label) answer(z []float32) {
 	switch l.Kind {
 	case schemas.Boolean:
-		z[0] = float32(1 / (1 + math.Exp(-float64(z[0]))))
+		z[0] = float32(eval.Probability(z[0]))
 	case schemas.Category:
 		top, sum := slices.Max(z), float32(0)
 		for i := range z {
@@ -54,7 +55,7 @@ func (l label) answer(z []float32) {
 }
 
 // leastProbability keeps logarithms finite.
-const leastProbability = 1e-7
+const leastProbability float32 = 1e-7
 
 func logOf(p float32) float64 { return math.Log(float64(max(p, leastProbability))) }
 
@@ -92,7 +93,7 @@ func (l label) loss(hit, y float32) float64 {
 	if l.Kind == schemas.Numeric {
 		return float64(hit-y) * float64(hit-y)
 	}
-	return -logOf(hit)
+	return eval.ClippedLogLoss(float64(hit), float64(leastProbability))
 }
 
 // slopes writes the first and second derivative of the loss by each margin. p is scratch memory.
@@ -113,34 +114,23 @@ func (l label) slopes(to []slope, margins, p []float32, y float32) {
 	to[int(y)].g--
 }
 
-// constant returns the margins of the best answer that ignores the row.
+// constant returns the margins of the best prediction that ignores the row.
 func (l label) constant(y []float32) []float32 {
-	out, n := make([]float32, l.Margins), float64(len(y))
+	b := l.baseline(y)
 	if l.Kind == schemas.Numeric {
-		var sum float64
-		for _, v := range y {
-			sum += float64(v)
-		}
-		out[0] = float32(sum / n)
-		return out
+		return []float32{float32(b.Mean())}
 	}
-	counts := l.counts(y)
-	if l.Kind == schemas.Boolean {
-		out[0] = float32(math.Log((counts[1] + .5) / (counts[0] + .5)))
-		return out
-	}
-	for i, count := range counts {
-		out[i] = float32(math.Log((count + .5) / n))
-	}
-	return out
+	return b.Logits(l.Margins)
 }
 
-func (l label) counts(y []float32) []float64 {
-	counts := make([]float64, max(l.Margins, 2))
-	for _, v := range y {
-		counts[int(v)]++
+func (l label) baseline(y []float32) (b eval.Baseline) {
+	if l.Kind != schemas.Numeric {
+		b = eval.NewBaseline(l.Margins)
 	}
-	return counts
+	for _, label := range y {
+		b.Add(float64(label))
+	}
+	return b
 }
 
 // evidence is the number of rows that labels are worth. Of classes, the rows outside the commonest
@@ -150,5 +140,5 @@ func (l label) evidence(y []float32) float64 {
 	if l.Kind == schemas.Numeric {
 		return n
 	}
-	return min(n, 2*(n-slices.Max(l.counts(y))))
+	return min(n, 2*(n-l.baseline(y).Majority()))
 }

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
+	"choir.example/internal/eval"
 	"choir.example/model/predict"
 )
 
@@ -38,8 +39,7 @@ func latency(file []byte, s *schemas.Schema, rows []schemas.Row) (time.Duration,
 	if len(times) == 0 {
 		return 0, nil
 	}
-	slices.Sort(times)
-	return times[len(times)/2], nil
+	return eval.UpperQuantile(times, .5), nil
 }
 
 // request returns the values that a caller sends for a row. A row keeps only hashes of some texts

@@ -1,10 +1,10 @@
 package parity
 
 import (
-	"math"
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/model"
 	"choir.example/model/task"
 )
@@ -51,12 +51,12 @@ func guessing(s *schemas.Schema, rows []schemas.Row) (key string, chance, stdErr
 	switch s.LabelColumn().Kind {
 	case schemas.Numeric:
 		return "r2", 0, 0
-	case schemas.Boolean: // the deviation of the Mann-Whitney statistic
-		return "auc", .5, math.Sqrt((n + 1) / (12 * counts[0] * counts[1]))
+	case schemas.Boolean:
+		return "auc", .5, eval.ChanceAUCStdErr(counts[1], counts[0])
 	case schemas.ID:
 		key, chance = "hr@10", min(1, 10/float64(s.Classes()-1))
 	default:
 		key, chance = "accuracy", majority/n
 	}
-	return key, chance, math.Sqrt(chance * (1 - chance) / n)
+	return key, chance, eval.ProportionStdErr(chance, n)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/usererr"
 )
 
@@ -30,27 +31,17 @@ func (c *comparison) loadReference() error {
 		for i, x := range all { // no prediction leaves the label's range
 			all[i] = min(max(x, c.label.Min), c.label.Max)
 		}
-		c.tolerance += relTolerance * stdDev(all)
+		_, stdDev := eval.MeanStdDev(all)
+		c.tolerance += relTolerance * stdDev
 	case slices.Min(all) < 0 || slices.Max(all) > 1:
 		for row := range slices.Chunk(all, width) {
-			toProbabilities(row)
+			eval.ToProbabilities(row)
 		}
 	}
 	for row := range slices.Chunk(all, width) {
 		c.want = append(c.want, secondOfTwo(row))
 	}
 	return nil
-}
-
-func stdDev(all []float64) float64 {
-	var mean, variance float64
-	for _, x := range all {
-		mean += x / float64(len(all))
-	}
-	for _, x := range all {
-		variance += (x - mean) * (x - mean) / float64(len(all))
-	}
-	return math.Sqrt(variance)
 }
 
 // roundingError returns the error of numbers that were written with few decimals. With fewer than
@@ -65,20 +56,4 @@ func roundingError(all []float64) float64 {
 		}
 	}
 	return 0
-}
-
-// toProbabilities converts logits in place.
-func toProbabilities(row []float64) {
-	if len(row) == 1 {
-		row[0] = 1 / (1 + math.Exp(-row[0]))
-		return
-	}
-	top, sum := slices.Max(row), 0.0
-	for k, z := range row {
-		row[k] = math.Exp(z - top)
-		sum += row[k]
-	}
-	for k := range row {
-		row[k] /= sum
-	}
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 )
 
@@ -34,7 +34,7 @@ func NewPlayer(
 	if err != nil {
 		return nil, err
 	}
-	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && meanratio.Covers(schema)
+	s.calibration = jobspec.Declare(c.Job.Spec).Privacy.Protects() && eval.HasMeanRatio(schema)
 	f, err := StartFleet(ctx, schema, nodes, c)
 	return &Player{Fleet: f, scorer: s}, err
 }

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/usererr"
 )
 
@@ -29,13 +29,21 @@ func isScoredOutput(output string) bool {
 		output == "items"
 }
 
-// rowScore is an answer beside the truth.
+// rowScore is a prediction beside its label.
 type rowScore struct {
-	loss      float64 // log loss, or the squared error of a number
 	predicted float64 // the probability of yes, or the number
 	label     float64 // 1 for yes, 0 for no, or the number
-	correct   bool    // the label is yes, the likeliest class, or among the items
-	gain      float64 // 1/log2(1+rank) if the label is among the items
+	logLoss   float64 // only for a boolean or a class
+	rank      int     // of the true item; for a class, 1 or missed
+}
+
+// missed is the rank of a class that was not predicted, or of an item that was not offered.
+const missed = topK + 1
+
+// columns holds the fields of row scores, as package eval takes them.
+type columns struct {
+	predicted, labels, logLosses []float64
+	ranks                        []int
 }
 
 // Metrics has the figures of some answers by their keys. One that the rows do not give is absent.
@@ -44,22 +52,32 @@ type Metrics map[string]float64
 // metric is a kind of figure.
 type metric struct {
 	key, title string
-	of         func([]rowScore) float64
+	of         func(columns) float64
 }
 
 var (
-	logLoss = metric{"log_loss", "log loss", meanLoss}
-	rmse    = metric{"rmse", "RMSE", func(m []rowScore) float64 { return math.Sqrt(meanLoss(m)) }}
-	ratio   = metric{meanratio.Key, meanratio.Title, meanRatio}
+	logLoss = metric{"log_loss", "log loss",
+		func(c columns) float64 { return eval.Mean(c.logLosses) }}
+	ratio = metric{eval.MeanRatioKey, eval.MeanRatioTitle,
+		func(c columns) float64 { return eval.Mean(c.predicted) / eval.Mean(c.labels) }}
 
-	// metricsByKind has the figures for each kind of label. The page lists the first by period.
+	// metricsByKind has the metrics for each kind of label. The page lists the first by period.
 	metricsByKind = map[schemas.Kind][]metric{
-		schemas.Boolean:  {logLoss, {"auc", "AUC", auc}},
-		schemas.Category: {logLoss, {"accuracy", "accuracy", accuracy}},
-		schemas.Numeric:  {rmse, {"mae", "MAE", meanAbsoluteError}},
-		schemas.ID:       {{"hr@10", "HR@10", accuracy}, {"ndcg@10", "NDCG@10", meanGain}},
+		schemas.Boolean:  {logLoss, {"auc", "AUC", ofValues(eval.AUC)}},
+		schemas.Category: {logLoss, {"accuracy", "accuracy", ofRanks(eval.HitRate, 1)}},
+		schemas.Numeric:  {{"rmse", "RMSE", ofValues(eval.RMSE)}, {"mae", "MAE", ofValues(eval.MAE)}},
+		schemas.ID: {{"hr@10", "HR@10", ofRanks(eval.HitRate, topK)},
+			{"ndcg@10", "NDCG@10", ofRanks(eval.NDCG, topK)}},
 	}
 )
+
+func ofValues(f func(predicted, labels []float64) float64) func(columns) float64 {
+	return func(c columns) float64 { return f(c.predicted, c.labels) }
+}
+
+func ofRanks(f func(ranks []int, k int) float64, k int) func(columns) float64 {
+	return func(c columns) float64 { return f(c.ranks, k) }
+}
 
 // scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived,
 // the shares of their classes, or the most popular items.
@@ -143,91 +161,40 @@ func (s *scorer) excludes(q query, item string) bool {
 const minProbability = 1e-6
 
 func (s *scorer) score(label string, a prediction) rowScore {
-	if s.kind == schemas.ID {
-		if at := slices.Index(a.items, label); at >= 0 {
-			return rowScore{correct: true, gain: 1 / math.Log2(float64(at+2))}
-		}
-		return rowScore{}
-	}
-	m, p := rowScore{predicted: a.values[0], label: labelValue(label)}, 0.
+	row, p := rowScore{rank: missed}, 0. // p is the probability of the label
 	switch s.kind {
-	case schemas.Numeric:
-		miss := m.predicted - m.label
-		m.loss = miss * miss
-		return m
-	case schemas.Boolean:
-		m.correct, p = m.label == 1, m.predicted
-		if !m.correct {
-			p = 1 - p
+	case schemas.ID:
+		if at := slices.Index(a.items, label); at >= 0 {
+			row.rank = at + 1
+		}
+	case schemas.Category:
+		if at := slices.Index(a.classes, label); at >= 0 {
+			p = a.values[at]
+			if at == slices.Index(a.values, slices.Max(a.values)) {
+				row.rank = 1
+			}
 		}
 	default:
-		if at := slices.Index(a.classes, label); at >= 0 {
-			m.correct, p = at == slices.Index(a.values, slices.Max(a.values)), a.values[at]
+		row.predicted, row.label, p = a.values[0], labelValue(label), a.values[0]
+		if row.label != 1 {
+			p = 1 - p
 		}
 	}
-	m.loss = -math.Log(max(p, minProbability))
-	return m
+	row.logLoss = eval.ClippedLogLoss(p, minProbability)
+	return row
 }
 
 func (s *scorer) metrics(scores []rowScore) Metrics {
+	var c columns
+	for _, row := range scores {
+		c.predicted, c.labels = append(c.predicted, row.predicted), append(c.labels, row.label)
+		c.logLosses, c.ranks = append(c.logLosses, row.logLoss), append(c.ranks, row.rank)
+	}
 	all := Metrics{}
 	for _, f := range s.reported() {
-		if x := f.of(scores); !math.IsNaN(x) && !math.IsInf(x, 0) {
+		if x := f.of(c); !math.IsNaN(x) && !math.IsInf(x, 0) {
 			all[f.key] = x
 		}
 	}
 	return all
-}
-
-func mean(scores []rowScore, of func(rowScore) float64) (sum float64) {
-	for _, m := range scores {
-		sum += of(m)
-	}
-	return sum / float64(len(scores))
-}
-
-func meanLoss(scores []rowScore) float64 {
-	return mean(scores, func(m rowScore) float64 { return m.loss })
-}
-
-func meanGain(scores []rowScore) float64 {
-	return mean(scores, func(m rowScore) float64 { return m.gain })
-}
-
-func meanAbsoluteError(scores []rowScore) float64 {
-	return mean(scores, func(m rowScore) float64 { return math.Sqrt(m.loss) })
-}
-
-func meanRatio(scores []rowScore) float64 {
-	return mean(scores, func(m rowScore) float64 { return m.predicted }) /
-		mean(scores, func(m rowScore) float64 { return m.label })
-}
-
-func accuracy(scores []rowScore) float64 { return float64(countCorrect(scores)) / float64(len(scores)) }
-
-func countCorrect(scores []rowScore) (n int) {
-	for _, m := range scores {
-		if m.correct {
-			n++
-		}
-	}
-	return n
-}
-
-// auc is the chance that a yes has a higher probability than a no. Ties count half.
-func auc(scores []rowScore) float64 {
-	scores = slices.SortedFunc(slices.Values(scores),
-		func(a, b rowScore) int { return cmp.Compare(a.predicted, b.predicted) })
-	var pairs, yeses, noes float64
-	for len(scores) > 0 {
-		tied := 1
-		for tied < len(scores) && scores[tied].predicted == scores[0].predicted {
-			tied++
-		}
-		yes := float64(countCorrect(scores[:tied]))
-		no := float64(tied) - yes
-		pairs += yes * (noes + no/2)
-		yeses, noes, scores = yeses+yes, noes+no, scores[tied:]
-	}
-	return pairs / (yeses * noes)
 }

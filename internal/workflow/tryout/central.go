@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/standalone"
 	"choir.example/model"
@@ -24,8 +25,8 @@ type centralModel struct {
 // localResult is what a node reaches with a model of its own rows.
 type localResult struct {
 	test, validation scores
-	losses           []float32         // of the validation rows
-	comparison       review.Comparison // empty, for such losses
+	losses           []float32      // of the validation rows
+	minEffect        eval.MinEffect // of such losses
 }
 
 // runLocal trains on the rows of one node, and measures the model. A node whose training diverges
@@ -47,7 +48,7 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 	}
 	s := scorer{m.task, t.data, m.Network.Outputs()}
 	t.local[i] = &localResult{s.test(n, modelPredictor(p, nil)), s.validation(n, modelPredictor(p, nil)),
-		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.Compare()}
+		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.MinEffect()}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 )
 
 // Gain says by how much one model is better than another on the same rows, in the metric's unit.
@@ -54,72 +55,44 @@ const (
 	maxPeriods = 12
 )
 
-// gain compares two sets of answers for the test rows of some nodes. It returns nil if the rows do
-// not give the metric.
-//
-// The standard error is that of the paired differences of the rows' influences on the metric. Rows
-// of one customer, series or period err together, so it is also computed from the sums of such
-// groups (Liang and Zeger 1986), and the widest interval counts. review.Comparison cannot serve
-// here: it compares losses of independent rows, and the verdict is about the metric.
+// gain compares two models' scores on the test rows of some nodes, with a 95 % interval that allows
+// for dependent rows. It returns nil if the rows do not give the metric.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
 	figures := metricsOf(s.task, with...)
 	g := &Gain{Value: figures.advantage(metricsOf(s.task, without...)), decimals: figures.decimals()}
 	if math.IsNaN(g.Value) {
 		return nil
 	}
-	differences, evidence := s.influences(with)
-	others, _ := s.influences(without)
-	for i := range differences {
-		differences[i] -= others[i]
+	interval := eval.ClusteredInterval{Confidence: .95, MinClusters: minGroups}
+	switch s.data.LabelKind() {
+	case schemas.Boolean:
+		interval.Aggregate = eval.MeanPlacement
+	case schemas.Numeric:
+		interval.Aggregate = eval.RootMean
 	}
-	if evidence < minGroups {
-		return g
+	margin, ok := interval.Margin(rowsOf(with), rowsOf(without), groupings(s.data.Schema, nodes)...)
+	if ok {
+		g.Low = new(roundToMillionths(g.Value - margin))
+		g.High = new(roundToMillionths(g.Value + margin))
 	}
-	margin := 0.0
-	for _, groups := range groupings(s.data.Schema, nodes) {
-		margin = max(margin, marginOf(differences, groups, evidence))
-	}
-	g.Low, g.High = new(roundToMillionths(g.Value-margin)), new(roundToMillionths(g.Value+margin))
 	return g
 }
 
-// influences returns by how much each row moves the metric, to first order. evidence is the number
-// of rows that count; for a boolean label, of those with the rarer value.
-func (s scorer) influences(perNode []scores) (each []float64, evidence int) {
-	var sum, weights float64
-	counted := map[bool]int{}
-	for _, sh := range perNode {
-		for _, m := range sh.rows {
-			if m.weight > 0 {
-				sum, weights = sum+m.weight*m.value, weights+m.weight
-				counted[m.positive]++
-			}
-		}
+func rowsOf(perNode []scores) (rows []eval.RowScore) {
+	for _, s := range perNode {
+		rows = append(rows, s.rows...)
 	}
-	mean, slope, evidence := sum/weights, 1.0, counted[false]
-	switch kind := s.data.LabelKind(); {
-	case kind == schemas.Boolean: // each of the two labels gives the whole AUC
-		slope, evidence = 2, min(counted[false], counted[true])
-	case kind == schemas.Numeric && mean > 0: // of the root
-		slope = .5 / math.Sqrt(mean)
-	}
-	for _, sh := range perNode {
-		for _, m := range sh.rows {
-			each = append(each, slope*m.weight*(m.value-mean)/weights)
-		}
-	}
-	return each, evidence
+	return rows
 }
 
 // groupings returns the ways in which the nodes' test rows may depend on each other. Each numbers
-// the rows' groups from 0: single rows, series, owners and periods.
+// the rows' groups from 0: series, owners and periods.
 func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 	var rows []*record
 	for _, n := range nodes {
 		rows = append(rows, n.testRecords...)
 	}
-	all := [][]int32{denseIDs(len(rows), func(i int) int { return i }),
-		denseIDs(len(rows), func(i int) int { return rows[i].series })}
+	all := [][]int32{denseIDs(len(rows), func(i int) int { return rows[i].series })}
 	if owner := columnOffset(s, func(c schemas.Column) bool { return c.Owner }); owner >= 0 {
 		// NaN equals nothing, so a row without an owner is a group of its own.
 		all = append(all, denseIDs(len(rows), func(i int) float64 { return rows[i].row[owner] }))
@@ -143,27 +116,4 @@ func groupings(s *schemas.Schema, nodes []node) [][]int32 {
 		}
 		return at * min(maxPeriods, len(starts)) / len(starts)
 	}))
-}
-
-// marginOf returns half the width of the 95 % interval of a sum whose groups are independent. It is
-// 0 for too few groups.
-func marginOf(terms []float64, groups []int32, evidence int) float64 {
-	sums := make([]float64, slices.Max(groups)+1)
-	if len(sums) < minGroups {
-		return 0
-	}
-	for i, term := range terms {
-		sums[groups[i]] += term
-	}
-	squares, n := 0.0, float64(min(len(sums), evidence))
-	for _, sum := range sums {
-		squares += sum * sum
-	}
-	return student(n-1) * math.Sqrt(squares*n/(n-1))
-}
-
-// student returns the 97.5 % quantile of Student's t by its Cornish-Fisher expansion. It is off by
-// less than 0.01 from four degrees of freedom on.
-func student(freedom float64) float64 {
-	return 1.96 + (2.372+(2.823+2.556/freedom)/freedom)/freedom
 }

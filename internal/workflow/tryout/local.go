@@ -3,6 +3,7 @@ package tryout
 import (
 	"slices"
 
+	"choir.example/internal/eval"
 	"choir.example/model/task"
 )
 
@@ -71,9 +72,5 @@ func (l *localResult) clearlyBeats(other *localResult) bool {
 	if l.losses == nil || other.losses == nil {
 		return l.losses != nil
 	}
-	c := l.comparison
-	for i, loss := range l.losses {
-		c.Add(loss, other.losses[i])
-	}
-	return c.ClearlyWorse(minSwitchZScore)
+	return eval.Compare(l.losses, other.losses).Worse(minSwitchZScore, l.minEffect)
 }

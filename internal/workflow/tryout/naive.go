@@ -1,10 +1,10 @@
 package tryout
 
 import (
-	"math"
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 )
 
 // baselineScores measures the answer that needs no model, on each node. For series it is their recent
@@ -56,25 +56,26 @@ func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 // constant returns the best answer that ignores the row: the mean of a number, or else the share of
 // each class or item among some records.
 func (s scorer) constant(records []*record) rowPredictor {
-	label, n, sum := s.data.Schema.LabelPlace(), float64(len(records)), 0.0
-	for _, r := range records {
-		sum += r.row[label]
+	var baseline eval.Baseline
+	kind, label := s.data.LabelKind(), s.data.Schema.LabelPlace()
+	if kind != schemas.Numeric {
+		baseline = eval.NewBaseline(s.outputs)
 	}
-	one := make([]float32, s.outputs)
-	switch s.data.LabelKind() {
+	for _, r := range records {
+		baseline.Add(r.row[label])
+	}
+	var one []float32
+	switch kind {
 	case schemas.Numeric:
-		one = s.encodeLabel(records[0].row, sum/n)
+		one = s.encodeLabel(records[0].row, baseline.Mean())
 	case schemas.Boolean:
-		one[0] = float32(math.Log((sum + .5) / (n - sum + .5)))
+		one = baseline.Logits(1)
 	default:
-		counts := make([]float64, s.outputs)
-		for _, r := range records {
-			counts[int(r.row[label])]++
+		// Ranks count ties against an item, so equally popular ones get an order.
+		for i := range baseline.Counts {
+			baseline.Counts[i] -= .25 * float64(i) / float64(s.outputs)
 		}
-		for i, count := range counts {
-			// Ranks count ties against an item, so equally popular ones get an order.
-			one[i] = float32(math.Log((count + .5 - .25*float64(i)/float64(s.outputs)) / n))
-		}
+		one = baseline.Logits(s.outputs)
 	}
 	return func(_ int, _ []schemas.Row, _, outputs []float32) {
 		for ; len(outputs) > 0; outputs = outputs[len(one):] {

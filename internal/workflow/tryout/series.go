@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 )
 
 // Series says that the rows are series of a number, such as the sales of each item, day by day.
@@ -85,8 +86,7 @@ func stepsOf(records []*record) []int32 {
 	if longest < minSteps {
 		return nil
 	}
-	slices.Sort(gaps)
-	typical := gaps[len(gaps)/2]
+	typical := eval.UpperQuantile(gaps, .5)
 	irregular := func(gap float64) bool { return math.Abs(gap-typical) > .1*typical }
 	if all := len(gaps); 2*len(slices.DeleteFunc(gaps, irregular)) < all {
 		return nil
@@ -251,9 +251,5 @@ func historiesOf(s *schemas.Schema, records []*record) [][]float64 {
 
 // recentMean returns the mean of the last values, or NaN if there are none.
 func recentMean(values []float64, window int) float64 {
-	recent, sum := values[max(len(values)-window, 0):], 0.0
-	for _, v := range recent {
-		sum += v
-	}
-	return sum / float64(len(recent))
+	return eval.Mean(values[max(len(values)-window, 0):])
 }

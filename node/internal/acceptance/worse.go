@@ -6,9 +6,8 @@
 package acceptance
 
 import (
-	"math"
-
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/model"
 	"choir.example/model/task"
@@ -34,10 +33,10 @@ const (
 
 // measured is how a model does on rows.
 type measured struct {
-	figure task.Figure
-	value  *float64  // nil if the rows do not tell
-	losses []float32 // of the first rows, up to mostRows
-	blank  review.Comparison
+	figure    task.Figure
+	value     *float64  // nil if the rows do not tell
+	losses    []float32 // of the first rows, up to mostRows
+	minEffect eval.MinEffect
 }
 
 // measure measures a model on the validation rows of a reader.
@@ -48,7 +47,7 @@ func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measur
 		r.losses = r.losses[:min(len(r.losses), mostRows)]
 	})
 	judge, _ := task.OfModel(m) // the loss has it
-	r.figure, r.blank = judge.Figures()[0], loss.Compare()
+	r.figure, r.minEffect = judge.Figures()[0], loss.MinEffect()
 	if values := task.Values(judge, &sum); values != nil {
 		r.value = value(values[0])
 	}
@@ -103,15 +102,12 @@ func (r measured) clearlyWorse(
 	if len(r.losses) != len(than.losses) {
 		return // they are not of the same rows
 	}
-	c := r.blank
-	for i, loss := range r.losses {
-		c.Add(than.losses[i], loss)
-	}
-	if !c.ClearlyWorse(errors) {
+	c := eval.Compare(than.losses, r.losses)
+	if !c.Worse(errors, r.minEffect) {
 		return
 	}
 	if r.value == nil || than.value == nil || r.figure.Key != than.figure.Key {
-		before, now = c.Losses()
+		before, now = c.MeanLosses()
 		return "loss", before, now, true
 	}
 	before, now = *than.value, *r.value
@@ -124,6 +120,6 @@ func (r measured) clearlyWorse(
 	if r.figure.Key == "auc" {
 		p = .5
 	}
-	chance := errors / leastErrors * math.Sqrt(p*(1-p)/float64(c.Rows()))
+	chance := errors / leastErrors * eval.ProportionStdErr(p, float64(c.Rows()))
 	return r.figure.Title, before, now, before-now > chance
 }

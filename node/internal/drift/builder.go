@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 )
 
 // Prices follow the season, and the weather is the same for a whole day. So the rows that a release
@@ -100,9 +101,7 @@ func (r *reference) learn(c *schemas.Column, values []float64, stride int) {
 		drift, _ := r.distance(shares)
 		runs, voids = append(runs, drift), append(voids, shares[0])
 	}
-	slices.Sort(runs)
-	slices.Sort(voids)
-	r.limit, r.void = runs[len(runs)*9/10]+margin, voids[len(runs)*9/10]+margin
+	r.limit, r.void = eval.UpperQuantile(runs, .9)+margin, eval.UpperQuantile(voids, .9)+margin
 }
 
 // group gives the commonest categories a bin each. Bin 1 has the others, and the last bin those

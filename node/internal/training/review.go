@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/model"
@@ -54,7 +55,7 @@ func (w *Trainer) review(
 	if err != nil {
 		return e, err
 	}
-	var ages [review.Bands]review.Tally
+	var ages [review.Bands]eval.Sample
 	var losses, kept []float32
 	err = w.rows.ByAge(func(band int, judged bool, c examples.Chunk) error {
 		var sum *model.Evaluation
@@ -80,12 +81,9 @@ func (w *Trainer) review(
 		return e, nil
 	}
 	for _, contender := range r.judged { // all models get the same rows in the same order
-		c := loss.Compare()
-		for i, served := range kept {
-			c.Add(served, contender[i])
-		}
-		r.own.Gains = append(r.own.Gains, c)
+		r.own.Gains = append(r.own.Gains, eval.Compare(kept, contender))
 	}
+	r.own.MinEffect = loss.MinEffect()
 	return e, nil
 }
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/view"
+	"choir.example/internal/eval"
 	"choir.example/internal/eval/gate"
-	"choir.example/internal/eval/meanratio"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/present/metricfmt"
 	choirv1 "choir.example/proto/choir/v1"
@@ -67,7 +67,7 @@ func (v *jobView) qualityText() (lines []string) {
 			lines = append(lines, metricfmt.WorseThanMean)
 		}
 		off := metricfmt.Miscalibrated(float64(f.Millionths) / 1e6)
-		if f.Key == meanratio.Key && off != "" {
+		if f.Key == eval.MeanRatioKey && off != "" {
 			lines = append(lines, off)
 		}
 	}

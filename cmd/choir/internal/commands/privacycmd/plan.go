@@ -15,7 +15,7 @@ import (
 	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/fedavg"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/usererr"
@@ -166,12 +166,12 @@ func drawPlan(w io.Writer, runs []plannedRun) error {
 	}
 	var ratios []string
 	for _, r := range runs {
-		if ratio, ok := r.Figures[meanratio.Key]; ok {
+		if ratio, ok := r.Figures[eval.MeanRatioKey]; ok {
 			ratios = append(ratios, fmt.Sprintf("%.2f at epsilon %v", ratio, r.Epsilon))
 		}
 	}
 	if ratios != nil {
-		fmt.Fprintf(w, "\n%s: %s\n", meanratio.Title, strings.Join(ratios, ", "))
+		fmt.Fprintf(w, "\n%s: %s\n", eval.MeanRatioTitle, strings.Join(ratios, ", "))
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/sweep"
-	"choir.example/internal/eval/meanratio"
+	"choir.example/internal/eval"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/metricfmt"
 	"choir.example/simulate"
@@ -148,8 +148,8 @@ func printNotes(w io.Writer, r *simulate.Result) {
 // printCalibration says how well the answers of a private model fit the labels, if that is known.
 func printCalibration(w io.Writer, figures map[string]float64) {
 	var each []string
-	if ratio, ok := figures[meanratio.Key]; ok {
-		each = append(each, fmt.Sprintf("%s %.4f", meanratio.Title, ratio))
+	if ratio, ok := figures[eval.MeanRatioKey]; ok {
+		each = append(each, fmt.Sprintf("%s %.4f", eval.MeanRatioTitle, ratio))
 	}
 	if off, ok := figures["calibration_error"]; ok {
 		each = append(each, fmt.Sprintf("calibration error %.4f", off))
@@ -157,7 +157,7 @@ func printCalibration(w io.Writer, figures map[string]float64) {
 	if each != nil {
 		fmt.Fprintln(w, "\n"+strings.Join(each, ", "))
 	}
-	if ratio, ok := figures[meanratio.Key]; ok && metricfmt.Miscalibrated(ratio) != "" {
+	if ratio, ok := figures[eval.MeanRatioKey]; ok && metricfmt.Miscalibrated(ratio) != "" {
 		fmt.Fprintln(w, metricfmt.Miscalibrated(ratio))
 	}
 }

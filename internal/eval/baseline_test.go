@@ -34,3 +34,18 @@ func TestChance(t *testing.T) {
 		}
 	}
 }
+
+func TestBaseline(t *testing.T) {
+	number, binary, classes := Baseline{}, NewBaseline(1), NewBaseline(3)
+	for _, label := range []float64{0, 1, 0, 0} {
+		number.Add(label - 7)
+		binary.Add(label)
+		classes.Add(2 * label)
+	}
+	checkClose(t, "mean", number.Mean(), -6.75, 0)
+	checkClose(t, "majority", classes.Majority(), 3, 0)
+	checkClose(t, "log odds", float64(binary.Logits(1)[0]), math.Log(1.5/3.5), 1e-7)
+	for class, count := range []float64{3.5, .5, 1.5} {
+		checkClose(t, "log prior", float64(classes.Logits(3)[class]), math.Log(count/4), 1e-7)
+	}
+}

@@ -1,14 +1,13 @@
-package internal_test
+package eval
 
 import (
 	"math"
 	"testing"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/eval/meanratio"
 )
 
-// The labels are 0, 0, 0 and 1. The answers are the second one's and the last one's, twice each.
+// The labels are 0, 0, 0 and 1. The outputs are the second one's and the last one's, twice each.
 func TestRatioOfEachKindOfLabel(t *testing.T) {
 	for column, want := range map[string]float64{
 		`"kind":"boolean"`:                         2 * (.5 + 1/(1+math.Exp(-1))), // as logits
@@ -27,7 +26,7 @@ func TestRatioOfEachKindOfLabel(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, y := stats.Matrix(rows)
-		got, ok := meanratio.Of(stats, []float32{y[1], y[1], y[3], y[3]}, y)
+		got, ok := MeanRatio(stats, []float32{y[1], y[1], y[3], y[3]}, y)
 		if ok != (want > 0) || ok && math.Abs(got-want) > 1e-4 {
 			t.Errorf("%s: %v, %v; want %v", column, got, ok, want)
 		}

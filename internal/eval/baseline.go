@@ -1,0 +1,74 @@
+package eval
+
+import (
+	"math"
+	"slices"
+)
+
+// Baseline counts labels, and gives the best predictions that ignore the features. The zero value
+// is for a numeric label.
+type Baseline struct {
+	Rows, Sum float64
+	Counts    []float64 // by class; nil for a numeric label
+}
+
+// NewBaseline returns an empty baseline for a label with the given number of classes, which is 1 or
+// 2 for a binary label.
+func NewBaseline(classes int) Baseline { return Baseline{Counts: make([]float64, max(classes, 2))} }
+
+// Add adds a label: a number, or the index of a class.
+func (b *Baseline) Add(label float64) {
+	b.Rows, b.Sum = b.Rows+1, b.Sum+label
+	if b.Counts != nil {
+		b.Counts[int(label)]++
+	}
+}
+
+// Mean returns the mean label, which for a binary label is the share of positives.
+func (b Baseline) Mean() float64 { return b.Sum / b.Rows }
+
+// Majority returns the number of rows in the most frequent class.
+func (b Baseline) Majority() float64 { return slices.Max(b.Counts) }
+
+// Logits returns the outputs of a classifier that predicts the class frequencies: the log odds for
+// one output, otherwise the log priors. Half a row is added to each class to keep them finite.
+func (b Baseline) Logits(outputs int) []float32 {
+	if outputs == 1 {
+		return []float32{float32(math.Log((b.Counts[1] + .5) / (b.Counts[0] + .5)))}
+	}
+	logits := make([]float32, outputs)
+	for i, count := range b.Counts {
+		logits[i] = float32(math.Log((count + .5) / b.Rows))
+	}
+	return logits
+}
+
+// Chance is how well a classifier does that only knows how frequent each class is.
+type Chance struct {
+	Accuracy float64 // if it always predicts the most frequent class
+	Loss     float64 // mean cross entropy, in nat, if it predicts the frequencies
+}
+
+// ChanceOf returns the chance level for labels y; classes is 1 for a yes-or-no label.
+func ChanceOf(y []float32, classes int) (c Chance) {
+	b := NewBaseline(classes)
+	for _, label := range y {
+		b.Add(float64(label))
+	}
+	for _, n := range b.Counts {
+		if n > 0 {
+			share := n / b.Rows
+			c.Accuracy, c.Loss = max(c.Accuracy, share), c.Loss-share*math.Log(share)
+		}
+	}
+	return c
+}
+
+// Beaten reports whether a model is clearly better than chance by its accuracy, its loss or its
+// area under the ROC curve, which may be nil. If all labels are of one class, nothing can be
+// better, and it returns true.
+func (c Chance) Beaten(accuracy, loss float64, auc *float64) bool {
+	const minErrorReduction, maxLossRatio, minAUC = .2, .98, .55
+	return c.Accuracy == 1 || accuracy-c.Accuracy > minErrorReduction*(1-c.Accuracy) ||
+		loss < maxLossRatio*c.Loss || auc != nil && *auc > minAUC
+}

@@ -1,0 +1,24 @@
+package eval
+
+import (
+	"math"
+
+	"gonum.org/v1/gonum/mathext"
+)
+
+// Student's t comes from gonum's incomplete beta function, as in its package stat/distuv. That
+// package would make every program that imports model compile gonum's linear algebra.
+
+// studentTail returns P(T > t) for t ≥ 0, with df degrees of freedom.
+func studentTail(t, df float64) float64 {
+	return mathext.RegIncBeta(df/2, .5, df/(df+t*t)) / 2
+}
+
+// studentCritical returns the t for which P(|T| ≤ t) is the confidence.
+func studentCritical(confidence, df float64) float64 {
+	x := mathext.InvRegIncBeta(df/2, .5, 1-confidence)
+	return math.Sqrt(df * (1 - x) / x)
+}
+
+// normalTail returns P(Z > z).
+func normalTail(z float64) float64 { return math.Erfc(z/math.Sqrt2) / 2 }

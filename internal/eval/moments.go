@@ -1,0 +1,69 @@
+package eval
+
+import (
+	"math"
+	"math/big"
+)
+
+// Moments is a Sample in fixed point, so that the sums of nodes add up exactly. Sum and Squares are
+// in units of 1/Grid.
+type Moments struct{ Count, Sum, Squares int64 }
+
+// Grid is the number of units in 1, and GridBits its logarithm.
+const (
+	Grid     = 1 << GridBits
+	GridBits = 20
+)
+
+// Plus returns the sums over the rows of both.
+func (m Moments) Plus(o Moments) Moments {
+	return Moments{m.Count + o.Count, m.Sum + o.Sum, m.Squares + o.Squares}
+}
+
+// Minus returns the sums without the rows of o.
+func (m Moments) Minus(o Moments) Moments {
+	return Moments{m.Count - o.Count, m.Sum - o.Sum, m.Squares - o.Squares}
+}
+
+// Mean is 0 without rows.
+func (m Moments) Mean() float64 { return float64(m.Sum) / Grid / float64(max(m.Count, 1)) }
+
+// Variance is that of one row, and 0 for fewer than two.
+func (m Moments) Variance() float64 {
+	if m.Count < 2 {
+		return 0
+	}
+	n, mean := float64(m.Count), m.Mean()
+	return math.Max(float64(m.Squares)/Grid-n*mean*mean, 0) / (n - 1)
+}
+
+// Consistent reports whether real numbers can have these sums.
+func (m Moments) Consistent() bool {
+	return m.Count >= 0 && m.Squares >= 0 && (m.Count > 0 || m.Squares == 0) &&
+		product(m.Sum, m.Sum).Cmp(product(m.Count, Grid, m.Squares)) <= 0
+}
+
+// Exceeds reports whether the mean is above the given tenths of its standard error, which may be
+// negative. It is false without rows. Coordinators replay it, so it computes in integers.
+func (m Moments) Exceeds(tenths int32) bool {
+	switch {
+	case m.Count < 1:
+		return false
+	case tenths == 0 || m.Sum > 0 && tenths < 0 || m.Sum <= 0 && tenths > 0:
+		return m.Sum > 0
+	}
+	// mean² / (variance/n) = (n − 1)·sum² / (n·Grid·squares − sum²)
+	spread := product(m.Count, Grid, m.Squares)
+	spread.Sub(spread, product(m.Sum, m.Sum))
+	spread.Mul(spread, product(int64(tenths), int64(tenths)))
+	far := product(100, m.Count-1, m.Sum, m.Sum).Cmp(spread) > 0
+	return far == (tenths > 0)
+}
+
+func product(factors ...int64) *big.Int {
+	p := big.NewInt(1)
+	for _, f := range factors {
+		p.Mul(p, big.NewInt(f))
+	}
+	return p
+}

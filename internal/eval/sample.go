@@ -1,0 +1,82 @@
+package eval
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// Sample holds the sums of some numbers, such as one loss per row. The zero value is empty.
+type Sample struct {
+	Count        int64
+	Sum, Squares float64
+}
+
+// Add adds a number, unless it is NaN.
+func (s *Sample) Add(x float64) {
+	if !math.IsNaN(x) {
+		*s = s.Plus(Sample{1, x, float64(x * x)}) // not fused, so that all processors round alike
+	}
+}
+
+// Plus returns the union of two samples.
+func (s Sample) Plus(o Sample) Sample {
+	return Sample{s.Count + o.Count, s.Sum + o.Sum, s.Squares + o.Squares}
+}
+
+// MeanAboveZero reports whether the mean is more than z standard errors above 0 (a z-test).
+func (s Sample) MeanAboveZero(z float64) bool {
+	n := float64(s.Count)
+	return n > 1 && s.Sum > z*math.Sqrt(max(s.Squares-s.Sum*s.Sum/n, 0)*n/(n-1))
+}
+
+// meanBelowZero is a one-sided t-test, at the significance level that z standard errors have under
+// the normal distribution. It needs three numbers.
+func (s Sample) meanBelowZero(z float64) bool {
+	if s.Count < 3 || s.Sum >= 0 {
+		return false
+	}
+	n := float64(s.Count)
+	between := s.Sum * s.Sum / n
+	within := max(s.Squares-between, 0)
+	return studentTail(math.Sqrt((n-1)*between/within), n-1) < normalTail(z)
+}
+
+// Mean returns the arithmetic mean, or NaN if there are no values.
+func Mean(values []float64) float64 {
+	sum := 0.0
+	for _, x := range values {
+		sum += x
+	}
+	return sum / float64(len(values))
+}
+
+// MeanStdDev returns the mean and the population standard deviation.
+func MeanStdDev(values []float64) (mean, stdDev float64) {
+	n, variance := float64(len(values)), 0.0
+	for _, x := range values {
+		mean += x / n
+	}
+	for _, x := range values {
+		variance += (x - mean) * (x - mean) / n
+	}
+	return mean, math.Sqrt(variance)
+}
+
+// Quantile sorts the values and returns their q-quantile, or 0 if there are none. Between two
+// values it takes the midpoint.
+func Quantile(values []float64, q float64) float64 {
+	if len(values) == 0 {
+		return 0
+	}
+	slices.Sort(values)
+	at := q * float64(len(values)-1)
+	return (values[int(at)] + values[int(math.Ceil(at))]) / 2
+}
+
+// UpperQuantile sorts the values, which must not be empty, and returns the first one that has more
+// than the share q of them at or below it.
+func UpperQuantile[T cmp.Ordered](values []T, q float64) T {
+	slices.Sort(values)
+	return values[min(int(q*float64(len(values))), len(values)-1)]
+}
