@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/internal/coltype"
 )
 
 // The draft of a chain sets the owner column, because no customer can be erased without one. The

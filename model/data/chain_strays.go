@@ -9,9 +9,9 @@ import (
 	"strings"
 	"unicode"
 
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
-	"choir.example/model/internal/coltype"
 )
 
 // One cell such as tbd must not cost a column of prices, nor one yse give the label a third class.

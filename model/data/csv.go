@@ -11,11 +11,11 @@ import (
 	"strings"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/rowfilter"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/internal/grid"
 )
 
 // CSV says how a file of rows is written, where the file itself does not show it, and what to do

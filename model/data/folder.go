@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/imagefile"
-	"choir.example/model/internal/parquet"
+	"choir.example/internal/data/readers/parquet"
 )
 
 // Open opens a file of rows for Format.Read with c, and marks it as Own. If the schema has an

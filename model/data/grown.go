@@ -5,7 +5,6 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/data/placeholder"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 )
@@ -63,7 +62,7 @@ func (g *Growth) whyUnknown(c *Column) string {
 		return "too long for a category"
 	}
 	why := fmt.Sprintf("its list is full at %d", len(c.Categories))
-	if blanked := len(c.Categories) - len(placeholder.Without(c.Categories)); blanked > 0 {
+	if blanked := len(c.Categories) - len(schemas.WithoutPlaceholders(c.Categories)); blanked > 0 {
 		why += fmt.Sprintf(", with %s of removed values", format.Count(blanked, "place"))
 	}
 	return why

@@ -13,7 +13,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"choir.example/internal/data/placeholder"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/internal/usererr"
@@ -213,7 +212,7 @@ func valueOf(c *Column, i int) float64 {
 // word returns the value of a trimmed text in a column that lists its words.
 func (g *Growth) word(k int, text string) (float64, error) {
 	const short = 8 // such a list is faster than a map
-	if placeholder.Is(text) {
+	if schemas.IsPlaceholder(text) {
 		return 0, errors.New("the value starts with a character that Unicode reserves; remove it")
 	}
 	c := &g.schema.Columns[k]
@@ -256,16 +255,16 @@ func (g *Growth) word(k int, text string) (float64, error) {
 		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", schemas.Quoted(text), len(text))
 	}
 	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
-		schemas.Quoted(text), len(placeholder.Without(c.Categories)))
+		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
 }
 
 // recounted returns a column's error about a value without counting its placeholders as words.
 func recounted(c *Column, v any, err error) error {
-	if err == nil || !slices.ContainsFunc(c.Categories, placeholder.Is) {
+	if err == nil || !slices.ContainsFunc(c.Categories, schemas.IsPlaceholder) {
 		return err
 	}
 	shown := *c
-	shown.Categories = placeholder.Without(c.Categories)
+	shown.Categories = schemas.WithoutPlaceholders(c.Categories)
 	return cmp.Or(schemas.FromJSON(&shown, v, make([]float64, 1)), err)
 }
 
@@ -434,7 +433,7 @@ func (g *Growth) Outdated(later *Schema) bool {
 func extends(c, was Column) bool {
 	n := len(was.Categories)
 	if !c.Hashed && n <= len(c.Categories) && slices.EqualFunc(c.Categories[:n], was.Categories,
-		func(word, old string) bool { return word == old || placeholder.Is(word) }) {
+		func(word, old string) bool { return word == old || schemas.IsPlaceholder(word) }) {
 		c.Categories, c.LongTail = was.Categories, was.LongTail
 		c.Min, c.Max = max(c.Min, was.Min), min(c.Max, was.Max)
 	}

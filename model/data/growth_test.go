@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/data/placeholder"
 	"choir.example/internal/data/schemas"
 )
 
@@ -268,7 +267,7 @@ func BenchmarkGrowth(b *testing.B) {
 func TestAFullListCountsItsBlankedPlaces(t *testing.T) {
 	names := []string{"a", "b"}
 	for len(names) < schemas.MaxCategories {
-		names = append(names, placeholder.Word(len(names)))
+		names = append(names, schemas.Placeholder(len(names)))
 	}
 	schema := &Schema{Columns: []Column{{Name: "x", Kind: Category, Categories: names}}}
 	got := (&Growth{schema: schema}).whyUnknown(&schema.Columns[0])

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/internal/data/placeholder"
+	"choir.example/internal/data/schemas"
 )
 
 const nullCure = "add a real value to its categories, or name a missing one with --missing"
@@ -63,7 +63,7 @@ func TestAClassIsNotTakenForAnOpenOutcome(t *testing.T) {
 func TestPlaceholdersAreNoWords(t *testing.T) {
 	full := Column{Name: "x", Kind: Category, Categories: []string{"shoes", "hats"}}
 	for n := range 1022 {
-		full.Categories = append(full.Categories, placeholder.Word(n))
+		full.Categories = append(full.Categories, schemas.Placeholder(n))
 	}
 	s := growing(full)
 	g, _, _, err := grownFrom(t, s, CSV{}, "x,y\ncaps,1\n")
@@ -77,13 +77,13 @@ func TestPlaceholdersAreNoWords(t *testing.T) {
 			t.Errorf("%q: %v", word, err)
 		}
 	}
-	refuses(placeholder.Word(1), "Unicode reserves")
+	refuses(schemas.Placeholder(1), "Unicode reserves")
 	s.Columns[0].Required = true
 	refuses("caps", "its 2 values")
 	s.Grow = false
 	refuses("caps", "its 2 categories")
 
-	s = growing(Column{Name: "x", Kind: ID, Categories: []string{"a", placeholder.Word(0), "b"}})
+	s = growing(Column{Name: "x", Kind: ID, Categories: []string{"a", schemas.Placeholder(0), "b"}})
 	all, err := ToShare(s, s, func(func(Row)) error { return nil })
 	if err != nil || all.Validate() != nil || strings.Join(all.Columns[0].Categories, " ") != "a b" {
 		t.Errorf("all words are %+v, %v", all, err)

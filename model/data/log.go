@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"choir.example/model/internal/coltype"
+	"choir.example/internal/data/infer/coltype"
 )
 
 // A log has a row for each item that a customer chose at some time. Its draft is that of a

@@ -10,9 +10,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/internal/coltype"
 )
 
 // observed holds what is known about a column whose kind is not yet decided.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/model/internal/coltype"
+	"choir.example/internal/data/infer/coltype"
 )
 
 // A schema reaches every node and coordinator, so a draft lists no value that may be about one

@@ -4,9 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"choir.example/internal/data/placeholder"
+	"choir.example/internal/data/infer/coltype"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/internal/coltype"
 )
 
 // ToShare returns a table's schema with only those words that people have set, or that a draft of
@@ -98,7 +97,7 @@ func newTally(table *Schema, k int, set *Schema) *tally {
 		t.first = 1
 	}
 	for _, word := range c.Categories {
-		t.words = append(t.words, wordTally{set: known[form(word)] && !placeholder.Is(word)})
+		t.words = append(t.words, wordTally{set: known[form(word)] && !schemas.IsPlaceholder(word)})
 	}
 	if !slices.ContainsFunc(t.words, func(w wordTally) bool { return !w.set }) {
 		return nil
@@ -136,7 +135,7 @@ func (t *tally) listable(c *Column, label bool, least int) (words []string) {
 	for i, word := range c.Categories {
 		switch w := t.words[i]; {
 		case w.set, i == 0:
-		case personal, w.rows == 0, placeholder.Is(word), o.personalValue(word) != "":
+		case personal, w.rows == 0, schemas.IsPlaceholder(word), o.personalValue(word) != "":
 			continue
 		case label && (o.header.Item || !coltype.FullName(word)):
 		case w.rows < least, w.owners == 1, !o.listable(word):

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/usererr"
-	"choir.example/model/internal/grid"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"

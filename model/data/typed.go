@@ -8,12 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/data/readers/parquet"
+	"choir.example/internal/data/readers/xlsx"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/internal/grid"
-	"choir.example/model/internal/parquet"
-	"choir.example/model/internal/xlsx"
 )
 
 // Room says where Parquet files and workbooks may put what they must hold while they are read: Dir

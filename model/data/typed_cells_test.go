@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/internal/grid"
 )
 
 func TestMergedCellsAreFilledDownwards(t *testing.T) {

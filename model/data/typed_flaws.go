@@ -3,8 +3,8 @@ package data
 import (
 	"fmt"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/validate"
-	"choir.example/model/internal/grid"
 )
 
 // markedCell is a long number or a formula in a row.

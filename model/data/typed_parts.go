@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/readers/parquet"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/internal/parquet"
 )
 
 // parts tells a person where a line is. In a folder of Parquet parts, lines count on through all

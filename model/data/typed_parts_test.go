@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 const partsSchema = `{"name":"s","unit":"u","label":"paid","ignore":["town"],"columns":[

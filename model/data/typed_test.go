@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/internal/grid"
 )
 
 // sample returns a file that testdata/typed/make.py wrote.

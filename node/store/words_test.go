@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/internal/data/placeholder"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
@@ -25,7 +24,7 @@ const (
 func dashed(words []string) []string {
 	words = slices.Clone(words)
 	for i, word := range words {
-		if placeholder.Is(word) {
+		if schemas.IsPlaceholder(word) {
 			words[i] = "-"
 		}
 	}
@@ -113,7 +112,7 @@ func TestDeletionTakesGrownWordsAlong(t *testing.T) {
 	f.shop(schema, wordsHeader+"bob,4,gift,1\nbob,5,tab,1\n") // a place is never used again
 	wantWords(t, s, "[card cash - - gift tab] [4=gift 5=tab]")
 	if shared, err := s.SchemaToShare(); err != nil ||
-		slices.ContainsFunc(shared.Columns[2].Categories, placeholder.Is) {
+		slices.ContainsFunc(shared.Columns[2].Categories, schemas.IsPlaceholder) {
 		t.Errorf("to share: %+v, %v", shared, err)
 	}
 }

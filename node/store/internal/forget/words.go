@@ -3,7 +3,6 @@ package forget
 import (
 	"slices"
 
-	"choir.example/internal/data/placeholder"
 	"choir.example/internal/data/schemas"
 )
 
@@ -37,7 +36,7 @@ func WordsBeyond(s, kept *schemas.Schema) *Words {
 		}
 		for _, word := range c.Categories {
 			_, stays := slices.BinarySearch(stay, word)
-			stays = stays || placeholder.Is(word)
+			stays = stays || schemas.IsPlaceholder(word)
 			l.used = append(l.used, stays)
 			if !stays {
 				w.unused++
@@ -86,7 +85,7 @@ func (w *Words) Blanked() *schemas.Schema {
 func (l *list) blanked(words []string) []string {
 	taken := map[string]bool{} // the words of a list must be distinct
 	for _, word := range words {
-		if placeholder.Is(word) {
+		if schemas.IsPlaceholder(word) {
 			taken[word] = true
 		}
 	}
@@ -95,10 +94,10 @@ func (l *list) blanked(words []string) []string {
 		if used {
 			continue
 		}
-		for taken[placeholder.Word(n)] {
+		for taken[schemas.Placeholder(n)] {
 			n++
 		}
-		words[i], n = placeholder.Word(n), n+1
+		words[i], n = schemas.Placeholder(n), n+1
 	}
 	return words
 }

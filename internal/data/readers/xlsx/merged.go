@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strconv"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // merged fills merged cells downwards: a customer's cell beside three rows belongs to each of them.

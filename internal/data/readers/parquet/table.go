@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // Table reads the rows of a file, or of all parts of a Folder. It holds one part at a time.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // maxColumns is Excel's limit.

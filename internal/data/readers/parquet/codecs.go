@@ -9,7 +9,7 @@ import (
 	"io"
 	"slices"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"

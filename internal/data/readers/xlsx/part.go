@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // part reads an XML file of the archive, token by token.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 
 	"github.com/parquet-go/parquet-go/format"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/encoding/float16"
-	"choir.example/model/internal/grid"
 
 	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/parquet-go/parquet-go/format"

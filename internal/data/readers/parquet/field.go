@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/internal/grid"
 
 	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/parquet-go/parquet-go/format"

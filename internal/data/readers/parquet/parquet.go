@@ -14,8 +14,8 @@ import (
 	"fmt"
 	"io"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/internal/grid"
 
 	"github.com/klauspost/compress/zstd"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // numberFormat is what a cell's format says about the meaning of its number.

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // Is reports whether a file that begins with these bytes is a zip archive, as workbooks are.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strconv"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 )
 
 // sharedStrings are the texts to which cells refer by index.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"choir.example/model/internal/grid"
+	"choir.example/internal/data/readers/grid"
 
 	"github.com/parquet-go/parquet-go/format"
 )

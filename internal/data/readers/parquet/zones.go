@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/readers/grid"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/internal/grid"
 )
 
 // Zones says in which zone instants are shown: In; or else the one that pandas has noted; or else,
