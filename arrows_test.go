@@ -21,13 +21,11 @@ const module = "choir.example/"
 // reach them, and they reach only each other.
 var base = []string{
 	"internal/config",
+	"internal/data/dialects",
 	"internal/data/filedigest",
 	"internal/data/imagefile",
-	"internal/data/rowfilter",
 	"internal/data/textvalue",
 	"internal/data/timezone",
-	"internal/data/validate",
-	"internal/data/written",
 	"internal/encoding",
 	"internal/usererr",
 	"internal/job/capability",
@@ -75,8 +73,7 @@ var layers = map[string][]string{
 	"model/predict":  {"model", "internal/predict/predictor", "internal/textencoder"},
 	"fedavg":         {"model"},
 
-	"internal/data":           {"model/kernel", "model/codec"},
-	"internal/data/importlog": {"model"},
+	"internal/data": {"model/kernel", "model/codec"},
 	"internal/eval": {"model", "fedavg", "internal/job", "internal/predict/personal", "privacy",
 		"proto"},
 	"internal/job": {"model", "fedavg", "internal/eval", "internal/predict/personal", "privacy/dp",
@@ -123,8 +120,33 @@ var layers = map[string][]string{
 
 // unreachable has the exceptions to layers. They keep the predictor for web pages small.
 var unreachable = map[string][]string{
-	"model/predict":              {"model/data", "model/csource"},
-	"internal/predict/predictor": {"model/data", "model/csource"},
+	"model/predict":              {"model/csource"},
+	"internal/predict/predictor": {"model/csource"},
+}
+
+// dataPackages lists the data layer from the bottom up. A package may not reach a later one.
+var dataPackages = []string{
+	"internal/data/dialects", "internal/data/schemas", "internal/data/growth",
+	"internal/data/datasets", "internal/data/validate", "internal/data/readers/grid",
+	"internal/data/readers/parse", "internal/data/readers/parquet", "internal/data/readers/xlsx",
+	"internal/data/readers", "internal/data/infer", "internal/data/samples", "model/data",
+}
+
+// highestData names the last of dataPackages that the packages in a tree may reach; the longest name
+// that fits applies. So code that needs only a schema links no readers, and coordinators no decoders
+// for Parquet and xlsx.
+var highestData = map[string]string{
+	"coordinator":                "internal/data/readers/parse",
+	"coordinator/state":          "internal/data/validate",
+	"fedavg":                     "internal/data/schemas",
+	"internal":                   "internal/data/validate",
+	"internal/data/datatest":     "internal/data/samples",
+	"internal/predict/predictor": "internal/data/schemas",
+	"internal/workflow":          "model/data",
+	"model":                      "internal/data/schemas",
+	"model/recommend":            "internal/data/datasets",
+	"node/store/internal/forget": "internal/data/validate",
+	"web":                        "internal/data/schemas",
 }
 
 // contained says which packages may import a third party, by prefix of its import path.
@@ -230,6 +252,29 @@ func TestArrows(t *testing.T) {
 			}
 			if ours && (!underAny(reached, allowed) || underAny(reached, denied)) {
 				t.Errorf("%s reaches %s, which its layer may not", path, reached)
+			}
+		}
+	}
+}
+
+func TestDataLayer(t *testing.T) {
+	for _, p := range listPackages(t) {
+		path, tree := strings.TrimPrefix(p.ImportPath, module), ""
+		for name := range highestData {
+			if under(path, name) && len(name) > len(tree) {
+				tree = name
+			}
+		}
+		highest := slices.Index(dataPackages, path)
+		if highest < 0 {
+			highest = slices.Index(dataPackages, highestData[tree])
+		}
+		if highest < 0 {
+			continue
+		}
+		for _, above := range dataPackages[highest+1:] {
+			if slices.Contains(p.Deps, module+above) {
+				t.Errorf("%s reaches %s, which is above %s", path, above, dataPackages[highest])
 			}
 		}
 	}

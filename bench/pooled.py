@@ -19,7 +19,7 @@ import torch
 from sklearn.metrics import average_precision_score, roc_auc_score
 from torch import Tensor, nn
 
-TABLES = Path(__file__).parent.parent / "model/data/tables"
+TABLES = Path(__file__).parent.parent / "internal/data/samples/tables"
 PARTS = ("train", "test")
 SEEDS = range(3)
 WINDOW = 5  # number of last products that a recommender reads

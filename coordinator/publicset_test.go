@@ -6,6 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
@@ -14,9 +17,6 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // publicCSV are five rows that the coordinators of a test may see.

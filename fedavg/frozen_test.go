@@ -6,9 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/encoding/raw"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // trainBeside trains a small perceptron for three rounds, and returns its tensors by name. With
@@ -26,7 +27,7 @@ func trainBeside(t *testing.T, s Settings, frozen, private bool) map[string][]fl
 	s.Architecture.Loss = "softmax"
 	a, err := s.Algorithm([]int{5}, 2)
 	must(t, err)
-	set, err := data.Blobs(7*6, 5, 2, 1, 1)
+	set, err := samples.Blobs(7*6, 5, 2, 1, 1)
 	must(t, err)
 	a.Public = set.X
 	global, state := a.Network.Initial(1), a.FirstState()
@@ -56,7 +57,7 @@ func trainBeside(t *testing.T, s Settings, frozen, private bool) map[string][]fl
 
 // roundOf is a round of seven nodes with six examples each.
 func roundOf(
-	t *testing.T, a *Algorithm, global []float32, state [][]float32, set data.Set, private bool,
+	t *testing.T, a *Algorithm, global []float32, state [][]float32, set datasets.Set, private bool,
 ) []float32 {
 	c, err := NewClient(a)
 	must(t, err)

@@ -5,14 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // shop returns an untrained recommender of some items, with histories of two.
 func shop(t *testing.T, h Head, items ...string) *Model {
 	t.Helper()
-	s := (&data.Purchases{Items: items}).Schema(2)
+	s := (&samples.Purchases{Items: items}).Schema(2)
 	s.LabelColumn().Categories = items
 	spec, err := h.Spec(DefaultArchitecture(s), s.Input(), s.Classes(), s.Tables()...)
 	if err != nil {

@@ -4,9 +4,10 @@ import (
 	"math"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // TestHistogramAUCOnRealData checks that the histogram's AUC is within .0005 of the exact one on
@@ -30,11 +31,11 @@ func TestHistogramAUCOnRealData(t *testing.T) {
 // rows.
 func shoppersModel(t *testing.T) (*Model, []schemas.Row) {
 	t.Helper()
-	schema, rows, _, err := data.Shoppers()
+	schema, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts := data.Split(schema, rows, 1)
+	parts := datasets.Split(schema, rows, 1)
 	st, err := schemas.NewStatistics(schema, schemas.Collect(schema, parts.Train))
 	if err != nil {
 		t.Fatal(err)

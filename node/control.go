@@ -10,8 +10,8 @@ import (
 	"runtime"
 	"time"
 
+	"choir.example/internal/data/validate"
 	"choir.example/internal/platform/osfile"
-	"choir.example/model/data"
 	"choir.example/node/inference"
 )
 
@@ -114,7 +114,7 @@ func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 		v, err := f(r)
 		if err != nil {
 			said := inference.NewErrorReply(err)
-			said.BadRow = errors.As(err, new(*data.BadRow))
+			said.BadRow = errors.As(err, new(*validate.BadRow))
 			inference.Reply(w, http.StatusUnprocessableEntity, said)
 			return
 		}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/inference"
@@ -29,7 +31,7 @@ type Order struct {
 	Shares store.Shares `json:"shares"`           // used without Part; zero: DefaultShares
 	Format data.Format  `json:"format,omitempty"` // of the file; empty: CSV
 	// layout of a CSV file; SkipBad applies to every format
-	CSV data.CSV `json:"csv"`
+	CSV readers.CSV `json:"csv"`
 	// label of an IDX file that counts as true; 0: labels are 0 and 1
 	Positive int   `json:"positive,omitempty"`
 	Size     int64 `json:"size,omitempty"` // size of the file in bytes; 0 if unknown
@@ -121,7 +123,7 @@ func (n *Node) takeSchema(r *http.Request) (any, error) {
 }
 
 func (n *Node) takeDialect(r *http.Request) (any, error) {
-	var dialect data.Dialect
+	var dialect dialects.Dialect
 	if err := json.NewDecoder(io.LimitReader(r.Body, inference.MaxBody)).Decode(&dialect); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
@@ -36,7 +38,7 @@ func TestDataOfARunningNode(t *testing.T) {
 	}
 	csv := strings.ReplaceAll(nodetest.CSV(3000), ",", ";") + "broken\n"
 	src := store.Source{Name: "a.csv", Shares: store.Shares{Train: 50, Validation: 30, Held: 20},
-		CSV: data.CSV{SkipBad: 1}}
+		CSV: readers.CSV{SkipBad: 1}}
 	done, err := c.Import(t.Context(), strings.NewReader(csv), src)
 	if err != nil || done.Added != 3000 || done.Skipped.Rows != 1 || done.Import.Held == 0 {
 		t.Fatalf("%+v, %v", done, err)
@@ -81,7 +83,7 @@ func TestDataOfARunningNode(t *testing.T) {
 func TestImagesOfARunningNode(t *testing.T) {
 	t.Parallel()
 	n, c := heldNode(t)
-	schema, err := data.PixelSchema("digits", 784, "seven")
+	schema, err := readers.PixelSchema("digits", 784, "seven")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +111,7 @@ func TestImagesOfARunningNode(t *testing.T) {
 	nodetest.WantError(t, err, "the label file names is empty")
 	_, err = c.ImportIDX(t.Context(), bytes.NewReader(images), 5000, bytes.NewReader(labels), src)
 	nodetest.WantError(t, err, "digits, names: read IDX images: the file ends within image 7 of 300")
-	if errors.As(err, new(*data.BadRow)) {
+	if errors.As(err, new(*validate.BadRow)) {
 		t.Error("a file that is cut counts as a bad row")
 	}
 }
@@ -118,7 +120,7 @@ func TestImagesOfARunningNode(t *testing.T) {
 func TestFormatOfARunningNode(t *testing.T) {
 	t.Parallel()
 	n, c := heldNode(t)
-	schema, err := data.PixelSchema("small", 1, "big")
+	schema, err := readers.PixelSchema("small", 1, "big")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,12 +139,12 @@ func TestFormatOfARunningNode(t *testing.T) {
 	_, err = c.Import(t.Context(), strings.NewReader(`{"p0":7,"large":true}`),
 		store.Source{Name: "y.jsonl", Format: data.FormatJSONL})
 	nodetest.WantError(t, err, "y.jsonl:1: key", "large")
-	if !errors.As(err, new(*data.BadRow)) {
+	if !errors.As(err, new(*validate.BadRow)) {
 		t.Error("a bad row is not known as one beyond the socket")
 	}
 	_, err = c.Import(t.Context(), strings.NewReader("large\n7\n"), store.Source{Name: "z.csv"})
 	nodetest.WantError(t, err, "z.csv:1: column", "large")
-	if errors.As(err, new(*data.BadRow)) {
+	if errors.As(err, new(*validate.BadRow)) {
 		t.Error("a header counts as a bad row")
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"net/url"
 	"strings"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -81,7 +81,7 @@ func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) erro
 }
 
 // SetDialect stores how the table's files are written. See Store.SetDialect.
-func (c *Controller) SetDialect(ctx context.Context, dialect data.Dialect) error {
+func (c *Controller) SetDialect(ctx context.Context, dialect dialects.Dialect) error {
 	b, _ := json.Marshal(dialect) // strings always encode
 	return c.call(ctx, http.MethodPost, c.path("dialect"), bytes.NewReader(b), &struct{}{})
 }

@@ -13,12 +13,14 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
@@ -52,13 +54,13 @@ func (j *journal) observer(sending func()) node.Observer {
 // serves the release.
 func TestNodeComesBackAmongRealCoordinators(t *testing.T) {
 	// Not parallel: it closes the connections of http.DefaultClient.
-	schema, rows, regions, err := data.Shoppers()
+	schema, rows, regions, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var parts []data.Parts
+	var parts []datasets.Parts
 	for _, p := range simulate.Partition(rows[:1500], regions[:1500], 2, 0) {
-		parts = append(parts, data.Split(schema, p, 0))
+		parts = append(parts, datasets.Split(schema, p, 0))
 	}
 	network := simulate.NewNetwork()
 	f, err := simulate.Start(testseed.Context(t), simulate.FederationConfig{
@@ -193,7 +195,7 @@ func open(t *testing.T, cfg node.Config, deps node.Deps) *node.Node {
 	return n
 }
 
-func fill(t *testing.T, s *node.Store, schema *schemas.Schema, p data.Parts) {
+func fill(t *testing.T, s *node.Store, schema *schemas.Schema, p datasets.Parts) {
 	t.Helper()
 	if err := s.SetSchema(schema); err != nil {
 		t.Fatal(err)
@@ -205,7 +207,7 @@ func fill(t *testing.T, s *node.Store, schema *schemas.Schema, p data.Parts) {
 func importRows(t *testing.T, s *node.Store, part node.Part, schema *schemas.Schema, rows []schemas.Row) {
 	t.Helper()
 	var file bytes.Buffer
-	if err := data.WriteCSV(&file, schema, rows); err != nil {
+	if err := readers.WriteCSV(&file, schema, rows); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Import(t.Context(), &file, node.Source{Name: "rows.csv", Part: part}); err != nil {
@@ -219,13 +221,13 @@ func importRows(t *testing.T, s *node.Store, part node.Part, schema *schemas.Sch
 func TestNodeJudgesReleasesOfRealCoordinators(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
-	schema, rows, regions, err := data.Shoppers()
+	schema, rows, regions, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var parts []data.Parts
+	var parts []datasets.Parts
 	for _, p := range simulate.Partition(rows[:6000], regions[:6000], 2, 0) {
-		parts = append(parts, data.Split(schema, p, 0))
+		parts = append(parts, datasets.Split(schema, p, 0))
 	}
 	network := simulate.NewNetwork()
 	f, err := simulate.Start(testseed.Context(t), simulate.FederationConfig{

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
@@ -30,7 +30,7 @@ func (users) Divide(x partition.Examples, nodes int, _ *rand.Rand) ([][]int32, e
 // SGD at rate .05.
 func benchExperiment(a model.Architecture, input []int, batch, rows int) Experiment {
 	rng := rand.New(rand.NewPCG(1234, 0))
-	set := data.Set{X: make([]float32, rows*784), Y: make([]float32, rows), Input: input, Targets: 1,
+	set := datasets.Set{X: make([]float32, rows*784), Y: make([]float32, rows), Input: input, Targets: 1,
 		Classes: 10}
 	for i := range set.X {
 		set.X[i] = rng.Float32()

@@ -5,10 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
@@ -49,14 +50,14 @@ func TestShopFigures(t *testing.T) {
 
 // smallShop has customers who buy 30 items in a ring.
 func smallShop(t *testing.T, recommend string) Experiment {
-	h := &data.Histories{MaxItem: 30}
+	h := &datasets.Histories{MaxItem: 30}
 	for c := range int32(60) {
 		item := func(k int32) int32 { return 1 + (c+k)%30 }
 		h.Train = append(h.Train, []int32{item(0), item(1), item(2), item(3)})
 		h.Validation = append(h.Validation, item(4))
 	}
 	d := &dataset.Dataset{Train: h.Windows(3), Tables: []int{31},
-		Schema: (&data.Purchases{Items: make([]string, 30)}).Schema(3)}
+		Schema: (&samples.Purchases{Items: make([]string, 30)}).Schema(3)}
 	d.Test, d.TestHas = h.Queries(3, false)
 	return Experiment{Name: t.Name(), Own: Own{Data: d}, Head: model.Head{Recommend: recommend},
 		Partition: partition.Settings{Nodes: 3}, Rounds: 1}

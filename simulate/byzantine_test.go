@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/simulate/attack"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -18,7 +18,7 @@ import (
 // withAttack is a fleet of 20 nodes of which 4 may lie. Its examples are rings with three
 // additional zeros, which have room for a mark.
 func withAttack(rule fedavg.RobustSettings, byzantine attack.Settings) Experiment {
-	wide := func(s data.Set) data.Set {
+	wide := func(s datasets.Set) datasets.Set {
 		var x []float32
 		for i := range s.Y {
 			x = append(x, s.X[2*i], s.X[2*i+1], 0, 0, 0)

@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/job/mechanism"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/dp"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
@@ -61,9 +61,9 @@ func AuditCanaries(
 
 // canarySet returns examples with about half of the canaries. Each canary has a feature of its own,
 // so large that its gradient is clipped and moves little but that feature's weight.
-func canarySet(canaries int, seed uint64) (set data.Set, has []bool) {
+func canarySet(canaries int, seed uint64) (set datasets.Set, has []bool) {
 	const others = 200 // empty examples of the other class
-	set = data.Set{X: make([]float32, others*canaries), Y: make([]float32, others),
+	set = datasets.Set{X: make([]float32, others*canaries), Y: make([]float32, others),
 		Input: []int{canaries}, Targets: 1, Classes: 1}
 	coins := rand.New(rand.NewPCG(seed, 0))
 	for i := range canaries {

@@ -5,9 +5,9 @@ import (
 	"io"
 	"time"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/demo"
@@ -108,7 +108,7 @@ func Baseline(
 
 // Baselines is demo.Baselines.
 func Baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Compared, err error) {
 	return demo.Baselines(ctx, spec, schema, parts)
 }

@@ -10,12 +10,12 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/family"
 	"choir.example/internal/job/trainer"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node"
 	"choir.example/simulate/dataset"
@@ -87,7 +87,7 @@ func (x *Experiment) placeholders() (*dataset.Dataset, error) {
 		return nil, setting.Errorf("partition",
 			": without data the trainer has its own; want only the number of nodes, such as {nodes: 10}")
 	}
-	set := data.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1,
+	set := datasets.Set{X: make([]float32, n), Y: make([]float32, n), Input: []int{1}, Targets: 1,
 		Classes: 2}
 	return &dataset.Dataset{Train: set, Test: set}, nil
 }

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
@@ -15,7 +15,7 @@ import (
 // manyNodes is an experiment with many small nodes and a cohort of 100.
 func manyNodes(t testing.TB, nodes, examples, features int) Experiment {
 	t.Helper()
-	set, err := data.Blobs(examples+1000, features, 10, .6, 1)
+	set, err := samples.Blobs(examples+1000, features, 10, .6, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

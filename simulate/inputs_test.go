@@ -15,12 +15,12 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/filedigest"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
@@ -215,7 +215,7 @@ func TestInputsCoverImagesEncodersAndPublishedFiles(t *testing.T) {
 
 func TestInputsCoverOwnData(t *testing.T) {
 	digests := func(value float32) map[string]string {
-		set := data.Set{X: []float32{value}, Y: []float32{1}, Input: []int{1}, Targets: 1, Classes: 2}
+		set := datasets.Set{X: []float32{value}, Y: []float32{1}, Input: []int{1}, Targets: 1, Classes: 2}
 		return inputsOf(t, Experiment{Own: Own{Data: &dataset.Dataset{Train: set, Test: set}}},
 			RunConfig{})
 	}

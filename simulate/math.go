@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/trainer"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/secagg"
 )
 
@@ -263,7 +263,7 @@ func (w *worker) gather(part string, node int, examples []int32) {
 	}
 	w.source = nil
 	if t := w.trial; t.data.ByBatch() && part == "train" && !t.isByzantine(node) {
-		w.x, w.y, w.source = w.x[:0], w.y[:0], data.NewSource(t.data.Statistics, t.rowsOf(node))
+		w.x, w.y, w.source = w.x[:0], w.y[:0], datasets.NewSource(t.data.Statistics, t.rowsOf(node))
 		return
 	}
 	w.x, w.y = w.trial.appendExamples(part, node, examples, w.x[:0], w.y[:0])

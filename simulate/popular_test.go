@@ -4,8 +4,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
 
@@ -28,7 +29,7 @@ func TestChanceOfARecommender(t *testing.T) {
 		return 1 + (before+rng.Int32N([]int32{20, items}[rng.IntN(2)]))%items
 	}
 	for _, patternEnds := range []bool{false, true} {
-		h := &data.Histories{MaxItem: items}
+		h := &datasets.Histories{MaxItem: items}
 		for customer := range 100 {
 			bought := []int32{next(0)}
 			if customer%2 == 0 {
@@ -46,7 +47,7 @@ func TestChanceOfARecommender(t *testing.T) {
 		h.Validation[0] = 1 + (h.Train[0][59]+items/2)%items // so that the popular items miss one
 		x := smallShop(t, model.RecommendCounts)
 		x.Own.Data = &dataset.Dataset{Train: h.Windows(3), Tables: []int{items + 1},
-			Schema: (&data.Purchases{Items: make([]string, items)}).Schema(3)}
+			Schema: (&samples.Purchases{Items: make([]string, items)}).Schema(3)}
 		x.Own.Data.Test, x.Own.Data.TestHas = h.Queries(3, false)
 		r, err := Run(t.Context(), x, RunConfig{})
 		if err != nil {

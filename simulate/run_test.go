@@ -9,17 +9,17 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 	"choir.example/simulate/partition"
 )
 
 // rings is a small problem that a perceptron can learn and a linear model cannot: three classes by
 // distance from the centre.
-func rings(n int, seed uint64) data.Set {
+func rings(n int, seed uint64) datasets.Set {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	s := data.Set{Input: []int{2}, Targets: 1, Classes: 3}
+	s := datasets.Set{Input: []int{2}, Targets: 1, Classes: 3}
 	for range n {
 		x, y := 2*rng.Float64()-1, 2*rng.Float64()-1
 		s.X = append(s.X, float32(x), float32(y))
@@ -82,7 +82,7 @@ func TestChunksMeasureTheWholeTestSet(t *testing.T) {
 	for _, classes := range []int{1, 3} {
 		x := small()
 		if classes == 1 {
-			for _, s := range []*data.Set{&x.Own.Data.Train, &x.Own.Data.Test} {
+			for _, s := range []*datasets.Set{&x.Own.Data.Train, &x.Own.Data.Test} {
 				s.Classes = 1
 				for i := range s.Y {
 					s.Y[i] = min(s.Y[i], 1)

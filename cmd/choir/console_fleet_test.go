@@ -9,17 +9,17 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/eval/livequality"
 	"choir.example/internal/present/rollout"
-	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // troubledFleet is a console's source with all that the pages can show, and the longest names. Its
@@ -100,7 +100,7 @@ func (f *troubledFleet) addModel(t *testing.T, name string, days, releaseEvery i
 }
 
 func (f *troubledFleet) addJob(t *testing.T, name string, release uint64) {
-	schema, _, _, err := data.Shoppers()
+	schema, _, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

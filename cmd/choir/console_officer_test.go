@@ -9,16 +9,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/audittest"
-	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate"
-
-	"github.com/chromedp/chromedp"
 )
 
 // unruly is a text that would run a script, turn its line round and stretch a page.
@@ -72,7 +72,7 @@ func testOfficersPages(t *testing.T, s *consoleSite) {
 
 func (s *consoleSite) submitUnapproved(t *testing.T) {
 	t.Helper()
-	schema, _, _, err := data.Shoppers()
+	schema, _, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,24 +19,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	cdplog "github.com/chromedp/cdproto/log"
+	cdpruntime "github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/chromedp"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/partition"
-
-	"github.com/chromedp/cdproto/cdp"
-	"github.com/chromedp/cdproto/emulation"
-	cdplog "github.com/chromedp/cdproto/log"
-	cdpruntime "github.com/chromedp/cdproto/runtime"
-	"github.com/chromedp/chromedp"
 )
 
 // hostile is a label that would run a script and stretch a page that does not escape it.
@@ -52,13 +53,13 @@ type consoleSite struct {
 // fourth node that never comes, with hostile labels.
 func startSite(t *testing.T) *consoleSite {
 	t.Helper()
-	schema, rows, regions, err := data.Shoppers()
+	schema, rows, regions, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var parts []data.Parts
+	var parts []datasets.Parts
 	for _, p := range partition.Rows(rows, regions, 3, 0) {
-		parts = append(parts, data.Split(schema, p, 0))
+		parts = append(parts, datasets.Split(schema, p, 0))
 	}
 	dir, network := t.TempDir(), federation.NewNetwork()
 	f, err := federation.Start(testseed.Context(t), federation.FederationConfig{

@@ -17,13 +17,13 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/fedavg"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/store"
 )
@@ -423,7 +423,7 @@ func (d *daily) measure() {
 	d.must(err)
 	defer test.Close()
 	var rows []schemas.Row
-	d.must(data.ReadCSV(test, "test.csv", m.Schema, func(_ int, row schemas.Row) error {
+	d.must(readers.ReadCSV(test, "test.csv", m.Schema, func(_ int, row schemas.Row) error {
 		rows = append(rows, slices.Clone(row))
 		return nil
 	}))

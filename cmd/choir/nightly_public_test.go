@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // publicTable is a public data set that a shop could have exported period by period.
@@ -66,7 +66,7 @@ func readPublic(t *testing.T, path string) [][]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := data.Decompress(bytes.NewReader(file))
+	text, err := readers.Decompress(bytes.NewReader(file))
 	if err != nil {
 		t.Fatal(err)
 	}

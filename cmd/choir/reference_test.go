@@ -197,7 +197,7 @@ func (r *reference) comment(t reflect.Type, key string) string {
 		if depth := len(field.Index); depth > 1 {
 			owner = t.FieldByIndex(field.Index[:depth-1]).Type
 		}
-		for _, f := range r.declaration(owner).Fields.List {
+		for _, f := range r.declaration(owner.PkgPath(), owner.Name()).Fields.List {
 			if len(f.Names) > 0 && f.Names[0].Name == field.Name {
 				return strings.Join(strings.Fields(f.Doc.Text()+f.Comment.Text()), " ")
 			}
@@ -207,18 +207,31 @@ func (r *reference) comment(t reflect.Type, key string) string {
 }
 
 // declaration finds a struct in the source of the package that defines it, behind any alias.
-func (r *reference) declaration(t reflect.Type) *ast.StructType {
-	for _, file := range r.source(t.PkgPath()) {
+func (r *reference) declaration(importPath, name string) *ast.StructType {
+	for _, file := range r.source(importPath) {
 		for n := range ast.Preorder(file) {
-			if spec, ok := n.(*ast.TypeSpec); ok && spec.Name.Name == t.Name() {
+			if spec, ok := n.(*ast.TypeSpec); ok && spec.Name.Name == name {
 				if s, ok := spec.Type.(*ast.StructType); ok {
 					return s
+				}
+				if s, ok := spec.Type.(*ast.SelectorExpr); ok { // defined by another package's struct
+					return r.declaration(importOf(file, s), s.Sel.Name)
 				}
 			}
 		}
 	}
-	r.Fatalf("no declaration of %v in %s", t, t.PkgPath())
+	r.Fatalf("no declaration of %s in %s", name, importPath)
 	return nil
+}
+
+// importOf returns the import path of a qualified name.
+func importOf(file *ast.File, name *ast.SelectorExpr) string {
+	for _, spec := range file.Imports {
+		if p := strings.Trim(spec.Path.Value, `"`); strings.HasSuffix(p, fmt.Sprint("/", name.X)) {
+			return p
+		}
+	}
+	return ""
 }
 
 func (r *reference) source(importPath string) []*ast.File {

@@ -85,7 +85,7 @@ func runScripts(t *testing.T, folder string) {
 	program.TrackFiles(t, "../../model/internal/classic/testdata") // through $EXAMPLES/..
 	program.TrackFiles(t, "../../model/internal/importer/testdata")
 	inputs := []string{
-		"SAMPLES=" + program.TrackFiles(t, "../../model/data/testdata/typed"),
+		"SAMPLES=" + program.TrackFiles(t, "../../internal/data/readers/testdata/typed"),
 		"ONNX=" + program.TrackFiles(t, "testdata/onnx"),
 		"EXAMPLES=" + program.TrackFiles(t, "../../examples"),
 	}

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -170,7 +170,7 @@ func TestInitIsRefusedWithACure(t *testing.T) {
 
 func TestImportedNetworksTakeGentleSteps(t *testing.T) {
 	type local = fedavg.LocalSettings
-	table, _ := data.ShopSchema()
+	table, _ := samples.ShopSchema()
 	images := &schemas.Schema{Image: []int{2, 2, 1}, Label: "y",
 		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}}
 	layers := []model.LayerSpec{{Kind: "scale", Frozen: true}, {Kind: "dense", Units: 1}}

@@ -18,9 +18,9 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Description is a job as its file describes it. The comments of the fields become
@@ -96,7 +96,7 @@ type Description struct {
 	// students of texts and images learn from them
 	Public string `yaml:"public"`
 	// how the files validation and public are written, where choir cannot detect it
-	Read data.Options `yaml:"read"`
+	Read dialects.Options `yaml:"read"`
 
 	// how much int8 quantisation may lose against float32: in AUC, accuracy or NDCG, or as a share of
 	// the RMSE. A variant that loses more is not published

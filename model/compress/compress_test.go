@@ -11,10 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // random returns a float model for the schema. Its parameters are normally distributed with the
@@ -315,11 +316,11 @@ func TestDistilRefuses(t *testing.T) {
 // .002 and .01.
 func TestVariantsOnRealData(t *testing.T) {
 	tier.Long.Require(t)
-	schema, rows, _, err := data.Shoppers()
+	schema, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	parts := data.Split(schema, rows, 1)
+	parts := datasets.Split(schema, rows, 1)
 	st, err := schemas.NewStatistics(schema, schemas.Collect(schema, parts.Train))
 	if err != nil {
 		t.Fatal(err)

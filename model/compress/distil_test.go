@@ -6,16 +6,17 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // months returns the built-in data with the month of a visit as label, and a trained perceptron
 // that predicts it.
-func months(t *testing.T) (teacher *model.Model, held data.Set) {
+func months(t *testing.T) (teacher *model.Model, held datasets.Set) {
 	t.Helper()
-	schema, rows, _, err := data.Shoppers()
+	schema, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +24,7 @@ func months(t *testing.T) (teacher *model.Model, held data.Set) {
 	if err := schema.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	train, _, held, st, err := data.Split(schema, rows, 1).Sets(schema)
+	train, _, held, st, err := datasets.Split(schema, rows, 1).Sets(schema)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +76,7 @@ func TestDistilClasses(t *testing.T) {
 	}
 }
 
-func architecture(t *testing.T, a model.Architecture, of data.Set) *model.Spec {
+func architecture(t *testing.T, a model.Architecture, of datasets.Set) *model.Spec {
 	t.Helper()
 	spec, err := a.Spec(of.Input, of.Classes)
 	if err != nil {
@@ -84,7 +85,7 @@ func architecture(t *testing.T, a model.Architecture, of data.Set) *model.Spec {
 	return &spec
 }
 
-func accuracy(t *testing.T, m *model.Model, of data.Set) float64 {
+func accuracy(t *testing.T, m *model.Model, of datasets.Set) float64 {
 	t.Helper()
 	out := make([]float32, of.Len()*of.Classes)
 	m.Predictor().Predict(of.X, out)
@@ -142,7 +143,7 @@ func TestDistilRowsOfIDs(t *testing.T) {
 			}
 		}
 	}
-	if a := accuracy(t, student, data.Set{X: x, Y: classes, Input: []int{6}, Targets: 1,
+	if a := accuracy(t, student, datasets.Set{X: x, Y: classes, Input: []int{6}, Targets: 1,
 		Classes: 3}); a < .9 {
 		t.Errorf("teacher and student agree on %v of the rows", a)
 	}

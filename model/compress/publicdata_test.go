@@ -4,17 +4,18 @@ import (
 	"path/filepath"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // publicCase is a network that learns a public data set, and a student for it.
 type publicCase struct {
 	name     string
-	train    data.Set
-	test     data.Set
+	train    datasets.Set
+	test     datasets.Set
 	spec     model.Architecture
 	ids      []int
 	how      model.TrainConfig
@@ -29,13 +30,13 @@ type publicCase struct {
 func TestVariantsOfPublicData(t *testing.T) {
 	tier.Datasets.Require(t)
 	dir := tier.DataDir(t)
-	images, imagesTest, err := data.FashionMNIST(filepath.Join(dir, "fashion-mnist"))
+	images, imagesTest, err := samples.FashionMNIST(filepath.Join(dir, "fashion-mnist"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, some := images.Divide(1./6, 1)
 	const buckets = 1 << 16
-	texts, textsTest, _, err := data.BANKING77(filepath.Join(dir, "banking77"),
+	texts, textsTest, _, err := samples.BANKING77(filepath.Join(dir, "banking77"),
 		schemas.Tokeniser{Buckets: buckets, Words: 2, Characters: 4}, 192)
 	if err != nil {
 		t.Fatal(err)

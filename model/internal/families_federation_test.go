@@ -10,11 +10,11 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
@@ -64,7 +64,7 @@ func TestANewFamilyIsServed(t *testing.T) {
 			return node.Observer{Released: func(string, uint64, string) { released <- name }}
 		}}
 	for _, train := range [][]schemas.Row{rows(2, 10), rows(3, 30), rows(15, 40)} {
-		cfg.Parts = append(cfg.Parts, data.Parts{Train: train, Validation: rows(2, 8), Held: rows(1, 2)})
+		cfg.Parts = append(cfg.Parts, datasets.Parts{Train: train, Validation: rows(2, 8), Held: rows(1, 2)})
 	}
 	f := must[*federation.Federation](t)(federation.Start(testseed.Context(t), cfg))
 	defer f.Close()

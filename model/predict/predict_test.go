@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 )
 
@@ -42,7 +42,7 @@ func visits() *model.Model {
 
 // recommender returns an untrained recommender of five items, which may have names.
 func recommender(names ...string) *predict.Release {
-	s := (&data.Purchases{Items: make([]string, 5)}).Schema(2)
+	s := (&samples.Purchases{Items: make([]string, 5)}).Schema(2)
 	s.LabelColumn().Categories = names
 	spec := must(model.Head{}.Spec(model.DefaultArchitecture(s), s.Input(), 6, 6))
 	m := &model.Model{Name: "next", Variant: model.VariantFloat32, Schema: s,

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // Negatives is how many items are drawn for each one that a user has (He et al. 2017, §4.4: 3 to 6
@@ -23,7 +23,7 @@ const StepValues = 2
 
 // Examples are what a recommender learns from, and the queries that measure it.
 type Examples struct {
-	Train            data.Set
+	Train            datasets.Set
 	Validation, Test Queries
 	// Redraw draws new negatives for an epoch. It is nil if there are none.
 	Redraw func(epoch int)
@@ -33,12 +33,12 @@ type Examples struct {
 
 // Queries ask for the next item of each user.
 type Queries struct {
-	data.Set
+	datasets.Set
 	Seen [][]int32 // the items that each user has already
 }
 
 // Windows has an example for each item: the newest items before it, alone or each with its user.
-func Windows(h *data.Histories, length int, users bool) *Examples {
+func Windows(h *datasets.Histories, length int, users bool) *Examples {
 	e := &Examples{Train: h.Windows(length)}
 	e.Validation.Set, e.Validation.Seen = h.Queries(length, false)
 	e.Test.Set, e.Test.Seen = h.Queries(length, true)
@@ -57,7 +57,7 @@ func Windows(h *data.Histories, length int, users bool) *Examples {
 
 // WithUsers turns windows of items into windows of steps, each a user and an item. users has the
 // user of each example. An empty step has user 0.
-func WithUsers(s *data.Set, users []int32) {
+func WithUsers(s *datasets.Set, users []int32) {
 	width := s.Values()
 	x := make([]float32, 0, len(s.X)*StepValues)
 	for i, item := range s.X {
@@ -71,7 +71,7 @@ func WithUsers(s *data.Set, users []int32) {
 }
 
 // Pairs has examples of a user and an item: those that the user has, and negatives.
-func Pairs(h *data.Histories, seed uint64) *Examples {
+func Pairs(h *datasets.Histories, seed uint64) *Examples {
 	e := byUser(h, &Scorer{pairs: true, items: h.MaxItem + 1})
 	e.Train = h.Pairs(Negatives, seed)
 	e.Redraw = func(epoch int) {
@@ -84,10 +84,10 @@ func Pairs(h *data.Histories, seed uint64) *Examples {
 // Ranked has examples of a user, an item that the user has, and negatives, of which the first item
 // is to be ranked highest. items is the number of items in an example. Redraw must be called before
 // the first epoch.
-func Ranked(h *data.Histories, items int, seed uint64) *Examples {
+func Ranked(h *datasets.Histories, items int, seed uint64) *Examples {
 	e := byUser(h, &Scorer{items: h.MaxItem + 1})
 	width := 1 + items
-	e.Train = data.Set{Input: []int{width}, Classes: items}
+	e.Train = datasets.Set{Input: []int{width}, Classes: items}
 	for u, bought := range h.Train {
 		for _, item := range bought {
 			x := make([]float32, width)
@@ -103,7 +103,7 @@ func Ranked(h *data.Histories, items int, seed uint64) *Examples {
 }
 
 // byUser has queries that name a user and nothing else.
-func byUser(h *data.Histories, scorer *Scorer) *Examples {
+func byUser(h *datasets.Histories, scorer *Scorer) *Examples {
 	e := &Examples{Scorer: scorer}
 	e.Validation.Set, e.Validation.Seen = h.Queries(1, false)
 	e.Test.Set, e.Test.Seen = h.Queries(1, true)

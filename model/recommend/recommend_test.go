@@ -4,12 +4,12 @@ import (
 	"slices"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/datasets"
 )
 
 // shop has two users with three and four training items.
-func shop() *data.Histories {
-	return &data.Histories{
+func shop() *datasets.Histories {
+	return &datasets.Histories{
 		MaxUser: 9, MaxItem: 50, User: []int32{3, 9},
 		Train:      [][]int32{{1, 2, 3}, {4, 5, 6, 7}},
 		Validation: []int32{8, 9}, Test: []int32{10, 11},

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -32,7 +32,7 @@ func TestRepeatsOnRetail(t *testing.T) {
 	check(err)
 	lines, err := csv.NewReader(text).ReadAll()
 	check(err)
-	schema := (&data.Purchases{Items: make([]string, 3659)}).Schema(20)
+	schema := (&samples.Purchases{Items: make([]string, 3659)}).Schema(20)
 	parts := map[bool][]schemas.Row{} // by whether they are held out
 	for order, line := range lines[1:] {
 		customer, _ := strconv.Atoi(line[0])

@@ -10,16 +10,16 @@ import (
 	"strconv"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // BenchmarkRows predicts 4,096 rows of the purchase model in one request, as JSON and as binary
 // tensors. It reports rows per second.
 func BenchmarkRows(b *testing.B) {
 	m, _ := purchaseModel(b)
-	_, rows, _, err := data.Shoppers()
+	_, rows, _, err := samples.Shoppers()
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func requestOf(t testing.TB, s *schemas.Schema, rows []schemas.Row) (text, packe
 func TestBinaryTensorsMatchJSON(t *testing.T) {
 	tier.Long.Require(t)
 	m, _ := purchaseModel(t)
-	_, rows, _, err := data.Shoppers()
+	_, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

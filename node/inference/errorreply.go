@@ -3,10 +3,10 @@ package inference
 import (
 	"errors"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -16,7 +16,7 @@ import (
 type ErrorReply struct {
 	Error  string `json:"error"`
 	Reason string `json:"reason,omitempty"`  // for programs; docs/internals/wire.md lists all reasons
-	BadRow bool   `json:"bad_row,omitempty"` // the error is a data.BadRow
+	BadRow bool   `json:"bad_row,omitempty"` // the error is a validate.BadRow
 	Strict bool   `json:"strict,omitempty"`  // a schema with grow: true would take the rows
 }
 
@@ -29,14 +29,14 @@ var reasons = []struct {
 	{"DISK_FULL", store.ErrDiskFull},
 	{"DOUBT", validate.ErrDoubt},
 	{"TOTALS", validate.ErrTotals},
-	{"DECIMAL_COMMA", data.ErrDecimalComma},
-	{"THOUSANDS", data.ErrThousands},
+	{"DECIMAL_COMMA", validate.ErrDecimalComma},
+	{"THOUSANDS", validate.ErrThousands},
 	{"DATES", schemas.ErrDates},
-	{"MISSING_WORD", data.ErrMissingWord},
-	{"LABEL_WORDS", data.ErrLabelWords},
-	{"ENCODING", data.ErrEncoding},
-	{"OTHER_FILE", data.ErrOtherFile},
-	{"UNKNOWN_COLUMN", data.ErrUnknownColumn},
+	{"MISSING_WORD", validate.ErrMissingWord},
+	{"LABEL_WORDS", validate.ErrLabelWords},
+	{"ENCODING", validate.ErrEncoding},
+	{"OTHER_FILE", validate.ErrOtherFile},
+	{"UNKNOWN_COLUMN", validate.ErrUnknownColumn},
 	{"NEW_ID", schemas.ErrNewID},
 	{"OVERLAP", store.ErrOverlap},
 	{"NO_KEY", errNoKey},
@@ -59,7 +59,7 @@ var reasons = []struct {
 }
 
 func NewErrorReply(err error) ErrorReply {
-	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, data.ErrStrict)}
+	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, growth.ErrStrict)}
 	for _, r := range reasons {
 		if errors.Is(err, r.err) {
 			e.Reason = r.name
@@ -78,10 +78,10 @@ func (e ErrorReply) Err() error {
 		}
 	}
 	if e.Strict {
-		err = usererr.WithKind(err, data.ErrStrict)
+		err = usererr.WithKind(err, growth.ErrStrict)
 	}
 	if e.BadRow {
-		err = &data.BadRow{Err: err}
+		err = &validate.BadRow{Err: err}
 	}
 	return err
 }

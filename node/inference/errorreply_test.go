@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"testing"
 
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
 )
@@ -27,7 +27,7 @@ func TestErrorsCrossTheSocket(t *testing.T) {
 			t.Errorf("%s: %v", b, err)
 		}
 	}
-	comma := usererr.WithKind(&data.BadRow{Err: fmt.Errorf("a.csv:2: %w", data.ErrDecimalComma)},
+	comma := usererr.WithKind(&validate.BadRow{Err: fmt.Errorf("a.csv:2: %w", validate.ErrDecimalComma)},
 		store.ErrNotImported)
 	if r := NewErrorReply(comma).Reason; r != "DECIMAL_COMMA" {
 		// it says more than that nothing was imported

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -43,7 +43,7 @@ type FeedbackTaken struct {
 	Blocked   int `json:"blocked,omitempty"` // rows left out, because their customer was erased
 
 	// what a table with Grow has taken from the rows; nil if nothing
-	Grown *data.Grown `json:"grown,omitempty"`
+	Grown *growth.Grown `json:"grown,omitempty"`
 }
 
 // ErrUnknownPrediction says that the server does not remember a prediction.
@@ -77,7 +77,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, fmt.Errorf("model %s is for schema %s, which does not match this node's data", m.Name,
 			m.Schema.Name)
 	}
-	growth := data.NewGrowth(own)
+	growth := growth.New(own)
 	sent, err := newAsSent(growth, p)
 	if err != nil {
 		return nil, err
@@ -113,7 +113,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 // addOutcomes stores rows of the store's schema as it has grown for them, and changes the histories
 // of all models likewise.
 func (s *Server) addOutcomes(
-	table *store.Store, own *schemas.Schema, growth *data.Growth, outcomes []outcome, replace bool,
+	table *store.Store, own *schemas.Schema, growth *growth.Growth, outcomes []outcome, replace bool,
 	now time.Time,
 ) (store.Taken, error) {
 	defer s.feederOf(own).write()()

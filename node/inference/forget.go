@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -114,10 +113,10 @@ func zoneless(schema *schemas.Schema, in inputs, space *scratch) bool {
 			continue
 		}
 		k := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == c.Name })
-		return k >= 0 && (slices.ContainsFunc(space.columns[k].Texts, data.Zoneless) ||
+		return k >= 0 && (slices.ContainsFunc(space.columns[k].Texts, schemas.Zoneless) ||
 			slices.ContainsFunc(space.columns[k].Mixed, func(v any) bool {
 				text, ok := v.(string)
-				return ok && data.Zoneless(text)
+				return ok && schemas.Zoneless(text)
 			}))
 	}
 	return false

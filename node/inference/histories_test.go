@@ -8,12 +8,13 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/grpc/credentials/insecure"
+
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
-	"google.golang.org/grpc/credentials/insecure"
 )
 
 // shopServer serves counts of customers who buy the items a to e in this order. Histories hold one
@@ -29,7 +30,7 @@ func shopOf(t testing.TB, length int, items ...string) *Server {
 			t.Fatal(err)
 		}
 	}
-	schema := (&data.Purchases{Items: items}).Schema(length)
+	schema := (&samples.Purchases{Items: items}).Schema(length)
 	schema.LabelColumn().Categories = items
 	s := bareServer(t)
 	s.deps.Store = storetest.Open(t, t.TempDir())
@@ -131,7 +132,7 @@ func TestFeedbackReadsNoRowsAgain(t *testing.T) {
 
 func TestFeedbackOfAnItemNewerThanTheModel(t *testing.T) {
 	s := shopServer(t)
-	grown := (&data.Purchases{Items: make([]string, 6)}).Schema(1)
+	grown := (&samples.Purchases{Items: make([]string, 6)}).Schema(1)
 	grown.LabelColumn().Categories = []string{"a", "b", "c", "d", "e", "new"}
 	if err := cmp.Or(s.deps.Store.SetSchema(grown), buy(s, "new"), buy(s, "a")); err != nil {
 		t.Fatal(err)

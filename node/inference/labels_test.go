@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/nodetest"
 	"choir.example/proto/inference"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // questions returns a model that tells three intents apart by single words. Word i of the label's
@@ -28,7 +29,7 @@ func questions(t testing.TB, limits model.Thresholds) *model.Model {
 	}
 	var rows []schemas.Row
 	csv := strings.NewReader("question,intent\ncard,card\nloan,loan\ntransfer,transfer\n")
-	if err := data.ReadCSV(csv, "questions.csv", schema, func(_ int, row schemas.Row) error {
+	if err := readers.ReadCSV(csv, "questions.csv", schema, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
 	}); err != nil {

@@ -15,16 +15,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // purchaseModel returns the purchase model, as wide as the demo's, and a request for one row.
 func purchaseModel(t testing.TB) (m *model.Model, body []byte) {
 	t.Helper()
-	schema, rows, _, err := data.Shoppers()
+	schema, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,7 +279,7 @@ func TestPredictionsWhileTraining(t *testing.T) {
 // of steps.
 func trainOn(t *testing.T, m *model.Model, pause func()) (stop func() int) {
 	t.Helper()
-	_, rows, _, err := data.Shoppers()
+	_, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}

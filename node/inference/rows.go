@@ -156,14 +156,14 @@ var rowRefusals = []struct {
 		"send the batch again later; choir node status names damage"},
 	{validate.ErrDoubt, 0, "correct the batch; if it is right as it is, add ?as_is"},
 	{validate.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
-	{data.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
-	{data.ErrDecimalComma, 0, "add ?numbers=1249,5"},
+	{validate.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
+	{validate.ErrDecimalComma, 0, "add ?numbers=1249,5"},
 	{schemas.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
-	{data.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
-	{data.ErrLabelWords, 0, "name the label's word for an unknown outcome, such as " +
+	{validate.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
+	{validate.ErrLabelWords, 0, "name the label's word for an unknown outcome, such as " +
 		"?missing=open, or its word for true, such as ?positive=ja"},
-	{data.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
-	{data.ErrUnknownColumn, 0, "if it is another name of a column, give that column aliases; " +
+	{validate.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
+	{validate.ErrUnknownColumn, 0, "if it is another name of a column, give that column aliases; " +
 		"otherwise list it under ignore in the schema"},
 	{schemas.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
 	{store.ErrNotImported, 0,
@@ -172,7 +172,7 @@ var rowRefusals = []struct {
 
 func refuseRows(w http.ResponseWriter, err error) {
 	said, code := rowsRefused{ErrorReply: NewErrorReply(err)}, 0
-	if bad, ok := errors.AsType[*data.BadRow](err); ok {
+	if bad, ok := errors.AsType[*validate.BadRow](err); ok {
 		said.BadRow, said.Line = true, bad.Line
 	}
 	for _, known := range rowRefusals {

@@ -9,11 +9,11 @@ import (
 	"net/http"
 	"slices"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 )
 
 // The rows of a file are not what applications ask today. So they get no prediction id, and count
@@ -27,7 +27,7 @@ func (s *Server) describeScoring(w http.ResponseWriter, r *http.Request, m *rele
 	_, about.Personal = s.personalModel(m)
 	table, err := s.deps.table(m.model.Schema)
 	if table != nil && table.Schema() != nil {
-		about.Schema, about.Dialect = scoring.AsTable(about.Schema, table.Schema()), new(data.Dialect)
+		about.Schema, about.Dialect = scoring.AsTable(about.Schema, table.Schema()), new(dialects.Dialect)
 		*about.Dialect, err = table.Dialect()
 	}
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // A table with Grow takes values that no schema knows yet, and that no row can hold. A prediction
@@ -120,12 +120,12 @@ func unpackSent(packed schemas.Row) (sent []sentValue, err error) {
 // asSent gives the rows of a prediction, converted to a growing table's schema, the values that
 // they have lost on the way.
 type asSent struct {
-	growth *data.Growth
+	growth *growth.Growth
 	p      *prediction
 	byRow  map[int][]sentValue
 }
 
-func newAsSent(g *data.Growth, p *prediction) (*asSent, error) {
+func newAsSent(g *growth.Growth, p *prediction) (*asSent, error) {
 	sent, err := unpackSent(p.sent)
 	if err != nil {
 		return nil, fmt.Errorf("read the remembered inputs: %w", err)

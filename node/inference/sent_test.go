@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/credentials/insecure"
+
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
-
-	"google.golang.org/grpc/credentials/insecure"
 )
 
 // growTable gives the server's table the toy schema with Grow, after an edit that may be nil.
@@ -131,7 +131,7 @@ func TestFeedbackGrowsTheLabel(t *testing.T) {
 
 	income := nodetest.Schema(t)
 	income.Label, income.Grow = "income", true
-	sent := &asSent{growth: data.NewGrowth(income)}
+	sent := &asSent{growth: growth.New(income)}
 	if row, err := sent.withLabel(schemas.Row{1, 1, 0, 0, 0}, 3e6); err != nil || row[1] != 3e6 {
 		t.Errorf("a label beyond the range: %v, %v", row, err)
 	}
@@ -186,7 +186,7 @@ func TestFeedbackIsJudgedAfterConcurrentGrowth(t *testing.T) {
 	f := Feedback{PredictionID: reply.Parameters["prediction_id"], Outcome: []any{"new", "c"}}
 	id, _ := hex.DecodeString(f.PredictionID)
 	p, from := s.recent.find([16]byte(id), s.deps.Now()), table.Schema()
-	sent := &asSent{growth: data.NewGrowth(from), p: p}
+	sent := &asSent{growth: growth.New(from), p: p}
 	outcomes, err := f.outcomes(sent, s.rowsForStore(p, from))
 	if err != nil {
 		t.Fatal(err)

@@ -23,14 +23,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Server answers prediction requests by the Open Inference Protocol, version 2, over HTTP and, on
@@ -100,7 +100,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{deps: deps, recent: newRecentPredictions(),
 		skipped: map[string]uint64{}}
-	s.recent.room, s.images = deps.RememberedBytes, newImageRoom(data.Room{}.Bytes())
+	s.recent.room, s.images = deps.RememberedBytes, newImageRoom(readers.Room{}.Bytes())
 	s.bodies, s.batches = newRequestRooms(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
 	if cfg.HTTP == "" {

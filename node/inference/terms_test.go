@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -45,7 +45,7 @@ func TestStoreOfAnotherVersionOfTheSchema(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, items := shopServer(t), strings.Fields(c.items)
-			own := (&data.Purchases{Items: items}).Schema(1)
+			own := (&samples.Purchases{Items: items}).Schema(1)
 			own.LabelColumn().Categories = items
 			if c.name == "wider" {
 				own.Columns = slices.Insert(own.Columns, 0, schemas.Column{Name: "gift", Kind: schemas.Boolean})

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -43,7 +43,7 @@ func TestFeedbackKeepsValuesThatOnlyTheStoreKnows(t *testing.T) {
 // A new customer causes a warning, so the inputs are read twice. The purchase keeps its time.
 func TestFirstPurchaseUnderAGrownCatalogue(t *testing.T) {
 	s, items := shopServer(t), strings.Fields("new a b c d e")
-	own := (&data.Purchases{Items: items}).Schema(1)
+	own := (&samples.Purchases{Items: items}).Schema(1)
 	own.LabelColumn().Categories = items
 	importText(t, s, own, "customer,order,item\n8,1,b\n")
 	if err := buy(s, "c"); err != nil {

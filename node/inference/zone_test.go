@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store"
 )
@@ -92,7 +92,7 @@ func TestCSVByHTTPReadsTheTablesMemoryAndNothingByHTTPWritesIt(t *testing.T) {
 	const rows = "toy/rows?part=train"
 	wantRows(t, s, rows+"&zone=+08:00", "", "at,y\n21/11/2025 20:00,1\n", 200, `"added":1`)
 	table := s.deps.Tables.Main()
-	if d, err := table.Dialect(); err != nil || d != (data.Dialect{}) {
+	if d, err := table.Dialect(); err != nil || d != (dialects.Dialect{}) {
 		t.Errorf("the table remembers [%v], %v", d, err)
 	}
 	_, err := table.Import(t.Context(), strings.NewReader("at,y\n22/11/2025 20:00,1\n"),

@@ -58,7 +58,7 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 
 func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
 	t.Parallel()
-	file, err := os.ReadFile("../../model/data/testdata/typed/zone-order.parquet")
+	file, err := os.ReadFile("../../internal/data/readers/testdata/typed/zone-order.parquet")
 	must(t, err)
 	schema := timedSchema(t, "")
 	zones := map[string]string{"no release": "Asia/Tokyo", "+03:00": "+03:00", "": ""}
@@ -79,7 +79,7 @@ func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
 // The file has 23:00 in UTC, and notes Tokyo. A request would write 08:00+09:00.
 func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
 	t.Parallel()
-	file, err := os.ReadFile("../../model/data/testdata/typed/zone-order.parquet")
+	file, err := os.ReadFile("../../internal/data/readers/testdata/typed/zone-order.parquet")
 	must(t, err)
 	for _, first := range []bool{true, false} {
 		f, schema := newForgetful(t), timedSchema(t, "")

@@ -15,6 +15,7 @@ import (
 
 	"choir.example/internal/config/nearest"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/partition"
@@ -89,7 +90,7 @@ func (s DataSettings) AreRows() bool {
 
 // Dataset is the data from which a simulated fleet learns, and the test set. It is read-only.
 type Dataset struct {
-	Train, Test data.Set
+	Train, Test datasets.Set
 	Columns     map[string][]int32 // groups of training examples by column name, for partitions
 	Natural     string             // column that names the examples' owners; empty if unknown
 	// number of ids of each kind, for architectures that read ids

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/simulate/internal/fixture"
@@ -35,12 +37,12 @@ func TestOwnersFollowRows(t *testing.T) {
 	})
 	schema, _ := schemas.ParseSchema([]byte(fixture.VisitSchema))
 	var rows []schemas.Row
-	if err := data.ReadCSV(strings.NewReader(csv), "v.csv", schema,
+	if err := readers.ReadCSV(strings.NewReader(csv), "v.csv", schema,
 		func(_ int, r schemas.Row) error { rows = append(rows, r); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	prices := []float64{}
-	for _, r := range data.Split(schema, rows, 1).Train {
+	for _, r := range datasets.Split(schema, rows, 1).Train {
 		prices = append(prices, r[0])
 	}
 	slices.Sort(prices)
@@ -142,7 +144,7 @@ func TestOtherMNIST(t *testing.T) {
 		{"mnist", even, "are those of fashion-mnist; want that name"},
 		{"fashion-mnist", uneven, "are those of mnist; want that name"},
 	} {
-		err := otherMNIST(DataSettings{Name: c.name}, &data.Set{Y: c.labels})
+		err := otherMNIST(DataSettings{Name: c.name}, &datasets.Set{Y: c.labels})
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // features keeps a data set's rows as examples, so that experiments with the same inputs share
@@ -17,22 +17,22 @@ type features struct {
 }
 
 // labels returns the examples of the training and test rows without their features.
-func labels(s *schemas.Schema, parts data.Parts) (train, test data.Set, err error) {
+func labels(s *schemas.Schema, parts datasets.Parts) (train, test datasets.Set, err error) {
 	if len(parts.Train) == 0 {
 		_, _, _, _, err = parts.Sets(s) // it words the error
 		return train, test, err
 	}
-	set := func(rows []schemas.Row) data.Set {
+	set := func(rows []schemas.Row) datasets.Set {
 		y := make([]float32, len(rows))
 		for i, row := range rows {
 			y[i] = row.Label(s)
 		}
-		return data.Set{Y: y, Input: s.Input(), Targets: 1, Classes: s.Classes()}
+		return datasets.Set{Y: y, Input: s.Input(), Targets: 1, Classes: s.Classes()}
 	}
 	return set(parts.Train), set(parts.Held), nil
 }
 
-// WithInputs returns the data set with features of a kind that data.Schema.WithInputs takes. They
+// WithInputs returns the data set with features of a kind that schemas.Schema.WithInputs takes. They
 // follow from the statistics of the training rows. The result is shared and read-only.
 func (d *Dataset) WithInputs(inputs string) (*Dataset, error) { return d.with(inputs, false) }
 
@@ -113,7 +113,7 @@ func (d *Dataset) again(view *schemas.Schema) (*Dataset, error) {
 func (d *Dataset) expand(view *schemas.Schema) (_ *Dataset, err error) {
 	e := *d
 	e.Schema, e.features = view, nil
-	e.Train, _, e.Test, e.Statistics, err = data.Parts{Train: d.TrainRows, Held: d.TestRows}.Sets(view)
+	e.Train, _, e.Test, e.Statistics, err = datasets.Parts{Train: d.TrainRows, Held: d.TestRows}.Sets(view)
 	if err != nil {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
 	}
@@ -127,7 +127,7 @@ func (d *Dataset) unexpanded(view *schemas.Schema) (_ *Dataset, err error) {
 	if e.Statistics, err = schemas.NewStatistics(view, schemas.Collect(view, d.TrainRows)); err != nil {
 		return nil, setting.In("data", fmt.Errorf("%s: %w", view.Name, err))
 	}
-	e.Train, e.Test, err = labels(view, data.Parts{Train: d.TrainRows, Held: d.TestRows})
+	e.Train, e.Test, err = labels(view, datasets.Parts{Train: d.TrainRows, Held: d.TestRows})
 	e.Statistics.RowLabels(d.TrainRows, e.Train.Y)
 	e.Statistics.RowLabels(d.TestRows, e.Test.Y)
 	return &e, err

@@ -9,7 +9,7 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
+	"choir.example/internal/data/validate"
 )
 
 // Loader reads each data set once, so that experiments with the same data share its memory. It is
@@ -24,7 +24,7 @@ type Loader struct {
 
 	// Doubtful is called for each file of which rows were skipped or whose numbers may be misread. It
 	// must be safe for concurrent use. It may be nil.
-	Doubtful func(path string, skipped data.Skipped)
+	Doubtful func(path string, skipped validate.Skipped)
 
 	mu    sync.Mutex // guards loads
 	loads map[load]*loading

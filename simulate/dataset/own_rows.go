@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 )
@@ -74,11 +75,11 @@ func (l *Loader) encode(s *schemas.Schema, rows []schemas.Row) error {
 type rowReader struct {
 	schema *schemas.Schema
 	format data.Format
-	how    data.CSV
+	how    readers.CSV
 }
 
 // opened opens the file or the folder of images that an option names, and reads it.
-func (o *rowReader) opened(key, path string, read func(io.Reader, data.CSV) error) error {
+func (o *rowReader) opened(key, path string, read func(io.Reader, readers.CSV) error) error {
 	how := o.how
 	f, err := how.Open(path, o.schema)
 	if err != nil {
@@ -91,7 +92,7 @@ func (o *rowReader) opened(key, path string, read func(io.Reader, data.CSV) erro
 // read returns the rows of a file with their line numbers, and reports doubtful ones.
 func (o *rowReader) read(l *Loader, key, path string) (all []schemas.Row, lines []int, err error) {
 	all = []schemas.Row{} // an empty file has rows, too: none
-	err = o.opened(key, path, func(f io.Reader, how data.CSV) error {
+	err = o.opened(key, path, func(f io.Reader, how readers.CSV) error {
 		skipped, err := o.format.Read(f, path, o.schema, how, func(line int, row schemas.Row) error {
 			all, lines = append(all, row), append(lines, line)
 			return nil
@@ -111,7 +112,7 @@ func (o *rowReader) owners(
 	path, by string, lines []int, earlier []string,
 ) (owners []int32, names []string, err error) {
 	byLine := map[int]string{}
-	err = o.opened("path", path, func(f io.Reader, how data.CSV) error {
+	err = o.opened("path", path, func(f io.Reader, how readers.CSV) error {
 		return o.format.ColumnOf(f, path, o.schema, how, by, func(line int, text string) error {
 			byLine[line] = text
 			return nil

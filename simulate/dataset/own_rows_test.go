@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 	"choir.example/simulate/internal/fixture"
 )
@@ -29,7 +30,7 @@ func TestRowsAreReadAsSettingsSay(t *testing.T) {
 	s := DataSettings{Path: dir + "/v.csv", Schema: dir + "/v.json", By: "store",
 		Read: data.Options{Numbers: "1249,5", Positive: "ja", SkipBad: 1}}
 	var told []string
-	l := &Loader{Doubtful: func(path string, skipped data.Skipped) {
+	l := &Loader{Doubtful: func(path string, skipped validate.Skipped) {
 		told = append(told,
 			skipped.First...)
 	}}

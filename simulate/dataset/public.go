@@ -5,14 +5,15 @@ import (
 	"fmt"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
 
 // images reads an IDX data set: a directory with the four files of MNIST.
 func images(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
-	train, test, err := data.FashionMNIST(s.Path)
+	train, test, err := samples.FashionMNIST(s.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -20,8 +21,8 @@ func images(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 }
 
 // otherMNIST refuses MNIST under the name of Fashion-MNIST, and the reverse.
-func otherMNIST(s DataSettings, train *data.Set) error {
-	if which := data.WhichMNIST(train); which != "" && which != s.Name {
+func otherMNIST(s DataSettings, train *datasets.Set) error {
+	if which := samples.WhichMNIST(train); which != "" && which != s.Name {
 		return setting.At("name",
 			fmt.Errorf("the files in %s are those of %s; want that name, or another path", s.Path, which))
 	}
@@ -33,13 +34,13 @@ func banking(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	// in 65,536 buckets n-grams of ten thousand short texts seldom collide
 	tokeniser := schemas.Tokeniser{Buckets: cmp.Or(s.Buckets, 1<<16), Words: cmp.Or(s.Words, 2),
 		Characters: cmp.Or(s.Characters, 4)}
-	train, test, _, err := data.BANKING77(s.Path, tokeniser, cmp.Or(s.Length, 192))
+	train, test, _, err := samples.BANKING77(s.Path, tokeniser, cmp.Or(s.Length, 192))
 	return &Dataset{Train: train, Test: test, Tables: []int{tokeniser.Buckets + 1}}, err
 }
 
 // shakespeare reads the lines of all roles as characters.
 func shakespeare(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
-	train, test, roles, _, err := data.ShakespeareRoles(s.Path, cmp.Or(s.Length, 80))
+	train, test, roles, _, err := samples.ShakespeareRoles(s.Path, cmp.Or(s.Length, 80))
 	return &Dataset{Train: train, Test: test, Columns: map[string][]int32{"role": roles},
 		Natural: "role"}, err
 }
@@ -53,7 +54,7 @@ func retail(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	if length < 1 || length > 4096 {
 		return nil, setting.Errorf("length", " is %d, want 1 to 4096", length)
 	}
-	h, err := data.OnlineRetail(s.Path, recommend.LeastItems)
+	h, err := samples.OnlineRetail(s.Path, recommend.LeastItems)
 	if err != nil {
 		return nil, err
 	}

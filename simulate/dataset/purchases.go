@@ -5,8 +5,9 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // purchases predicts from the built-in purchases of a web shop what each customer buys next.
@@ -15,11 +16,11 @@ func purchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 	if err := setting.Within("length", float64(length), 1, 1024); err != nil {
 		return nil, err
 	}
-	p, err := data.ReadPurchases()
+	p, err := samples.ReadPurchases()
 	if err != nil {
 		return nil, err
 	}
-	var h *data.Histories
+	var h *datasets.Histories
 	switch s.Next {
 	case "", "item":
 		h = p.NextItem()
@@ -36,7 +37,7 @@ func purchases(_ *Loader, s DataSettings, _ uint64) (*Dataset, error) {
 }
 
 // perWindow repeats each customer's value for each of the customer's training examples.
-func perWindow(h *data.Histories, values []int32) (all []int32) {
+func perWindow(h *datasets.Histories, values []int32) (all []int32) {
 	for u, items := range h.Train {
 		all = append(all, slices.Repeat(values[u:u+1], len(items)-1)...)
 	}

@@ -6,13 +6,14 @@ import (
 	"slices"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // shoppers returns the built-in sessions of a web shop. Each belongs to a region.
 func shoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
-	schema, all, regions, err := data.Shoppers()
+	schema, all, regions, err := samples.Shoppers()
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +26,7 @@ func shoppers(_ *Loader, _ DataSettings, seed uint64) (*Dataset, error) {
 
 // table returns a built-in table. Each row belongs to somebody.
 func table(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
-	t, err := data.ReadTable(s.Name)
+	t, err := samples.ReadTable(s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +52,7 @@ func shop(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			fmt.Errorf("%d sessions of %d users, want 10 to %d sessions, and from 1 user to one for each session", sessions,
 				users, maxExamples))
 	}
-	made, err := data.GenerateShop(seed, users, max(users/4, 10), sessions)
+	made, err := samples.GenerateShop(seed, users, max(users/4, 10), sessions)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,7 @@ func (r *rowsWithOwners) divide(seed uint64) (*Dataset, error) {
 	if r.test != nil {
 		r.schema.Gather(slices.Concat(r.all, r.test)) // histories reach over both files
 	}
-	parts := data.SplitFor(r.schema, r.all, r.test, seed)
+	parts := datasets.SplitFor(r.schema, r.all, r.test, seed)
 	if r.validate {
 		parts.Held = parts.Validation
 	}
@@ -131,7 +132,7 @@ func ownersOf(all []schemas.Row, owners []int32, part []schemas.Row) ([]int32, e
 
 // synthetic reads the data set of FedProx from a file, or generates it by the same recipe.
 func synthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
-	var train, test data.Set
+	var train, test datasets.Set
 	var devices []int32
 	var err error
 	switch {
@@ -139,9 +140,9 @@ func synthetic(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 		return nil, setting.At("iid",
 			errors.New("devices cannot be alike (iid) and differ (alpha, beta); set only one of these"))
 	case s.Path != "":
-		train, test, devices, _, err = data.LEAF(s.Path)
+		train, test, devices, _, err = samples.LEAF(s.Path)
 	default:
-		train, test, devices, err = data.FedProxSynthetic(s.Alpha, s.Beta, s.IID, seed)
+		train, test, devices, err = samples.FedProxSynthetic(s.Alpha, s.Beta, s.IID, seed)
 	}
 	return &Dataset{Train: train, Test: test, Columns: map[string][]int32{"device": devices},
 		Natural: "device"}, err
@@ -163,7 +164,7 @@ func blobs(_ *Loader, s DataSettings, seed uint64) (*Dataset, error) {
 			return nil, setting.Errorf(n.key, " is %d, want 2 to %d", *n.value, n.most)
 		}
 	}
-	set, err := data.Blobs(s.Examples, s.Features, s.Classes, blobsApart, seed)
+	set, err := samples.Blobs(s.Examples, s.Features, s.Classes, blobsApart, seed)
 	if err != nil {
 		return nil, err
 	}

@@ -6,17 +6,17 @@ import (
 	"runtime"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/eval/standalone"
 	"choir.example/internal/job/jobspec"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // Baseline trains the job's model on rows in one place. It uses statistics of these rows alone, and
@@ -24,13 +24,13 @@ import (
 func Baseline(
 	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, rows []schemas.Row, name string,
 ) (*model.Model, error) {
-	return trainBaseline(ctx, spec, schema, nil, data.Parts{Train: rows}, name)
+	return trainBaseline(ctx, spec, schema, nil, datasets.Parts{Train: rows}, name)
 }
 
 // trainBaseline trains the job's baseline on one part. If statistics is nil, it uses the part's
 // own. It takes no more passes than the federation has rounds, which a demo cuts short.
 func trainBaseline(ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema,
-	statistics *schemas.Statistics, rows data.Parts, name string) (_ *model.Model, err error) {
+	statistics *schemas.Statistics, rows datasets.Parts, name string) (_ *model.Model, err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("train %s: %w", name, err)
@@ -76,7 +76,7 @@ type Compared struct {
 // Baselines trains one model on each part and one on all of them, and measures them on the rows of
 // all parts. It returns the mean over the parts' models, and the central model.
 func Baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Compared, err error) {
 	alone, together, err := descriptions[0].baselines(ctx, spec, schema, parts)
 	return alone.compared(), together.compared(), err
@@ -85,7 +85,7 @@ func Baselines(
 // baselines trains one model on each part and one on all of them. It returns how good the parts'
 // models are together, and the central model.
 func (d *Description) baselines(
-	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
+	ctx context.Context, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 ) (local, central Training, err error) {
 	all := pool(parts)
 	var statistics *schemas.Statistics // figures of models with the same statistics add up
@@ -110,7 +110,7 @@ func (d *Description) baselines(
 	if err := g.Wait(); err != nil {
 		return local, central, err
 	}
-	if central, err = d.judge(models[len(parts):], []data.Parts{all}); err != nil {
+	if central, err = d.judge(models[len(parts):], []datasets.Parts{all}); err != nil {
 		return local, central, err
 	}
 	if d.atHome {
@@ -119,7 +119,7 @@ func (d *Description) baselines(
 	}
 	var each []Training
 	for _, m := range models[:len(parts)] {
-		t, err := d.judge([]*model.Model{m}, []data.Parts{all})
+		t, err := d.judge([]*model.Model{m}, []datasets.Parts{all})
 		if err != nil {
 			return local, central, err
 		}
@@ -146,7 +146,7 @@ func mean(all []Training) (t Training) {
 }
 
 // pool joins the rows of all parts.
-func pool(parts []data.Parts) (all data.Parts) {
+func pool(parts []datasets.Parts) (all datasets.Parts) {
 	for _, p := range parts {
 		all.Train = append(all.Train, p.Train...)
 		all.Validation = append(all.Validation, p.Validation...)

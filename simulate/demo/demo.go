@@ -12,17 +12,17 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"choir.example/coordinator"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/partition"
 	"choir.example/simulate/recount"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // DemoConfig configures the demo.
@@ -85,7 +85,7 @@ type demo struct {
 	cfg      DemoConfig
 	about    *Description
 	schema   *schemas.Schema
-	parts    []data.Parts
+	parts    []datasets.Parts
 	writeCSV func(io.Writer, []schemas.Row) error
 	spec     *choirv1.JobSpec
 	plain    *choirv1.JobSpec // spec without privacy and masks
@@ -127,7 +127,7 @@ func newDemo(cfg DemoConfig) (*demo, error) {
 	}
 	d.cfg.Log = d.warned.Watch(cfg.Log)
 	for _, p := range partition.Rows(from.rows, from.owners, cfg.Nodes, cfg.Seed) {
-		d.parts = append(d.parts, data.Split(from.schema, p, cfg.Seed))
+		d.parts = append(d.parts, datasets.Split(from.schema, p, cfg.Seed))
 	}
 	if cfg.Kill {
 		d.kill = federation.NewLeaderKill(d.spec.Name, max(1, cfg.Rounds/2), d.net, time.Now)

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
@@ -161,7 +161,7 @@ func TestPublicValidationSet(t *testing.T) {
 	}
 	defer f.Close()
 	var public bytes.Buffer
-	if err := data.WriteCSV(&public, schema, parts[0].Held); err != nil {
+	if err := readers.WriteCSV(&public, schema, parts[0].Held); err != nil {
 		t.Fatal(err)
 	}
 	spec := federation.PurchaseJob(schema, len(parts), 2, 0)

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/protocol"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
 )
@@ -170,12 +170,12 @@ type source struct {
 }
 
 func shoppers() (*source, error) {
-	schema, rows, regions, err := data.Shoppers()
+	schema, rows, regions, err := samples.Shoppers()
 	return &source{schema: schema, rows: rows, owners: regions}, err
 }
 
 func purchases() (*source, error) {
-	p, err := data.ReadPurchases()
+	p, err := samples.ReadPurchases()
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func purchases() (*source, error) {
 // table reads a built-in table.
 func table(name string) func() (*source, error) {
 	return func() (*source, error) {
-		t, err := data.ReadTable(name)
+		t, err := samples.ReadTable(name)
 		if err != nil {
 			return nil, err
 		}

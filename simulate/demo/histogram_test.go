@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/seeds"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/federation"
 	"choir.example/simulate/partition"
@@ -19,16 +20,16 @@ import (
 // number of nodes. The demo relies on this bound.
 func TestSummedHistogramsAreNearlyExact(t *testing.T) {
 	tier.Long.Require(t)
-	schema, rows, regions, err := data.Shoppers()
+	schema, rows, regions, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
 	worst := 0.0
 	for _, nodes := range []int{1, 9, 60, 100} {
 		for seed := range uint64(3) {
-			var parts []data.Parts
+			var parts []datasets.Parts
 			for _, p := range partition.Rows(rows, regions, nodes, seed) {
-				parts = append(parts, data.Split(schema, p, seed))
+				parts = append(parts, datasets.Split(schema, p, seed))
 			}
 			rounds := uint64(2)
 			if nodes == 9 && seed == 0 || nodes == 60 && seed == 1 {
@@ -53,7 +54,7 @@ func TestSummedHistogramsAreNearlyExact(t *testing.T) {
 // averaged trains a job by calling clients and algorithm directly. It calls each with the model
 // before the first round and after every round.
 func averaged(
-	t *testing.T, spec *choirv1.JobSpec, schema *schemas.Schema, parts []data.Parts,
+	t *testing.T, spec *choirv1.JobSpec, schema *schemas.Schema, parts []datasets.Parts,
 	each func(uint64, *model.Model),
 ) {
 	t.Helper()

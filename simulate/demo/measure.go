@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -45,7 +45,7 @@ func predict(m *model.Model, rows []schemas.Row) (outputs, y []float32) {
 }
 
 // judge measures models, each on its own parts, as if they were one. They share their statistics.
-func (d *Description) judge(models []*model.Model, parts []data.Parts) (t Training, err error) {
+func (d *Description) judge(models []*model.Model, parts []datasets.Parts) (t Training, err error) {
 	asked, err := task.OfModel(models[0])
 	if err != nil {
 		return t, err
@@ -117,7 +117,7 @@ func (d *demo) measure(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("get release: %w", err)
 	}
-	all := []data.Parts{pool(d.parts)}
+	all := []datasets.Parts{pool(d.parts)}
 	for _, v := range rel.Variants {
 		if !v.Published {
 			d.result.Problems = append(d.result.Problems,

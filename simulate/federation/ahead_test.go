@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -101,7 +101,7 @@ func TestMaskedRoundsAheadSaveTwoRoundTrips(t *testing.T) {
 func (s *shops) addRows(name string, round uint64) {
 	var file bytes.Buffer
 	rows := noisyRows(s.rng, 16*int(round), false) // enough to change its weight
-	s.must(data.WriteCSV(&file, s.cfg.Schema, rows))
+	s.must(readers.WriteCSV(&file, s.cfg.Schema, rows))
 	_, err := s.Node(name).Store().Import(s.t.Context(), &file,
 		node.Source{Name: fmt.Sprint(round), Part: node.Train})
 	s.must(err)

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -42,7 +42,7 @@ const clearShare = .65
 
 func visitsFile(s *shops, changed bool) *bytes.Buffer {
 	file := &bytes.Buffer{}
-	s.must(data.WriteCSV(file, s.cfg.Schema, noisyRows(s.rng, 500, changed)))
+	s.must(readers.WriteCSV(file, s.cfg.Schema, noisyRows(s.rng, 500, changed)))
 	return file
 }
 

@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -61,7 +61,7 @@ func shopsWithCatalogue(t *testing.T, ids int) *shops {
 		Network: NewMemoryNetwork(), Heartbeat: 2 * time.Second, Variant: "float32", tuneNode: s.tune}
 	for i := range 2 {
 		s.lines[NodeName(i)] = &slowline.Line{}
-		cfg.Parts = append(cfg.Parts, data.Parts{Train: rows(), Validation: rows(), Held: rows()})
+		cfg.Parts = append(cfg.Parts, datasets.Parts{Train: rows(), Validation: rows(), Held: rows()})
 	}
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // bytes under way arrive
 	s.Federation = start(t, cfg)

@@ -11,17 +11,18 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
-
-	"google.golang.org/grpc/codes"
 )
 
 // noisyRows makes rows whose label mostly says whether x is above z, or the opposite if wrong is
@@ -72,9 +73,9 @@ func TestSevenDaysOfShops(t *testing.T) {
 	t.Parallel()
 	schema := visits(t)
 	rng := rand.New(rand.NewPCG(7, 7))
-	var parts []data.Parts
+	var parts []datasets.Parts
 	for range 2 {
-		parts = append(parts, data.Parts{Train: noisyRows(rng, 20, false),
+		parts = append(parts, datasets.Parts{Train: noisyRows(rng, 20, false),
 			Validation: noisyRows(rng, 300, false), Held: noisyRows(rng, 1, false)})
 	}
 	var ahead atomic.Int64
@@ -115,7 +116,7 @@ func TestSevenDaysOfShops(t *testing.T) {
 			if day == 3 {
 				label, rows = "wrong.csv", noisyRows(rng, 1000, true)
 			}
-			if err := data.WriteCSV(file, schema, rows); err != nil {
+			if err := readers.WriteCSV(file, schema, rows); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := store.Import(ctx, file, node.Source{Name: label, Part: node.Train}); err != nil {

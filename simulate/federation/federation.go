@@ -25,11 +25,11 @@ import (
 
 	"choir.example/coordinator"
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/entropy"
 	"choir.example/internal/platform/osfile"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -43,8 +43,8 @@ type FederationConfig struct {
 	Cluster      string // name of the federation
 	Coordinators int
 	Schema       *schemas.Schema
-	Parts        []data.Parts // the data of each node, one entry for each
-	// writes rows of Parts as a file that nodes import; nil: data.WriteCSV, which cannot write texts
+	Parts        []datasets.Parts // the data of each node, one entry for each
+	// writes rows of Parts as a file that nodes import; nil: readers.WriteCSV, which cannot write texts
 	WriteCSV  func(w io.Writer, rows []schemas.Row) error
 	Heartbeat time.Duration // of raft; 0: the value of coordinator.DefaultConfig
 	// most updates that a coordinator commits together; 0: the value of coordinator.DefaultConfig

@@ -9,12 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/testutil/memdir"
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
 )
@@ -149,7 +149,7 @@ func TestStartFails(t *testing.T) {
 	t.Parallel()
 	schema, parts := fixture.Parts(t, 2, 0)
 	dir := t.TempDir()
-	start := func(dir string, parts []data.Parts) error {
+	start := func(dir string, parts []datasets.Parts) error {
 		f, err := Start(testseed.Context(t), FederationConfig{
 			Dir: dir, Cluster: "test", Coordinators: 3, Schema: schema, Parts: parts, Network: NewNetwork(),
 			Log: fixture.Log(t),

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -136,7 +136,7 @@ func TestJobsShareAFleet(t *testing.T) {
 }
 
 // bands makes rows with three classes, which depend on thresholds of one column.
-func bands(t *testing.T, nodes, each int) (*schemas.Schema, []data.Parts) {
+func bands(t *testing.T, nodes, each int) (*schemas.Schema, []datasets.Parts) {
 	t.Helper()
 	schema, err := schemas.ParseSchema([]byte(`{"name":"bands","unit":"row","label":"band","columns":[
 		{"name":"x","kind":"numeric","max":1},{"name":"band","kind":"category","categories":["low","middle","high"]}]}`))
@@ -144,14 +144,14 @@ func bands(t *testing.T, nodes, each int) (*schemas.Schema, []data.Parts) {
 		t.Fatal(err)
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
-	var parts []data.Parts
+	var parts []datasets.Parts
 	for range nodes {
 		var rows []schemas.Row
 		for range each {
 			x := rng.Float64()
 			rows = append(rows, schemas.Row{x, math.Floor(3 * x)})
 		}
-		parts = append(parts, data.Split(schema, rows, 1))
+		parts = append(parts, datasets.Split(schema, rows, 1))
 	}
 	return schema, parts
 }

@@ -9,16 +9,17 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/protect"
 	"choir.example/internal/platform/entropy"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
-
-	"golang.org/x/sync/errgroup"
-	"google.golang.org/grpc/codes"
 )
 
 // runningNode is a node with its configuration.
@@ -199,13 +200,13 @@ func (f *Federation) tokens(n int) (tokens []string, err error) {
 }
 
 // fill imports a node's rows as CSV.
-func (f *Federation) fill(s *node.Store, parts data.Parts, name string) error {
+func (f *Federation) fill(s *node.Store, parts datasets.Parts, name string) error {
 	if err := s.SetSchema(f.cfg.Schema); err != nil {
 		return err
 	}
 	write := f.cfg.WriteCSV
 	if write == nil {
-		write = func(w io.Writer, rows []schemas.Row) error { return data.WriteCSV(w, f.cfg.Schema, rows) }
+		write = func(w io.Writer, rows []schemas.Row) error { return readers.WriteCSV(w, f.cfg.Schema, rows) }
 	}
 	for _, p := range []struct {
 		part node.Part

@@ -17,22 +17,22 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/rpc"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
 	"choir.example/model/compress"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/inference"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/internal/fixture"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 )
 
 // servingFleet is a federation whose nodes serve predictions, and what they said when they took a
@@ -46,9 +46,9 @@ type servingFleet struct {
 func startServing(t *testing.T, coordinators, nodes int) (*servingFleet, *choirv1.JobSpec) {
 	t.Helper()
 	schema, rng, taken := visits(t), rand.New(rand.NewPCG(7, 7)), make(chan string, 100)
-	var parts []data.Parts
+	var parts []datasets.Parts
 	for range nodes {
-		parts = append(parts, data.Parts{Train: noisyRows(rng, 20, false),
+		parts = append(parts, datasets.Parts{Train: noisyRows(rng, 20, false),
 			Validation: noisyRows(rng, 100, false), Held: noisyRows(rng, 1, false)})
 	}
 	f := start(t, FederationConfig{Coordinators: coordinators, Schema: schema, Parts: parts,

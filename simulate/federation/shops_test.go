@@ -9,18 +9,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc/test/bufconn"
+
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/job/jobspec"
 	wait "choir.example/internal/platform/pause"
 	"choir.example/internal/testutil/slowline"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 	"choir.example/simulate/recount"
-
-	"google.golang.org/grpc/test/bufconn"
 )
 
 // shops is a federation in virtual time whose nodes serve predictions, each behind a line of its own.
@@ -54,7 +54,7 @@ func withShops(
 			Network: NewMemoryNetwork(), Heartbeat: 2 * time.Second, Variant: "float32", tuneNode: s.tune}
 		for i := range nodes {
 			s.lines[NodeName(i)] = &slowline.Line{}
-			cfg.Parts = append(cfg.Parts, data.Parts{Train: noisyRows(s.rng, 20, false),
+			cfg.Parts = append(cfg.Parts, datasets.Parts{Train: noisyRows(s.rng, 20, false),
 				Validation: noisyRows(s.rng, 20, false), Held: noisyRows(s.rng, 1, false)})
 		}
 		for _, change := range changes {

@@ -12,13 +12,14 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -66,7 +67,7 @@ func withTable(schema *schemas.Schema, row func(*rand.Rand) schemas.Row) func(*s
 		}
 		cfg.Schema = schema
 		for i := range cfg.Parts {
-			cfg.Parts[i] = data.Parts{Train: rows(200), Validation: rows(60), Held: rows(1)}
+			cfg.Parts[i] = datasets.Parts{Train: rows(200), Validation: rows(60), Held: rows(1)}
 		}
 	}
 }
@@ -404,7 +405,7 @@ func TestUpdateOfAPrivateJob(t *testing.T) {
 			var public bytes.Buffer
 			rows := slices.DeleteFunc(slices.Clone(s.cfg.Parts[0].Validation),
 				func(r schemas.Row) bool { return r[1] > top })
-			s.must(data.WriteCSV(&public, sales(top), rows))
+			s.must(readers.WriteCSV(&public, sales(top), rows))
 			spec := s.recurring(sales(top), func(d *job.Description) {
 				d.Privacy.Protect, d.Privacy.Epsilon, d.Window, d.Rounds = "example", epsilon, "1d", 1
 				d.Protocol = 4
@@ -449,7 +450,7 @@ func TestAMaskedJobNamesNoColumnThatMisfits(t *testing.T) {
 		s.rests()
 		_, err := s.Node(far).Store().Import(s.t.Context(),
 			strings.NewReader("offer,sold\n"+strings.Repeat("0,12000\n1,42000\n", 50)),
-			node.Source{Name: "cents", CSV: data.CSV{AsIs: true}})
+			node.Source{Name: "cents", CSV: readers.CSV{AsIs: true}})
 		s.must(err)
 		status := s.rests()
 		if !slices.ContainsFunc(s.records(), func(r audit.Record) bool {

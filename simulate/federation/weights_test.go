@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/job/weight"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -35,7 +35,7 @@ func TestMaskedWeightsHideACustomer(t *testing.T) {
 	tier.Long.Require(t)
 	withShops(t, 1, 1, 3, func(s *shops) {
 		var file bytes.Buffer
-		s.must(data.WriteCSV(&file, s.cfg.Schema, noisyRows(s.rng, 13, false)))
+		s.must(readers.WriteCSV(&file, s.cfg.Schema, noisyRows(s.rng, 13, false)))
 		customer, err := s.Node(far).Store().Import(s.t.Context(), &file, node.Source{Part: node.Train})
 		s.must(err)
 		s.submitMasked("before", 1, nil)

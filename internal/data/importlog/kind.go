@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 )
 
 // Kind says in plain words why a file was refused.
@@ -42,9 +41,9 @@ func KindOf(err error) Kind {
 		return given
 	case errors.Is(err, validate.ErrDoubt), errors.Is(err, validate.ErrTotals):
 		return LooksWrong
-	case errors.Is(err, data.ErrMissingColumn), errors.Is(err, data.ErrUnknownColumn):
+	case errors.Is(err, validate.ErrMissingColumn), errors.Is(err, validate.ErrUnknownColumn):
 		return OtherColumns
-	case errors.As(err, new(*data.BadRow)):
+	case errors.As(err, new(*validate.BadRow)):
 		return BadRows
 	}
 	return Unreadable

@@ -29,7 +29,7 @@ func (c *Column) complete() {
 	c.completeIdentity()
 	c.completeKept()
 	if c.Hashed && c.Owner && c.Max == 0 {
-		c.Max = ownerHashes
+		c.Max = OwnerHashes
 	}
 	if c.Part != "" {
 		if c.Kind == "" {

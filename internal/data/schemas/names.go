@@ -19,12 +19,12 @@ const MaxNames = 1 << 16
 // named reports whether the column's ids are texts.
 func (c *Column) named() bool { return c.Kind == ID && (c.Hashed || len(c.Categories) > 0) }
 
-// ownerHashes is the usual max of a hashed owner. No model reads it, so it need not fit a float32.
+// OwnerHashes is the usual max of a hashed owner. No model reads it, so it need not fit a float32.
 // Among a million owners, two share a number with a chance of 1 in 2,000.
-const ownerHashes = 1e15
+const OwnerHashes = 1e15
 
 // wide reports whether the column is an owner that is hashed to so many numbers.
-func (c *Column) wide() bool { return c.Hashed && c.Owner && c.Max == ownerHashes }
+func (c *Column) wide() bool { return c.Hashed && c.Owner && c.Max == OwnerHashes }
 
 // idOf returns the number of an id that is a text. The hash is 64-bit FNV-1a over the text,
 // finished like a Tokeniser's. Two texts may get the same number, less often the more numbers there
@@ -139,4 +139,13 @@ func (v *Values) names(k int, of *Column) ([]string, error) {
 	return namesIn(value, func(text string) phrases {
 		return of.phrases(func(name string) bool { return strings.Contains(text, name) })
 	})
+}
+
+// HashOwner returns the value of an id in a hashed owner column with the range 1 to OwnerHashes. It
+// is NaN for an empty id.
+func HashOwner(id string) float64 {
+	var value [1]float64
+	column := Column{Kind: ID, Hashed: true, Owner: true, Min: 1, Max: OwnerHashes}
+	_ = FromText(&column, id, value[:]) // every text has a hash
+	return value[0]
 }

@@ -1,6 +1,6 @@
 package schemas
 
-// The readers of files in package model/data need these methods. They are functions here, because
+// The readers of files need these methods. They are functions here, because
 // an exported method would be public through the alias of its type.
 
 // ColumnIndex returns the index of a column by name, or -1.

@@ -1,6 +1,6 @@
-// Package schemas has schemas, rows, and the statistics that turn rows into features. It is the part
-// of package model/data that a model needs to predict. It reads no data files and embeds no data
-// set, so programs that only predict stay small.
+// Package schemas has schemas, rows, and the statistics that turn rows into features: all that a
+// model needs to predict. It reads no data files and embeds no data set, so programs that only
+// predict stay small.
 //
 // Package model/data has aliases of its types, so their exported methods and fields are public.
 // What only the readers of files need is a function in readers.go.

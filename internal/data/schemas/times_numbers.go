@@ -43,3 +43,9 @@ func (u TimeUnit) number(seconds float64) float64 {
 	x, _ := strconv.ParseFloat(time.Unix(int64(seconds), 0).UTC().Format(u.layout), 64) // all digits
 	return x
 }
+
+// StoredTime is TimeOf without the unit.
+func StoredTime(x float64) time.Time {
+	t, _ := TimeOf(x)
+	return t
+}

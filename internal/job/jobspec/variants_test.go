@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/samples"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -125,7 +125,7 @@ func TestRepeats(t *testing.T) {
 		s := fedavg.Settings{Architecture: model.Architecture{Name: "next-item"},
 			Head: model.Head{Recommend: how, Repeats: true}}
 		spec := tensors(t, s)
-		spec.Schema, spec.Examples = (&data.Purchases{Items: make([]string, 5)}).Schema(2).Encode(), nil
+		spec.Schema, spec.Examples = (&samples.Purchases{Items: make([]string, 5)}).Schema(2).Encode(), nil
 		j, err := Parse(spec, nil)
 		if err != nil {
 			t.Fatal(err)

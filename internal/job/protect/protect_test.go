@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 func TestPlanNamesNearestEpsilon(t *testing.T) {
@@ -61,7 +61,7 @@ func TestUserIsOneUnit(t *testing.T) {
 
 func TestAnyNoiseGivesStatistics(t *testing.T) {
 	tier.Long.Require(t)
-	s, rows, _, err := data.Shoppers()
+	s, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestUnreadRowsAreNoised(t *testing.T) {
 // BenchmarkWholeStep times steps of a 2NN on 1,000 examples, with sampling and noise or without.
 func BenchmarkWholeStep(b *testing.B) {
 	const steps = 10
-	set, err := data.Blobs(1000, 784, 10, 1, 1)
+	set, err := samples.Blobs(1000, 784, 10, 1, 1)
 	if err != nil {
 		b.Fatal(err)
 	}

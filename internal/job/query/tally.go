@@ -8,7 +8,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/data"
 )
 
 // LeastOwners is the fewest owners behind a figure that leaves a node. In a table without an owner
@@ -160,7 +159,7 @@ func (d *dayReader) of(row schemas.Row) int {
 		return noDay
 	}
 	x := row[d.place]
-	t := data.TimeOf(x)
+	t := schemas.StoredTime(x)
 	if t.IsZero() {
 		return noDay
 	}

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"testing"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // A trainer cannot tell a source from a matrix, in whatever order and sizes it reads.
 func TestSourceAnswersLikeAMatrix(t *testing.T) {
-	schema, rows, _, err := data.Shoppers()
+	schema, rows, _, err := samples.Shoppers()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +22,7 @@ func TestSourceAnswersLikeAMatrix(t *testing.T) {
 	}
 	x, y := stats.Matrix(rows)
 	both := []*stream{{x: x, y: y, rows: len(y), seed: 7},
-		{source: data.NewSource(stats, rows), width: schema.Features(), rows: len(y), seed: 7}}
+		{source: datasets.NewSource(stats, rows), width: schema.Features(), rows: len(y), seed: 7}}
 	for _, r := range []read{{1, 0, 32}, {1, 32, 32}, {1, 8000, 1000}, {1, 5, 3}, {2, 8, 1},
 		{0, 0, 9000}, {1, 0, 9000}} {
 		var got [2]bytes.Buffer

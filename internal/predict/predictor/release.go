@@ -1,7 +1,7 @@
 // Package predictor is the step from a release's features to its answer. The node's prediction
 // server and package model/predict both take it, so they cannot disagree.
 //
-// It runs in web pages too, so it must not import package model/data with its readers of files.
+// It runs in web pages too, so it must not import the readers of files.
 package predictor
 
 import (

@@ -7,21 +7,21 @@ import (
 	"math"
 	"slices"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/predictor"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
 // Model says how to read a file for a release, and what the answers are.
 type Model struct {
-	Name    string          `json:"name"`
-	Version uint64          `json:"version"` // 0 for a model file
-	Variant string          `json:"variant"`
-	Schema  *schemas.Schema `json:"schema"`  // see AsTable
-	Dialect *data.Dialect   `json:"dialect"` // of the node's table; nil if there is none
-	Refuses bool            `json:"refuses"` // whether unknown values are errors
+	Name    string            `json:"name"`
+	Version uint64            `json:"version"` // 0 for a model file
+	Variant string            `json:"variant"`
+	Schema  *schemas.Schema   `json:"schema"`  // see AsTable
+	Dialect *dialects.Dialect `json:"dialect"` // of the node's table; nil if there is none
+	Refuses bool              `json:"refuses"` // whether unknown values are errors
 	// identify the models that answer; Personal is empty if there is no personal model
 	Shared   string `json:"shared"`
 	Personal string `json:"personal"`

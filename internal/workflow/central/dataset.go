@@ -5,9 +5,10 @@ import (
 	"fmt"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/model/recommend"
 	"choir.example/simulate/dataset"
 )
@@ -26,7 +27,7 @@ type Source struct {
 
 // Dataset has the examples to train and to evaluate on.
 type Dataset struct {
-	Train            data.Set
+	Train            datasets.Set
 	Validation, Test recommend.Queries   // Test may be empty
 	Schema           *schemas.Schema     // nil unless the examples are rows
 	Statistics       *schemas.Statistics // standardise the features of rows
@@ -104,7 +105,7 @@ func loadPresplit(s Source) (*Dataset, error) {
 }
 
 func loadShakespeare(s Source) (*Dataset, error) {
-	train, validation, _, err := data.TinyShakespeare(s.Dir, s.lengthOr(64))
+	train, validation, _, err := samples.TinyShakespeare(s.Dir, s.lengthOr(64))
 	return &Dataset{Train: train, Validation: recommend.Queries{Set: validation}, hasIDs: true,
 		architectures: []string{"rnn", "lstm"}}, err
 }

@@ -3,14 +3,14 @@ package central
 import (
 	"fmt"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
 
 // loadRetail reads purchase histories, and makes the examples that the architecture needs.
 func loadRetail(s Source) (*Dataset, error) {
-	h, err := data.OnlineRetail(s.Dir, recommend.LeastItems)
+	h, err := samples.OnlineRetail(s.Dir, recommend.LeastItems)
 	if err != nil {
 		return nil, err
 	}

@@ -3,8 +3,9 @@ package central
 import (
 	"fmt"
 
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/model/recommend"
 )
 
@@ -15,7 +16,7 @@ type Rows struct {
 }
 
 func loadShoppers(s Source) (*Dataset, error) {
-	schema, rows, _, err := data.Shoppers()
+	schema, rows, _, err := samples.Shoppers()
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +30,7 @@ func splitRows(s Source) (*Dataset, error) {
 	if err != nil {
 		return nil, err
 	}
-	split := data.SplitFor(schema, s.Rows.Train, s.Rows.Test, s.Seed)
+	split := datasets.SplitFor(schema, s.Rows.Train, s.Rows.Test, s.Seed)
 	train, validation, test, stats, err := split.Sets(schema)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name, err)

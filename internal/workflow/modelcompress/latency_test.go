@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/model/predict"
 )
 
@@ -25,7 +25,7 @@ func TestARequestHasTheValuesOfItsRow(t *testing.T) {
 	}
 	const header = "x,b,c,i,t,h,w,y\n"
 	read := func(line string) (row schemas.Row) {
-		err := data.ReadCSV(strings.NewReader(header+line), "rows", s,
+		err := readers.ReadCSV(strings.NewReader(header+line), "rows", s,
 			func(_ int, r schemas.Row) error { row = slices.Clone(r); return nil })
 		if err != nil {
 			t.Fatal(err)
@@ -67,7 +67,7 @@ func TestEachKindOfColumnIsTimed(t *testing.T) {
 			t.Fatal(err)
 		}
 		var last []schemas.Row
-		err = data.ReadCSV(strings.NewReader(c.rows), "rows", s,
+		err = readers.ReadCSV(strings.NewReader(c.rows), "rows", s,
 			func(_ int, r schemas.Row) error { last = []schemas.Row{slices.Clone(r)}; return nil })
 		if err != nil {
 			t.Fatal(err)

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/predict/matrixfile"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // observer collects what a run reports, and the variants that it saves.
@@ -69,7 +69,7 @@ func parseSchema(t *testing.T, text string) *schemas.Schema {
 func parseRows(t *testing.T, s *schemas.Schema, lines []string) []schemas.Row {
 	t.Helper()
 	rows := make([]schemas.Row, len(lines)-1)
-	_, err := data.CSV{Unlabelled: true}.Read(strings.NewReader(strings.Join(lines, "\n")+"\n"),
+	_, err := readers.CSV{Unlabelled: true}.Read(strings.NewReader(strings.Join(lines, "\n")+"\n"),
 		"rows", s, func(line int, row schemas.Row) error {
 			rows[line-2] = row
 			return nil

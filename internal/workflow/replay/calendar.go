@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // calendar divides times into periods. The first period, number 0, has the oldest row.
@@ -69,7 +69,7 @@ func newCalendar(every string, dates bool, zone string, oldest, newest float64) 
 }
 
 // isDate tells a date from a counter in a time column.
-func isDate(x float64) bool { return data.TimeOf(x).Year() >= 1980 }
+func isDate(x float64) bool { return schemas.StoredTime(x).Year() >= 1980 }
 
 func lengthError(every string, dates bool) error {
 	want := "the column has plain numbers; want a number above 0, such as 1"
@@ -85,7 +85,7 @@ func defaultLength(dates bool, oldest, newest float64) string {
 		length := math.Pow(10, math.Ceil(math.Log10(max((newest-oldest)/maxDefaultPeriods, 1))))
 		return strconv.FormatFloat(length, 'f', -1, 64)
 	}
-	switch span := data.TimeOf(newest).Sub(data.TimeOf(oldest)); {
+	switch span := schemas.StoredTime(newest).Sub(schemas.StoredTime(oldest)); {
 	case span <= maxDefaultPeriods*Day:
 		return "1d"
 	case span <= maxDefaultPeriods*7*Day:
@@ -99,7 +99,7 @@ func (c *calendar) position(x float64) float64 {
 	if c.zone == nil {
 		return x
 	}
-	t := data.TimeOf(x).In(c.zone)
+	t := schemas.StoredTime(x).In(c.zone)
 	if c.months > 0 {
 		return float64(12*t.Year() + int(t.Month()) - 1)
 	}

@@ -12,9 +12,12 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/simulate/federation"
 )
 
@@ -27,7 +30,7 @@ const (
 type Source struct {
 	Name   string
 	File   io.Reader
-	Read   data.Options
+	Read   dialects.Options
 	Schema *schemas.Schema // of the nodes' tables
 
 	Time  string // the column that orders the rows; empty: the schema's time column
@@ -41,7 +44,7 @@ type Source struct {
 
 // File has the rows of a file, by period and node.
 type File struct {
-	Skipped data.Skipped
+	Skipped validate.Skipped
 	Undated int // rows that are left out because they have no time
 
 	source   Source
@@ -177,11 +180,11 @@ func ownerColumn(s *schemas.Schema) string {
 
 // readTexts returns the values of a schema's columns, in any format of the file.
 func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
-	format, how, err := f.source.Read.How()
+	format, how, err := readers.Configure(f.source.Read)
 	if err != nil {
 		return nil, err
 	}
-	how.Own, how.Growth = true, data.NewGrowth(s)
+	how.Own, how.Growth = true, growth.New(s)
 	var plain bytes.Buffer
 	if _, f.Skipped, err = format.Plain(f.source.File, f.source.Name, s, how, &plain); err != nil {
 		return nil, err

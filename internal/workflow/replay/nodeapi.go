@@ -11,8 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/inference"
 )
@@ -35,7 +36,7 @@ func (f *Fleet) Import(ctx context.Context, at int, period string, rows []Row) e
 	}
 	name := f.Members[at].Name
 	_, err := f.Node(name).Store().Import(ctx, &file, node.Source{Name: period + ".csv",
-		CSV: data.CSV{Separator: ',', Numbers: data.NumbersPoint, AsIs: true}})
+		CSV: readers.CSV{Separator: ',', Numbers: dialects.NumbersPoint, AsIs: true}})
 	if err != nil {
 		return fmt.Errorf("import on %s: %w", name, err)
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/eval/standalone"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
@@ -77,7 +77,7 @@ func (t *trial) trainCentral(ctx context.Context, d *dataset.Dataset) (centralMo
 				d.ValidationRows, d.ValidationHas...), nil
 		}}
 	if d.Train.X == nil { // features are made by batch
-		from.Source = data.NewSource(d.Statistics, d.TrainRows)
+		from.Source = datasets.NewSource(d.Statistics, d.TrainRows)
 	}
 	cfg := standalone.ForJob(a, t.job.Rounds, stop)
 	cfg.Pass.Seed = t.Seed

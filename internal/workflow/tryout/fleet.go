@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
 
@@ -174,7 +174,7 @@ func pick[T any](all []T, places []int) (some []T) {
 	return some
 }
 
-func pickExamples(set data.Set, places []int) data.Set {
+func pickExamples(set datasets.Set, places []int) datasets.Set {
 	if set.X == nil { // features are made by batch
 		set.Y = pick(set.Y, places)
 		return set

@@ -5,8 +5,8 @@ import (
 	"io"
 	"math"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // record is a row with what a try knows about it.
@@ -55,7 +55,7 @@ func (c Config) readRecords() (all []*record, err error) {
 
 // readRows calls each for the rows of a file, and reports skipped rows and warnings.
 func (c Config) readRows(file File, each func(line int, row schemas.Row) error) error {
-	return c.open(file, func(f io.Reader, format data.Format, how data.CSV) error {
+	return c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
 		s, err := format.Read(f, file.Path, c.Schema, how, each)
 		if s.NoOutcome > 0 {
 			s.Notes = append(s.Notes, fmt.Sprintf("rows without a value of %s are left out: %d in %s",
@@ -75,7 +75,7 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	byLine := make([]map[int]string, len(c.Files))
 	for i, file := range c.Files {
 		byLine[i] = map[int]string{}
-		err := c.open(file, func(f io.Reader, format data.Format, how data.CSV) error {
+		err := c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
 			return format.ColumnOf(f, file.Path, c.Schema, how, name, func(line int, text string) error {
 				byLine[i][line] = text
 				return nil
@@ -93,8 +93,8 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 }
 
 // open opens a file, or a folder of images, for a function that reads it.
-func (c Config) open(file File, read func(io.Reader, data.Format, data.CSV) error) error {
-	format, how, err := file.Options.How()
+func (c Config) open(file File, read func(io.Reader, readers.Format, readers.CSV) error) error {
+	format, how, err := readers.Configure(file.Options)
 	if err != nil {
 		return err
 	}

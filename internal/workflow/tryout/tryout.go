@@ -13,10 +13,11 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/job"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/simulate"
 )
@@ -31,7 +32,7 @@ type Config struct {
 	// Encode replaces texts by their vectors. It is required if Schema has encoders.
 	Encode func([]schemas.Row) error
 	// Skipped is called for each file with skipped rows or validation warnings. It may be nil.
-	Skipped func(data.Skipped)
+	Skipped func(validate.Skipped)
 	// Progress is called after each training and federated round, never concurrently. It may be nil.
 	Progress func(model string, done, runs, round int)
 }
@@ -40,7 +41,7 @@ type Config struct {
 type File struct {
 	Node    string // name of its node; unused for a single file
 	Path    string
-	Options data.Options
+	Options dialects.Options
 }
 
 // Group is a node with the values of Config.NodesBy that it holds.

@@ -8,17 +8,17 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
-	"choir.example/model/data"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
 )
 
 // BenchmarkRound trains the default network on 100,000 sessions, for each way to hold them.
 func BenchmarkRound(b *testing.B) {
-	shop, err := data.GenerateShop(1, 1000, 250, 100_000)
+	shop, err := samples.GenerateShop(1, 1000, 250, 100_000)
 	check(b, err)
 	schema, _, _, err := shop.Rows()
 	check(b, err)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -163,7 +162,7 @@ func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
 	if o.column == "" {
 		return s
 	}
-	t := data.TimeOf(rows.Row(i)[o.place])
+	t := schemas.StoredTime(rows.Row(i)[o.place])
 	own := t.Unix()
 	ahead := own > m.Arrived+day && m.Arrived >= clockSet || own > o.horizon+day && o.horizon > 0
 	if !t.IsZero() && max(own, -own) > 366*day && !ahead {

@@ -11,11 +11,11 @@ import (
 	"math"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/eval/review"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/store"
 )
@@ -243,7 +243,7 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	k.sets[store.Train], k.streamed = kept, false
 	work.X, work.Y, work.Cache = kept.x, kept.y, &k.cache
 	if kept.rows != nil {
-		work.Source = data.NewSource(stats, kept.rows)
+		work.Source = datasets.NewSource(stats, kept.rows)
 	}
 	return nil
 }

@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 	"choir.example/model/task"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -169,7 +169,7 @@ func TestRowsThatFitKeepTheirBits(t *testing.T) {
 		want := l.update(l.work(nil, 1))
 		for room, bySource := range map[int64]bool{plenty: false, 100_000: true} {
 			w := l.work(poolOf(room), 1)
-			if _, rows := w.Source.(*data.Source); rows != bySource {
+			if _, rows := w.Source.(*datasets.Source); rows != bySource {
 				t.Fatalf("%s in %d bytes: the source is %T", name, room, w.Source)
 			}
 			if !reflect.DeepEqual(l.update(w), want) {

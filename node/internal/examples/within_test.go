@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/store"
@@ -308,7 +308,7 @@ func TestRowsByAge(t *testing.T) {
 // Rows in a window have the histories that they have without one, also if few fit into memory.
 func TestHistoriesReachBeyondTheWindow(t *testing.T) {
 	table := storetest.Open(t, t.TempDir())
-	schema := (&data.Purchases{Items: make([]string, 9)}).Schema(3)
+	schema := (&samples.Purchases{Items: make([]string, 9)}).Schema(3)
 	schema.LabelColumn().Categories = nil
 	schema.Columns[0].Max = 100
 	check(t, table.SetSchema(schema))

@@ -10,8 +10,8 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/textencoder/vectors"
-	"choir.example/model/data"
 	"choir.example/simulate/dataset"
 )
 
@@ -37,7 +37,7 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 		encoderloader.WarnTruncated(t, cut)
 		return err
 	}
-	l.Doubtful = func(path string, skipped data.Skipped) {
+	l.Doubtful = func(path string, skipped validate.Skipped) {
 		if _, again := told.LoadOrStore(path, true); !again {
 			rowsfile.PrintDoubtful(t, skipped, inExperimentKeys("--numbers 1.249,5 or 1,249.5"))
 		}

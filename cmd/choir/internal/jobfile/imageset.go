@@ -10,15 +10,15 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
-	"choir.example/model/data"
 )
 
 // readImageSet is readSet for images. The set holds them at the schema's size: as PNG if they fit
 // the room so, or else as the best JPEG that does.
 func readImageSet(
-	path string, schema *schemas.Schema, format data.Format, how data.CSV, room int,
+	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, room int,
 ) ([]byte, error) {
 	file, err := how.Open(path, schema)
 	if err != nil {

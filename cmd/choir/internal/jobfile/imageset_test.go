@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // A set of images keeps its pixels if it can, becomes JPEG if it must, and else says how many fit.
@@ -33,12 +33,12 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	for room, off := range map[int]int{100_000: 0, 20_000: 12} {
-		set, err := readSet(path, s, "", data.CSV{}, room)
+		set, err := readSet(path, s, "", readers.CSV{}, room)
 		if err != nil || len(set) > room {
 			t.Fatalf("room %d: %d bytes, %v", room, len(set), err)
 		}
 		last, rows := make([]byte, len(pixels)), 0
-		err = data.ReadCSV(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
+		err = readers.ReadCSV(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
 			imagefile.Unpack(row[:len(row)-1], last, 1)
 			rows++
 			return nil
@@ -49,7 +49,7 @@ func TestImageSetsFitTheirRoom(t *testing.T) {
 			}
 		}
 	}
-	if _, err := readSet(path, s, "", data.CSV{}, 2000); err == nil ||
+	if _, err := readSet(path, s, "", readers.CSV{}, 2000); err == nil ||
 		!strings.Contains(err.Error(), "of its 10 images fit") {
 		t.Errorf("too little room: %v", err)
 	}
@@ -73,7 +73,7 @@ func TestAPushKeepsThePixelsOfManyImages(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &Pushed{Model: &model.Model{Schema: s}}
-	set, err := readSet(path, s, "", data.CSV{}, p.room())
+	set, err := readSet(path, s, "", readers.CSV{}, p.room())
 	rows, got := rowsOfSet(s, set), make([]byte, len(pixels))
 	if err != nil || len(rows) != 22 || len(set) <= roomForSets(nil) {
 		t.Fatalf("%d rows in %d bytes, %v", len(rows), len(set), err)

@@ -12,11 +12,11 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -28,7 +28,7 @@ func tooLarge(path string, limit int64) error {
 
 // readSmall reads a file or a folder of Parquet parts that a job names, of at most limit bytes.
 func readSmall(path string, limit int64) ([]byte, error) {
-	f, err := new(data.CSV).Open(path, &schemas.Schema{})
+	f, err := new(readers.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func roomForSets(schema []byte) int {
 func readSets(
 	j *job.Description, path string, schema *schemas.Schema, req *choirv1.SubmitJobRequest,
 ) (err error) {
-	format, how, err := j.Read.How()
+	format, how, err := readers.Configure(j.Read)
 	if err != nil {
 		return fmt.Errorf("%s: %w", yamlfile.Position(path, "read"), setting.At("read", err))
 	}
@@ -77,7 +77,7 @@ func readSets(
 // readSet reads a public set and returns it in the form that every coordinator reads. It checks the
 // rows before anything leaves this machine, because a wrong file may hold private data.
 func readSet(
-	path string, schema *schemas.Schema, format data.Format, how data.CSV, room int,
+	path string, schema *schemas.Schema, format readers.Format, how readers.CSV, room int,
 ) ([]byte, error) {
 	if schema.ImageInput() != "" {
 		return readImageSet(path, schema, format, how, room)
@@ -128,7 +128,7 @@ func compress(set []byte, path string, room int) ([]byte, error) {
 
 // unpacks reports whether a coordinator unpacks a compressed set to its end.
 func unpacks(set []byte) bool {
-	plain, err := data.Decompress(bytes.NewReader(set))
+	plain, err := readers.Decompress(bytes.NewReader(set))
 	if err == nil {
 		_, err = io.Copy(io.Discard, plain)
 	}

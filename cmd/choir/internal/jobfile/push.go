@@ -9,24 +9,24 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/coordinator/state"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/job"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/protocol"
 	"choir.example/internal/rpc"
 	"choir.example/model"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Pushed is a model that was trained elsewhere, and how to release it.
 type Pushed struct {
 	Model      *model.Model
-	Name       string      // under which it is released
-	Canary     cli.Percent // share of the nodes that get it first
-	Prune      cli.Percent // share of the weights that pruned-int8 drops; 0: no such variant
-	Validation string      // file of rows to measure variants on; empty: nodes measure them
-	Format     data.Format // of that file
-	How        data.CSV
+	Name       string         // under which it is released
+	Canary     cli.Percent    // share of the nodes that get it first
+	Prune      cli.Percent    // share of the weights that pruned-int8 drops; 0: no such variant
+	Validation string         // file of rows to measure variants on; empty: nodes measure them
+	Format     readers.Format // of that file
+	How        readers.CSV
 	Masks      mechanism.Masks // of the nodes' measurements
 
 	Student       model.Architecture // zero for the usual one

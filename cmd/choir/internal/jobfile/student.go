@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"os"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/modelcompress"
-	"choir.example/model/data"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -52,7 +53,7 @@ func (p *Pushed) readPublic(req *choirv1.SubmitJobRequest) (err error) {
 
 // rowsOfSet returns the rows of a set that readSet has checked; none if it is empty.
 func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
-	how := data.CSV{Numbers: data.NumbersPoint, Unlabelled: true, AsIs: true}
+	how := readers.CSV{Numbers: dialects.NumbersPoint, Unlabelled: true, AsIs: true}
 	_, _ = how.Read(bytes.NewReader(set), "set", s, func(_ int, row schemas.Row) error {
 		rows = append(rows, row)
 		return nil
@@ -62,7 +63,7 @@ func rowsOfSet(s *schemas.Schema, set []byte) (rows []schemas.Row) {
 
 // divide moves validation rows to the public set, as SplitValidation says.
 func (p *Pushed) divide(req *choirv1.SubmitJobRequest, room int, asked bool) error {
-	plain, err := data.Decompress(bytes.NewReader(req.Validation))
+	plain, err := readers.Decompress(bytes.NewReader(req.Validation))
 	if err != nil {
 		return err
 	}

@@ -11,10 +11,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -29,7 +29,7 @@ type Data interface {
 	Drop(ctx context.Context) (store.Table, error)
 	DropEmpty(ctx context.Context) (store.Table, error)
 	SetSchema(ctx context.Context, s *schemas.Schema) error
-	SetDialect(ctx context.Context, d data.Dialect) error
+	SetDialect(ctx context.Context, d dialects.Dialect) error
 	Schema(ctx context.Context) (*schemas.Schema, error)
 	SchemaToShare(ctx context.Context) (*schemas.Schema, error)
 	DeclaredSchema(ctx context.Context) (*schemas.Schema, error)
@@ -140,7 +140,7 @@ func (s stoppedStore) SetSchema(_ context.Context, schema *schemas.Schema) error
 	return err
 }
 
-func (s stoppedStore) SetDialect(ctx context.Context, d data.Dialect) error {
+func (s stoppedStore) SetDialect(ctx context.Context, d dialects.Dialect) error {
 	table, err := s.tables.Find(s.name)
 	if err != nil {
 		return err

@@ -7,11 +7,11 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/modelimport"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/parity"
-	"choir.example/model/data"
 )
 
 // table has the rows of a file.
@@ -48,7 +48,7 @@ func (s Source) read(
 	skipped, err := format.Read(f, path, schema, how, func(line int, row schemas.Row) error {
 		all.rows, all.lines = append(all.rows, row), append(all.lines, line)
 		if n := len(all.rows); n&(n-1) == 0 { // at each doubling: rows take twice what features do
-			return data.CheckMemory(schema, 2*n)
+			return datasets.CheckMemory(schema, 2*n)
 		}
 		return nil
 	})

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/data/written"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/encoding/jsonvalue"
 	"choir.example/model/task"
 )
@@ -22,7 +22,7 @@ type jsonLines struct {
 }
 
 func (j *jsonLines) Append(
-	b []byte, layout written.Layout, rows []Row, outputs []task.Tensor,
+	b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor,
 ) []byte {
 	if j.keys == nil {
 		j.header = distinct(layout.Header)

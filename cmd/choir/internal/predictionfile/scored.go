@@ -9,13 +9,13 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/data/written"
+	"choir.example/internal/data/dialects"
 	"choir.example/model/task"
 )
 
 // Row is a row of the file.
 type Row struct {
-	Cells []string // as written.File has them
+	Cells []string // as readers.Scoring has them
 	Error string   // why it has no answer; empty if it has one
 }
 
@@ -23,12 +23,12 @@ type Row struct {
 type Format interface {
 	// Append appends rows, after a header if they are the first. The outputs are for those without an
 	// error; each call has the same names and widths. The layout's encoding may change from ASCII.
-	Append(b []byte, layout written.Layout, rows []Row, outputs []task.Tensor) []byte
+	Append(b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor) []byte
 }
 
 // New returns the format for a file. classes are the label's, and reserved are names that no answer
 // gets, whether or not this file has them.
-func New(layout written.Layout, asJSON bool, classes, reserved []string) Format {
+func New(layout dialects.Layout, asJSON bool, classes, reserved []string) Format {
 	taken := names{}
 	for _, name := range slices.Concat(layout.Header, reserved) {
 		taken.add(name)

@@ -8,14 +8,13 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/internal/data/written"
-	"choir.example/model/data"
-	"choir.example/model/task"
-
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/simplifiedchinese"
 	"golang.org/x/text/encoding/unicode"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/model/task"
 )
 
 // table writes CSV.
@@ -23,19 +22,19 @@ type table struct {
 	taken   names
 	classes []string
 
-	layout  written.Layout
+	layout  dialects.Layout
 	begun   bool
 	unicode bool // whether it writes UTF-8, because the file's encoding lacks letters of classes
 }
 
 // encodings are those of a layout beside UTF-8.
 var encodings = map[string]encoding.Encoding{
-	data.EncodingUTF16:   unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
-	data.EncodingWindows: charmap.Windows1252,
-	data.EncodingGBK:     simplifiedchinese.GB18030,
+	dialects.EncodingUTF16:   unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+	dialects.EncodingWindows: charmap.Windows1252,
+	dialects.EncodingGBK:     simplifiedchinese.GB18030,
 }
 
-func (t *table) Append(b []byte, layout written.Layout, rows []Row, outputs []task.Tensor) []byte {
+func (t *table) Append(b []byte, layout dialects.Layout, rows []Row, outputs []task.Tensor) []byte {
 	t.layout = layout
 	start, answered := len(b), 0
 	if !t.begun {

@@ -3,7 +3,7 @@ package predictionfile
 import (
 	"testing"
 
-	"choir.example/internal/data/written"
+	"choir.example/internal/data/dialects"
 	"choir.example/model/task"
 )
 
@@ -24,15 +24,15 @@ func TestFormulasAreNotNumbers(t *testing.T) {
 func TestCSVIsWrittenLikeTheFile(t *testing.T) {
 	window := []task.Tensor{{Name: "window", Width: 2, Numbers: []float64{-1.5, 2}}}
 	for _, c := range []struct {
-		layout  written.Layout
+		layout  dialects.Layout
 		classes []string
 		want    string
 	}{
-		{written.Layout{Separator: ',', DecimalComma: true, Mark: true}, nil,
+		{dialects.Layout{Separator: ',', DecimalComma: true, Mark: true}, nil,
 			"\ufeffä,window_low,window_high,error\nö,\"-1,5\",2,\n"},
-		{written.Layout{Separator: ';', Declared: true, CRLF: true, Encoding: "windows-1252"}, nil,
+		{dialects.Layout{Separator: ';', Declared: true, CRLF: true, Encoding: "windows-1252"}, nil,
 			"sep=;\r\n\xe4;window_low;window_high;error\r\n\xf6;-1.5;2;\r\n"},
-		{written.Layout{Separator: ';', Encoding: "windows-1252"}, []string{"女"},
+		{dialects.Layout{Separator: ';', Encoding: "windows-1252"}, []string{"女"},
 			"\ufeffä;window_low;window_high;error\nö;-1.5;2;\n"},
 	} {
 		c.layout.Header = []string{"ä"}

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 
+	"choir.example/internal/data/validate"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/simulate/report"
 )
 
@@ -85,7 +85,7 @@ type fileBadRows struct {
 func (b *BadRows) Of(file string) fileBadRows { return fileBadRows{b, file} }
 
 // Take adds a row to the table.
-func (b fileBadRows) Take(bad *data.BadRow) error {
+func (b fileBadRows) Take(bad *validate.BadRow) error {
 	b.Rows++
 	if bad.Part != "" {
 		b.file = filepath.Join(b.file, bad.Part)

@@ -10,9 +10,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // Chain is one schema for the files of several shops.
@@ -24,26 +25,6 @@ type Chain struct {
 	PersonalNodes bool // whether the column of DraftOptions.NodesBy seems to name people
 }
 
-// exports stands for the shops' files in a call of DraftFor, which never reads it as one.
-type exports struct {
-	io.ReadSeeker
-	names []string
-	files []io.ReadSeeker
-	hows  []data.CSV
-	given *schemas.Schema
-	owner string // see SchemaSource
-
-	personalNodes bool
-}
-
-func (e *exports) Exports() ([]string, []io.ReadSeeker, []data.CSV) {
-	return e.names, e.files, e.hows
-}
-
-func (e *exports) Schema() *schemas.Schema { return e.given }
-
-func (e *exports) NodesArePeople() { e.personalNodes = true }
-
 // DraftChain drafts a schema that the files of all shops fit, or checks that they fit the user's.
 // It prints its warnings. from.File is not read.
 func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Chain, error) {
@@ -51,38 +32,44 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 	if err != nil {
 		return nil, err
 	}
-	c, all := &Chain{Shops: slices.Clone(shops)}, &exports{names: fileNames(shops), owner: from.Owner}
+	c, names := &Chain{Shops: slices.Clone(shops)}, fileNames(shops)
+	options := infer.JointOptions{DraftOptions: from.Draft, Owner: from.Owner}
+	if from.Owner == NoOwner {
+		options.Owner, options.NoOwner = "", true
+	}
 	if from.Schema != "" {
-		if all.given, c.Text, err = from.given(); err != nil {
+		if options.Schema, c.Text, err = from.given(); err != nil {
 			return nil, err
 		}
 	}
-	for _, shop := range shops {
+	var files []infer.File
+	for i, shop := range shops {
 		own := how
-		file, err := openFor(&own, shop.File, all.given)
+		file, err := openFor(&own, shop.File, options.Schema)
 		if err != nil {
 			return nil, err
 		}
 		defer file.Close()
-		all.files, all.hows = append(all.files, file), append(all.hows, own)
+		files = append(files, infer.File{Name: names[i], Reader: file, How: own})
 	}
-	d, err := format.DraftFor(all, "", how, from.Draft)
+	joint, err := infer.FromFiles(format, files, options)
 	if err != nil {
 		return nil, Hinted(err)
 	}
+	d := joint.Draft
 	printDoubts(t, d)
 	for i := range c.Shops {
-		c.Shops[i].Read = from.Flags.completed(from.Format, all.hows[i])
+		c.Shops[i].Read = from.Flags.completed(from.Format, joint.Settings[i])
 	}
-	c.Schema, c.PersonalNodes = d.Schema, all.personalNodes
+	c.Schema, c.PersonalNodes = d.Schema, joint.NodesArePeople
 	if from.Schema != "" {
 		return c, nil
 	}
 	if from.Draft.Label == "" {
 		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
 	}
-	for i, file := range all.files {
-		noteLanguages(d, format, file, all.hows[i])
+	for i, file := range files {
+		noteLanguages(d, format, file.Reader, joint.Settings[i])
 	}
 	d.Schema.Name = shopsfile.ModelName(d.Schema.Label)
 	encoder := encoderloader.RelativeTo(from.Out, from.Encoder, ".")
@@ -92,12 +79,12 @@ func DraftChain(t *cli.Terminal, shops []shopsfile.Shop, from SchemaSource) (*Ch
 	explain(t, d)
 	explainOwner(t, d, from.Owner)
 	printIgnored(t, d)
-	c.Text, err = draftText(d, all.names...)
+	c.Text, err = draftText(d, names...)
 	return c, err
 }
 
 // openFor opens a file for a draft, or to be read with a schema, which may want images.
-func openFor(how *data.CSV, path string, s *schemas.Schema) (io.ReadSeekCloser, error) {
+func openFor(how *readers.CSV, path string, s *schemas.Schema) (io.ReadSeekCloser, error) {
 	if s == nil {
 		return OpenTable(path)
 	}
@@ -123,7 +110,7 @@ func fileNames(shops []shopsfile.Shop) (names []string) {
 }
 
 // explain says which key and zone a draft has, on the terminal and in its comments.
-func explain(t *cli.Terminal, d *data.Draft) {
+func explain(t *cli.Terminal, d *infer.Draft) {
 	if keys := schemas.NewKeys(d.Schema); keys == nil {
 		fmt.Fprintln(t.Err, "note: no key: no column surely identifies a row, and row numbers do not. "+
 			"Later exports must not overlap, unless you give the schema a key (docs/how-to/keys.md)")
@@ -146,7 +133,7 @@ func explain(t *cli.Terminal, d *data.Draft) {
 }
 
 // printIgnored names the columns that no model will read.
-func printIgnored(t *cli.Terminal, d *data.Draft) {
+func printIgnored(t *cli.Terminal, d *infer.Draft) {
 	const most = 8
 	var names []string
 	for _, c := range d.Ignored[:min(len(d.Ignored), most)] {

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // spoil returns values of which that of line 9 is another.
@@ -21,7 +21,7 @@ func spoil(values func(int) string, stray string) func(int) string {
 }
 
 // aloneAndBeside drafts a file alone, and after a sound one. Messages then call it FILE.
-func aloneAndBeside(t *testing.T, sound, file string, check func(d drafted, read data.Options)) {
+func aloneAndBeside(t *testing.T, sound, file string, check func(d drafted, read dialects.Options)) {
 	t.Helper()
 	for i, files := range [][]string{{file}, {sound, file}} {
 		d, err := draftChain(t, Flags{}, "", files...)
@@ -55,7 +55,7 @@ func TestAStrayCellKeepsItsColumn(t *testing.T) {
 		t.Run(c.stray, func(t *testing.T) {
 			said := fmt.Sprintf("warning: FILE:9: column x: %q is not %s; ", c.stray, c.want)
 			aloneAndBeside(t, with("x", c.values), with("x", spoil(c.values, c.stray)),
-				func(d drafted, read data.Options) {
+				func(d drafted, read dialects.Options) {
 					if !strings.Contains(string(d.Text), "\n  - {name: x, kind: "+c.kind) ||
 						!strings.Contains(d.said, said) || (read.Missing == c.stray) != c.missing ||
 						(read.SkipBad == 1) != c.bad {
@@ -97,7 +97,7 @@ func TestWhatIsNoStray(t *testing.T) {
 		"gift":     cycle("yes no no maybe"),
 	} {
 		d, err := draftChain(t, Flags{}, "", with(header, values))
-		if err != nil || d.Shops[0].Read != (data.Options{}) {
+		if err != nil || d.Shops[0].Read != (dialects.Options{}) {
 			t.Errorf("%s: %v: %s", header, err, d.said)
 		}
 	}
@@ -121,7 +121,7 @@ func TestATypoIsNoClass(t *testing.T) {
 		{"yes no no", "", schemas.Boolean, "rows without a value of back are left out: 1 in FILE"},
 	} {
 		aloneAndBeside(t, file(cycle(c.words)), file(spoil(cycle(c.words), c.typo)),
-			func(d drafted, _ data.Options) {
+			func(d drafted, _ dialects.Options) {
 				if d.Schema.Columns[1].Kind != c.kind || !strings.Contains(d.said, c.said) {
 					t.Errorf("%+v:\n%s%s", c, d.Text, d.said)
 				}
@@ -154,7 +154,7 @@ func TestAKeyIsNotUniqueByChance(t *testing.T) {
 	} {
 		file := rows(header+",total,back", 300,
 			func(i int) string { return fmt.Sprintf("%s,%d.5,%v", values(i), i%17, i%7 < 2) })
-		aloneAndBeside(t, file, file, func(d drafted, _ data.Options) {
+		aloneAndBeside(t, file, file, func(d drafted, _ dialects.Options) {
 			if schemas.NewKeys(d.Schema) != nil {
 				t.Errorf("%s: %s", header, d.said)
 			}

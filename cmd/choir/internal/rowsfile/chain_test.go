@@ -12,8 +12,10 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // rows returns a file with a header, and a line for each number below n.
@@ -78,7 +80,7 @@ func draftChainFrom(
 	for i, text := range files {
 		shops = append(shops, shopsfile.Shop{File: write(fmt.Sprintf("%c.csv", 'a'+i), text)})
 	}
-	source.Draft = data.DraftOptions{Label: cmp.Or(source.Draft.Label, "back"), Assume: true}
+	source.Draft = infer.DraftOptions{Label: cmp.Or(source.Draft.Label, "back"), Assume: true}
 	if schema != "" {
 		source.Schema = write("own.yaml", schema)
 	}
@@ -92,7 +94,7 @@ func draftChainFrom(
 		t.Fatalf("%v in\n%s", err, d.Text)
 	}
 	for i, shop := range d.Shops {
-		format, how, _ := shop.Read.How()
+		format, how, _ := readers.Configure(shop.Read)
 		yes := 0
 		_, err := format.Read(strings.NewReader(files[i]), "", s, how, func(_ int, row schemas.Row) error {
 			yes += int(row.Label(s))
@@ -119,12 +121,12 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 	for name, c := range map[string]struct {
 		files          []string
 		flags          Flags
-		has, not, said string       // in the schema, not in it, and on the terminal
-		read           data.Options // of the second file
+		has, not, said string           // in the schema, not in it, and on the terminal
+		read           dialects.Options // of the second file
 	}{
 		"separator, encoding, comma, order, case": {files: []string{with("ort", cycle("Ulm Bonn")), german},
 			has:  "{name: ort, kind: category, categories: [Bonn, Köln, Ulm]}",
-			read: data.Options{Encoding: "windows-1252"}},
+			read: dialects.Options{Encoding: "windows-1252"}},
 		"other names": {files: []string{with("pay type", cycle("cash card")), objects},
 			has: "aliases: [pay_type]"},
 		"day and month": {files: []string{with("day", day("%02d/03/2026", 28)),
@@ -132,10 +134,10 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 			not: "\n  - {name: day_month", said: "zone UTC; name another with --zone"},
 		"dates that show no order": {files: []string{with("day", day("%02d/03/2026", 28)),
 			with("day", day("%02d/03/2026", 9))}, said: "read day-first, as in a.csv",
-			read: data.Options{Dates: "day-first"}},
+			read: dialects.Options{Dates: "day-first"}},
 		"flags hold for all": {files: []string{with("day", day("2026-03-%02d", 28)),
 			with("day", day("2026-04-%02d", 28))}, flags: Flags{Zone: "Asia/Tokyo"},
-			has: "zone: Asia/Tokyo", read: data.Options{Zone: "Asia/Tokyo"}},
+			has: "zone: Asia/Tokyo", read: dialects.Options{Zone: "Asia/Tokyo"}},
 		"words for yes": {files: []string{with("gift", cycle("1 0")), with("gift", cycle("ja nein")),
 			with("gift", cycle("TRUE FALSE"))}, has: "{name: gift, kind: boolean}"},
 		"boolean in one": {files: []string{with("items", cycle("1 0")), with("items", cycle("1 2 7 4"))},
@@ -151,7 +153,7 @@ func TestOneSchemaFitsAllFiles(t *testing.T) {
 			with("kind", cycle("Shoes Bags"))}, has: "[Bags, hats, shoes]"},
 		"gaps in one": {files: []string{with("weight", cycle("1.5 2.5")),
 			with("weight", cycle("1 2 3 4 5 6 7 8 9 10 11 ?"))}, has: "{name: weight, kind: numeric",
-			read: data.Options{Missing: "?"}},
+			read: dialects.Options{Missing: "?"}},
 		"numbers and words": {files: []string{with("size", cycle("1.5 2.5")), with("size", cycle("S M"))},
 			not: "name: size", said: "numbers or dates in a.csv, but words in b.csv"},
 		"cents": {files: []string{with("price", cycle("1.5 2.5")), with("price", cycle("150 250")),
@@ -230,8 +232,8 @@ func TestFilesGetTheirSpellingForAGivenSchema(t *testing.T) {
   {name: total, kind: numeric, max: 99}, {name: back, kind: boolean}]}`
 	first := with("id", from("a%d", 1))
 	d, err := draftChain(t, Flags{}, schema, first, "back;total;id\nja;1,5;K\xf6ln\n")
-	want := data.Options{Numbers: data.NumbersComma, Encoding: "windows-1252"}
-	if err != nil || string(d.Text) != schema || d.Shops[0].Read != (data.Options{}) ||
+	want := dialects.Options{Numbers: dialects.NumbersComma, Encoding: "windows-1252"}
+	if err != nil || string(d.Text) != schema || d.Shops[0].Read != (dialects.Options{}) ||
 		d.Shops[1].Read != want {
 		t.Errorf("%+v, %v", d.Chain, err)
 	}

@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
+	"choir.example/internal/data/validate"
 )
 
 // fewBadDates says that a column is still one of dates if one in so many of its values is bad.
@@ -36,10 +38,10 @@ func keepDates(t *cli.Terminal, d *Drafted, from SchemaSource) bool {
 			continue
 		}
 		if skipped.Rows <= d.How.SkipBad {
-			PrintSkipped(t, data.Skipped{Rows: skipped.Rows, First: skipped.First})
+			PrintSkipped(t, validate.Skipped{Rows: skipped.Rows, First: skipped.First})
 		}
 		d.Schema = s
-		d.Ignored = slices.DeleteFunc(d.Ignored, func(c data.Ignored) bool { return c.Name == name })
+		d.Ignored = slices.DeleteFunc(d.Ignored, func(c infer.Ignored) bool { return c.Name == name })
 		delete(d.Notes, name)
 		return true
 	}
@@ -58,8 +60,8 @@ func withTime(s schemas.Schema, name string) *schemas.Schema {
 var errNoDates = errors.New("the column has no dates")
 
 // readDates fails unless nearly all rows have a date in the schema's first column.
-func readDates(d *Drafted, path string, s *schemas.Schema) (skipped data.Skipped, err error) {
-	format, how, err := d.Read.How()
+func readDates(d *Drafted, path string, s *schemas.Schema) (skipped validate.Skipped, err error) {
+	format, how, err := readers.Configure(d.Read)
 	if err != nil {
 		return skipped, err
 	}
@@ -71,7 +73,7 @@ func readDates(d *Drafted, path string, s *schemas.Schema) (skipped data.Skipped
 	few, dates := 1+d.Rows/fewBadDates, 0
 	how.SkipBad = d.Skipped.Rows + few
 	skipped, err = format.Read(file, filepath.Base(path), s, how, func(_ int, row schemas.Row) error {
-		if row[0] > 0 && data.TimeOf(row[0]).Year() >= 1980 { // smaller numbers are counters
+		if row[0] > 0 && schemas.StoredTime(row[0]).Year() >= 1980 { // smaller numbers are counters
 			dates++
 		}
 		return nil

@@ -11,20 +11,22 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // Drafted is a draft with what a command needs to use it.
 type Drafted struct {
-	*data.Draft
-	Text []byte       // the schema file, with comments
-	Read data.Options // how to read the file, as the key read of jobs and experiments has it
+	*infer.Draft
+	Text []byte           // the schema file, with comments
+	Read dialects.Options // how to read the file, as the key read of jobs and experiments has it
 }
 
 // Draft drafts a schema for a file of rows, and prints its warnings.
 func Draft(
-	t *cli.Terminal, path, format string, flags *Flags, want data.DraftOptions,
+	t *cli.Terminal, path, format string, flags *Flags, want infer.DraftOptions,
 ) (*Drafted, error) {
 	found, how, err := flags.How(format)
 	if err != nil {
@@ -35,7 +37,7 @@ func Draft(
 		return nil, err
 	}
 	defer file.Close()
-	d, err := found.DraftFor(file, filepath.Base(path), how, want)
+	d, err := infer.FromFile(found, file, filepath.Base(path), how, want)
 	if err != nil {
 		return nil, Hinted(err)
 	}
@@ -48,7 +50,7 @@ func Draft(
 	return &Drafted{d, text, flags.completed(format, d.How)}, err
 }
 
-func printDoubts(t *cli.Terminal, d *data.Draft) {
+func printDoubts(t *cli.Terminal, d *infer.Draft) {
 	PrintSkipped(t, d.Skipped)
 	for _, warning := range d.Warnings {
 		fmt.Fprintf(t.Err, "warning: %s\n", warning)
@@ -56,18 +58,18 @@ func printDoubts(t *cli.Terminal, d *data.Draft) {
 }
 
 // completed returns the flags as options, with the settings that a draft has found.
-func (f *Flags) completed(format string, how data.CSV) data.Options {
+func (f *Flags) completed(format string, how readers.CSV) dialects.Options {
 	read := f.options(format)
 	read.Numbers, read.Dates, read.Encoding = how.Numbers, how.Dates, how.Encoding
 	read.Missing, read.Positive, read.SkipBad = how.Missing, how.Positive, how.SkipBad
 	if how.DecimalComma {
-		read.Numbers = data.NumbersComma
+		read.Numbers = dialects.NumbersComma
 	}
 	return read
 }
 
 // readFlags returns the flags that a draft may find, each after a blank.
-func readFlags(how data.CSV) (text string) {
+func readFlags(how readers.CSV) (text string) {
 	for _, f := range [][2]string{
 		{"encoding", how.Encoding}, {"numbers", how.Numbers}, {"dates", how.Dates},
 		{"missing", how.Missing}, {"positive", how.Positive}, {"sheet", how.Sheet},
@@ -91,7 +93,7 @@ func readFlags(how data.CSV) (text string) {
 
 // draftText writes a draft as a schema file with a line for each column. Comments mark what a
 // person must decide.
-func draftText(d *data.Draft, files ...string) ([]byte, error) {
+func draftText(d *infer.Draft, files ...string) ([]byte, error) {
 	w := &draftWriter{}
 	s, from := d.Schema, fmt.Sprintf("%.80q", files[0])
 	if len(files) > 1 {
@@ -137,7 +139,7 @@ func draftText(d *data.Draft, files ...string) ([]byte, error) {
 }
 
 // suggestIdentity writes comments on how to give the rows a key and an owner.
-func (w *draftWriter) suggestIdentity(d *data.Draft) {
+func (w *draftWriter) suggestIdentity(d *infer.Draft) {
 	if d.Key != nil {
 		w.line("", nil, "with a key, exports may overlap; if a row keeps its "+w.flow(d.Key)+
 			" in all exports and shares it with no other:")

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 func TestDraftOfALogSuggestsItsColumnsAsKey(t *testing.T) {
@@ -15,7 +16,7 @@ func TestDraftOfALogSuggestsItsColumnsAsKey(t *testing.T) {
 	for i := range 300 {
 		file += fmt.Sprintf("c%d,%d,p%d\n", i%30, i/10, i*7%23)
 	}
-	d, err := data.FormatCSV.Draft(strings.NewReader(file), "log.csv", data.CSV{})
+	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "log.csv", readers.CSV{})
 	if err != nil || !slices.Equal(d.Key, []string{"customer_id", "day", "item"}) {
 		t.Fatalf("%+v, %v", d, err)
 	}
@@ -39,7 +40,7 @@ func TestDraftSuggestsKeyAndOwner(t *testing.T) {
 		for i := range 200 {
 			file += fmt.Sprintf("%s,%d.25,%v\n", c.row(i), i*37%90, i%7 < 3)
 		}
-		d, err := data.FormatCSV.Draft(strings.NewReader(file), "orders.csv", data.CSV{})
+		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "orders.csv", readers.CSV{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +55,7 @@ func TestDraftSuggestsKeyAndOwner(t *testing.T) {
 			Replace(string(text))
 		s, err := schemaText(t, followed)
 		if err == nil {
-			_, err = data.FormatCSV.Check(strings.NewReader(file), "orders.csv", s, data.CSV{})
+			_, err = readers.FormatCSV.Check(strings.NewReader(file), "orders.csv", s, readers.CSV{})
 		}
 		if err != nil || !slices.Equal(schemas.NewKeys(s).Columns(), c.key) {
 			t.Errorf("%v in\n%s", err, followed)

@@ -12,11 +12,12 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/internal/config/yamlfile"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/hub"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // notEnglish is the note on a text column of which at least a tenth of the letters are not ASCII.
@@ -24,7 +25,7 @@ const notEnglish = "many letters are not ASCII"
 
 // encoderAdvice is the comment on a drafted text column without an encoder. --encoder sets all text
 // columns, so one that is not English decides.
-func encoderAdvice(d *data.Draft) string {
+func encoderAdvice(d *infer.Draft) string {
 	name := hub.Supported[0]
 	for _, note := range d.Notes {
 		if strings.Contains(note, notEnglish) {
@@ -35,7 +36,7 @@ func encoderAdvice(d *data.Draft) string {
 }
 
 // noteLanguages gives the note notEnglish to a draft's columns, by the first rows of a file.
-func noteLanguages(d *data.Draft, format data.Format, file io.ReadSeeker, how data.CSV) {
+func noteLanguages(d *infer.Draft, format readers.Format, file io.ReadSeeker, how readers.CSV) {
 	const sample = 1000
 	s := *d.Schema
 	s.Columns = slices.Clone(s.Columns)

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/textencoder/hub"
-	"choir.example/model/data"
 )
 
 func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {
@@ -26,7 +26,7 @@ func TestAdvisedEncoderReadsTheLanguage(t *testing.T) {
 			t.Fatal(err)
 		}
 		var said strings.Builder
-		talk, label := &cli.Terminal{Err: &said}, data.DraftOptions{Label: "topic"}
+		talk, label := &cli.Terminal{Err: &said}, infer.DraftOptions{Label: "topic"}
 		d, err := Draft(talk, path, "", &Flags{}, label)
 		if err != nil {
 			t.Fatal(err)

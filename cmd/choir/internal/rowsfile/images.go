@@ -14,10 +14,12 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // IsFolder reports whether a path is a directory.
@@ -42,7 +44,7 @@ func OpenTable(path string) (io.ReadSeekCloser, error) {
 		return nil, fmt.Errorf("%s is a folder of images; choir data schema --draft writes its schema",
 			path)
 	}
-	file, err := new(data.CSV).Open(path, &schemas.Schema{})
+	file, err := new(readers.CSV).Open(path, &schemas.Schema{})
 	if err != nil {
 		return nil, usererr.FileError("data", err)
 	}
@@ -71,21 +73,21 @@ func NamesImages(file io.ReadSeeker, s *schemas.Schema) (bool, error) {
 // without access to their files. It is made while it is read.
 type Embedded struct {
 	*pipe
-	Format  data.Format
+	Format  readers.Format
 	done    chan struct{}
-	skipped data.Skipped
+	skipped validate.Skipped
 	err     error
 }
 
 // Embed starts to convert a file to one with decimal points. The caller must call End.
 func Embed(
-	file io.Reader, name string, s *schemas.Schema, format data.Format, how data.CSV,
+	file io.Reader, name string, s *schemas.Schema, format readers.Format, how readers.CSV,
 ) *Embedded {
 	out, in := io.Pipe()
-	e := &Embedded{pipe: &pipe{PipeReader: out}, done: make(chan struct{}), Format: data.FormatCSV}
-	how.Growth = data.NewGrowth(s)
+	e := &Embedded{pipe: &pipe{PipeReader: out}, done: make(chan struct{}), Format: readers.FormatCSV}
+	how.Growth = growth.New(s)
 	if s.Grow {
-		e.Format = data.FormatJSONL
+		e.Format = readers.FormatJSONL
 	}
 	go func() {
 		defer close(e.done)
@@ -101,7 +103,7 @@ func Embed(
 }
 
 // End stops the conversion. It returns the rows that were left out, and the error about the file.
-func (e *Embedded) End() (data.Skipped, error) {
+func (e *Embedded) End() (validate.Skipped, error) {
 	e.Close()
 	<-e.done
 	if errors.Is(e.err, io.ErrClosedPipe) { // the reader has its own error

@@ -10,9 +10,10 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // SchemaFile is the name of the schema in an Output.
@@ -80,7 +81,7 @@ type SchemaSource struct {
 	File, Format string
 	Flags        *Flags
 	Schema       string // path of the user's schema; empty for a draft
-	Draft        data.DraftOptions
+	Draft        infer.DraftOptions
 	Owner        string // for DraftChain: the owner column, NoOwner, or empty to recognise one
 	Period       string // a column that a draft ignores unless it has times; may be empty
 	Encoder      string // for all text columns: a hub's model or a folder; may be empty
@@ -89,14 +90,14 @@ type SchemaSource struct {
 }
 
 // WriteSchema writes a draft, or a copy of the user's schema. It returns how to read the file.
-func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (data.Options, error) {
+func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (dialects.Options, error) {
 	from.Out = o.dir
 	if from.Schema != "" {
 		return o.copySchema(from)
 	}
 	d, err := Draft(t, from.File, from.Format, from.Flags, from.Draft)
 	if err != nil {
-		return data.Options{}, err
+		return dialects.Options{}, err
 	}
 	if from.Draft.Label == "" {
 		fmt.Fprintf(t.Err, "the label is %s; name another with --label\n", d.Schema.Label)
@@ -111,7 +112,7 @@ func (o Output) WriteSchema(t *cli.Terminal, from SchemaSource) (data.Options, e
 
 // ignorePeriod takes a column such as the year out of a draft: each new value would be one that no
 // model has seen. It reports whether the draft has changed.
-func ignorePeriod(d *data.Draft, name string) bool {
+func ignorePeriod(d *infer.Draft, name string) bool {
 	s := d.Schema
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool {
 		return strings.EqualFold(c.Name, name) && c.Kind != schemas.Time && c.Of == "" && c.Name != s.Label
@@ -120,12 +121,12 @@ func ignorePeriod(d *data.Draft, name string) bool {
 		return false
 	}
 	name = s.Columns[at].Name
-	d.Ignored = append(d.Ignored, data.Ignored{Name: name, Why: "it says which period the row is of"})
+	d.Ignored = append(d.Ignored, infer.Ignored{Name: name, Why: "it says which period the row is of"})
 	s.Columns, s.Ignore = slices.Delete(s.Columns, at, at+1), append(s.Ignore, name)
 	return true
 }
 
-func (o Output) copySchema(from SchemaSource) (read data.Options, err error) {
+func (o Output) copySchema(from SchemaSource) (read dialects.Options, err error) {
 	_, text, err := from.given()
 	if err != nil {
 		return read, err

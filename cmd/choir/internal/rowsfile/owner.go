@@ -6,20 +6,13 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // NoOwner is the value of --owner that asks for a schema without an owner column.
 const NoOwner = "none"
-
-func (e *exports) Owner() (column string, none bool) {
-	if e.owner == NoOwner {
-		return "", true
-	}
-	return e.owner, false
-}
 
 // ownerNames returns the names of a schema's owner columns.
 func ownerNames(s *schemas.Schema) (names []string) {
@@ -47,7 +40,7 @@ func (from SchemaSource) checkOwner(s *schemas.Schema) error {
 }
 
 // explainOwner says which owner a draft has, on the terminal and in its comments.
-func explainOwner(t *cli.Terminal, d *data.Draft, flag string) {
+func explainOwner(t *cli.Terminal, d *infer.Draft, flag string) {
 	owners := ownerNames(d.Schema)
 	if owners == nil {
 		if flag != NoOwner {

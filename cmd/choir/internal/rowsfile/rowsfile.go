@@ -9,10 +9,13 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // Flags describe the format of a file of rows. Configuration files have the same keys.
@@ -30,8 +33,8 @@ type Flags struct {
 	AsIs         bool   `help:"The file is right, although it looks wrong: a scale has jumped, say, or a row looks like a total."`
 }
 
-func (f *Flags) options(format string) data.Options {
-	return data.Options{
+func (f *Flags) options(format string) dialects.Options {
+	return dialects.Options{
 		Format: format, Separator: f.Separator, Numbers: f.Numbers, Dates: f.Dates, Missing: f.Missing,
 		Positive: f.Positive, Encoding: f.Encoding, SkipBad: f.SkipBad, Zone: f.Zone, Sheet: f.Sheet,
 		AsIs: f.AsIs,
@@ -39,8 +42,8 @@ func (f *Flags) options(format string) data.Options {
 }
 
 // How returns the format and its settings. Errors name the flag.
-func (f *Flags) How(format string) (data.Format, data.CSV, error) {
-	found, how, err := f.options(format).How()
+func (f *Flags) How(format string) (readers.Format, readers.CSV, error) {
+	found, how, err := readers.Configure(f.options(format))
 	how.DecimalComma, how.Own = f.DecimalComma, true
 	if err == nil {
 		err = how.Check()
@@ -76,22 +79,22 @@ var hints = []struct {
 	{validate.ErrDoubt, "correct the file; if it is right as it is, say so with --as-is"},
 	{validate.ErrTotals,
 		"--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is without --skip-bad"},
-	{data.ErrThousands,
+	{validate.ErrThousands,
 		"if the separator is for thousands, use --numbers 1,249.5 or --numbers 1.249,5, otherwise " +
 			"--numbers 1249.5 or --numbers 1249,5"},
-	{data.ErrDecimalComma, "use --numbers 1249,5"},
+	{validate.ErrDecimalComma, "use --numbers 1249,5"},
 	{schemas.ErrDates, "use --dates day-first or --dates month-first"},
-	{data.ErrMissingWord,
+	{validate.ErrMissingWord,
 		"--missing says which words mean a missing value, such as --missing NA,NULL"},
-	{data.ErrLabelWords, "if a word means that the outcome is not known yet, name it, such as " +
+	{validate.ErrLabelWords, "if a word means that the outcome is not known yet, name it, such as " +
 		"--missing open; otherwise --positive says which of the label's words means true, such as " +
 		"--positive ja"},
-	{data.ErrEncoding, "save it as UTF-8: in a spreadsheet as CSV UTF-8 or .xlsx, or with iconv; " +
+	{validate.ErrEncoding, "save it as UTF-8: in a spreadsheet as CSV UTF-8 or .xlsx, or with iconv; " +
 		"or use --encoding NAME if the error names one"},
-	{data.ErrLabel, "--label COLUMN says what to predict"},
-	{data.ErrOtherFile,
+	{infer.ErrLabel, "--label COLUMN says what to predict"},
+	{validate.ErrOtherFile,
 		"choir reads CSV, JSON lines, Parquet, .xlsx and labelled texts, with or without gzip"},
-	{data.ErrUnknownColumn, "if it is another name of a column, give that column aliases; otherwise " +
+	{validate.ErrUnknownColumn, "if it is another name of a column, give that column aliases; otherwise " +
 		"list it under ignore in the schema"},
 }
 
@@ -114,13 +117,13 @@ func Hint(err error) string {
 	if len(cures) == 0 && errors.Is(err, schemas.ErrNewID) { // the causes above are likelier
 		cures = append(cures, Growth)
 	}
-	if errors.Is(err, data.ErrStrict) {
+	if errors.Is(err, growth.ErrStrict) {
 		cures = append(cures, strictCure)
 	}
 	if len(cures) > 0 {
 		return strings.Join(cures, "; ")
 	}
-	if errors.As(err, new(*data.BadRow)) {
+	if errors.As(err, new(*validate.BadRow)) {
 		return "correct the file, or leave bad rows out with --skip-bad N"
 	}
 	return ""
@@ -135,12 +138,12 @@ func Hinted(err error) error {
 }
 
 // PrintSkipped prints which rows were left out, and warnings about the others.
-func PrintSkipped(t *cli.Terminal, skipped data.Skipped) {
+func PrintSkipped(t *cli.Terminal, skipped validate.Skipped) {
 	PrintDoubtful(t, skipped, "--numbers 1.249,5 or 1,249.5")
 }
 
 // PrintDoubtful is PrintSkipped for commands with another setting in place of --numbers.
-func PrintDoubtful(t *cli.Terminal, skipped data.Skipped, numbers string) {
+func PrintDoubtful(t *cli.Terminal, skipped validate.Skipped, numbers string) {
 	for _, bad := range skipped.First {
 		fmt.Fprintf(t.Err, "left out: %s\n", bad)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 )
@@ -26,7 +26,7 @@ func Split(all Shop, column string, groups []Group) []Shop {
 	shops, count := make([]Shop, len(groups)), map[string]int{}
 	for i, g := range groups {
 		shops[i] = Shop{File: all.File, Read: all.Read,
-			Rows: &rowfilter.Filter{Column: column, Values: g.Values}}
+			Rows: &readers.Filter{Column: column, Values: g.Values}}
 		if name, nonLatin := slug(g.Name); !nonLatin {
 			shops[i].Name = name
 			count[name]++
@@ -57,7 +57,7 @@ func (f File) shopsByValue() (map[string]string, error) {
 		shops[value] = ""
 	}
 	for _, s := range f.Shops {
-		for _, value := range cmp.Or(s.Rows, &rowfilter.Filter{}).Values {
+		for _, value := range cmp.Or(s.Rows, &readers.Filter{}).Values {
 			if other, twice := shops[value]; twice {
 				return nil, fmt.Errorf("the value %q is listed for %s and for %s", value,
 					cmp.Or(other, "ignore"), s.Name)

@@ -9,8 +9,8 @@ import (
 
 	"choir.example/internal/config/setting"
 	"choir.example/internal/config/yamlfile"
-	"choir.example/internal/data/rowfilter"
-	"choir.example/model/data"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 )
 
 // The files of a folder that choir try has written and choir up reads.
@@ -29,11 +29,11 @@ type File struct {
 
 // Shop is one shop with its rows.
 type Shop struct {
-	Name string       `json:"name" yaml:"name"` // of its node: a-z, digits, ., _ and -
-	File string       `json:"file" yaml:"file"` // its rows; the path is relative to shops.yaml
-	Read data.Options `json:"read" yaml:"read"` // how the file is written
+	Name string           `json:"name" yaml:"name"` // of its node: a-z, digits, ., _ and -
+	File string           `json:"file" yaml:"file"` // its rows; the path is relative to shops.yaml
+	Read dialects.Options `json:"read" yaml:"read"` // how the file is written
 	// its rows in a combined file, which several shops share; nil if the whole file is its own
-	Rows *rowfilter.Filter `json:"rows,omitempty" yaml:"rows"`
+	Rows *readers.Filter `json:"rows,omitempty" yaml:"rows"`
 }
 
 // Read reads the shops of a folder. It resolves the paths of their files.
@@ -77,7 +77,7 @@ func (s Shop) check() error {
 	if s.File == "" {
 		return fmt.Errorf("%s has no file", s.Name)
 	}
-	_, _, err := s.Read.How()
+	_, _, err := readers.Configure(s.Read)
 	return err
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/dialects"
 )
 
 func write(t *testing.T, dir string, text []byte) {
@@ -24,7 +24,7 @@ func TestShopsComeBackAsTheyWereWritten(t *testing.T) {
 	t.Chdir(t.TempDir())
 	shops := []Shop{{Name: "north", File: "north: 1, #2.csv"},
 		{Name: "007", File: filepath.Join("exports", "west.xlsx"),
-			Read: data.Options{Numbers: "1.249,5", Zone: "+08:00", Sheet: "yes", SkipBad: 1}}}
+			Read: dialects.Options{Numbers: "1.249,5", Zone: "+08:00", Sheet: "yes", SkipBad: 1}}}
 	text, err := Encode("chain", shops)
 	if err != nil {
 		t.Fatal(err)

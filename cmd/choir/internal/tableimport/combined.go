@@ -11,7 +11,7 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/data/importlog"
-	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
@@ -37,7 +37,7 @@ func (c *Command) importCombined(ctx context.Context, t *cli.Terminal) (err erro
 	}
 	counts, err := countAtAny(ctx, t, each)
 	switch {
-	case errors.Is(err, rowfilter.ErrNoColumn), len(counts) == 1 && counts[""] > 0:
+	case errors.Is(err, readers.ErrNoColumn), len(counts) == 1 && counts[""] > 0:
 		return c.importWhole(ctx, t)
 	case err != nil:
 		for _, one := range each {
@@ -162,7 +162,7 @@ func (c *Command) countValues(
 			counts[value]++
 			return ctx.Err()
 		})
-	if c.BadRows != "" && !errors.Is(err, rowfilter.ErrNoColumn) {
+	if c.BadRows != "" && !errors.Is(err, readers.ErrNoColumn) {
 		err = cmp.Or(c.listBad(t, file, schema, src), err)
 	}
 	return counts, err
@@ -198,7 +198,7 @@ func printError(t *cli.Terminal, err error) {
 }
 
 // noteOtherRows says how many rows --node has left out.
-func noteOtherRows(t *cli.Terminal, filter *rowfilter.Filter, counts map[string]int) {
+func noteOtherRows(t *cli.Terminal, filter *readers.Filter, counts map[string]int) {
 	others := 0
 	for value, rows := range counts {
 		if !slices.Contains(filter.Values, value) {

@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"choir.example/cmd/choir/internal/localnode"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node"
 )
 
@@ -38,7 +38,7 @@ func (d dryData) SetSchema(_ context.Context, schema *schemas.Schema) error {
 	return nil
 }
 
-func (dryData) SetDialect(context.Context, data.Dialect) error { return nil }
+func (dryData) SetDialect(context.Context, dialects.Dialect) error { return nil }
 
 // Schema returns the given schema. It lacks the values that the table has taken from rows.
 func (d dryData) Schema(ctx context.Context) (*schemas.Schema, error) {

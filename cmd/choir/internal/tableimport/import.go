@@ -17,9 +17,10 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/internal/data/importlog"
-	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
+	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 )
@@ -43,7 +44,7 @@ type Command struct {
 
 	RefuseOverlap bool `kong:"-"` // also without a privacy policy
 
-	Filter *rowfilter.Filter `kong:"-"` // selects the rows to import; nil for all
+	Filter *readers.Filter `kong:"-"` // selects the rows to import; nil for all
 
 	combined *shopsfile.File // set if the file may have the rows of several shops
 }
@@ -153,8 +154,9 @@ func (c *Command) source() (node.Source, error) {
 			return src, usererr.Usage(fmt.Sprintf("--positive is %s, want a label, 1 to 255", c.Positive), "")
 		}
 	case !idx:
-		src.Format, src.CSV, err = c.How(c.Format)
-		src.CSV.Filter = c.Filter
+		var format readers.Format
+		format, src.CSV, err = c.How(c.Format)
+		src.Format, src.CSV.Filter = data.Format(format), c.Filter
 	}
 	if c.Labels != "" {
 		src.Labels = filepath.Base(c.Labels)

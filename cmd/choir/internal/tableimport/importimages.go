@@ -7,7 +7,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
 	"choir.example/node"
@@ -49,9 +52,9 @@ func (e embedding) Import(
 	if err != nil {
 		return node.Imported{}, err
 	}
-	rows := rowsfile.Embed(file, src.Name, e.schema, src.Format, as.CSV)
-	src.Format, src.Size, src.Unrelated = rows.Format, 0, true
-	src.CSV = data.CSV{Numbers: data.NumbersPoint, AsIs: src.CSV.AsIs}
+	rows := rowsfile.Embed(file, src.Name, e.schema, readers.Format(src.Format), as.CSV)
+	src.Format, src.Size, src.Unrelated = data.Format(rows.Format), 0, true
+	src.CSV = readers.CSV{Numbers: dialects.NumbersPoint, AsIs: src.CSV.AsIs}
 	got, err := e.Data.Import(ctx, rows, src)
 	skipped, refused := rows.End()
 	if refused != nil {
@@ -71,7 +74,7 @@ func (e embedding) Import(
 
 // remember tells the table how the file was written, and returns the notes about that. The rows are
 // stored already, so a failure is no error.
-func (e embedding) remember(ctx context.Context, read data.Skipped) []string {
+func (e embedding) remember(ctx context.Context, read validate.Skipped) []string {
 	if err := e.SetDialect(ctx, *read.Dialect); err != nil && len(read.Notes) > 0 {
 		return []string{"give the flags again next time; the table cannot remember them: " + err.Error()}
 	}

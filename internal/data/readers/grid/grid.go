@@ -38,6 +38,15 @@ const (
 	Placeholder         // it is 0, in a workbook that asks to be calculated when it is opened
 )
 
+// Column describes a column of a Parquet file. Callers may change Skip before the first row.
+type Column struct {
+	Name       string
+	List       bool
+	Unreadable string // what it holds, if that is not read; its cells are then empty
+	Zone       string // of its instants, if the file notes another one than UTC
+	Skip       bool   // leave its cells empty, which saves its memory and time
+}
+
 // MaxRow is the largest number of bytes in a row.
 const MaxRow = 1 << 20
 

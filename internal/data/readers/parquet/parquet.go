@@ -26,18 +26,9 @@ func Is(head []byte) bool {
 		head[4] != '\t' && head[4] != '\n' && head[4] != '\r' && (head[4] < ' ' || head[4] > '~')
 }
 
-// Column describes a column. Callers may change Skip before the first row.
-type Column struct {
-	Name       string
-	List       bool
-	Unreadable string // what it holds, if that is not read; its cells are then empty
-	Zone       string // of its instants, if the file notes another one than UTC
-	Skip       bool   // leave its cells empty, which saves its memory and time
-}
-
 // reader reads the rows of one file.
 type reader struct {
-	Columns []Column
+	Columns []grid.Column
 
 	file    grid.File
 	memory  int64 // bytes that may still be held
@@ -73,7 +64,7 @@ func open(file grid.File, show Zones) (_ *reader, err error) {
 		if show.Arrow {
 			shown = noted
 		}
-		c := Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(show.In, shown)}
+		c := grid.Column{Name: f.name, List: f.lists > 0, Unreadable: f.choose(show.In, shown)}
 		if !timezone.IsUTC(noted) {
 			c.Zone = noted
 		}

@@ -21,7 +21,7 @@ import (
 type Table struct {
 	// Columns are those of all parts, with those that only their paths name, as in shop=a/.
 	// Where a part lacks one, its cells are empty.
-	Columns []Column
+	Columns []grid.Column
 	Folder  bool // whether it is one
 
 	file   grid.File
@@ -168,7 +168,7 @@ func (t *Table) take(r *reader, p part) ([]int, error) {
 }
 
 // match returns the table's column for each of a part's, and adds those that are new.
-func (t *Table) match(own []Column) []int {
+func (t *Table) match(own []grid.Column) []int {
 	places, taken := make([]int, len(own)), map[int]bool{}
 	for i, c := range own {
 		k, found := t.exact[c.Name]
@@ -183,7 +183,7 @@ func (t *Table) match(own []Column) []int {
 		}
 		k, found := t.folded[t.same(c.Name)]
 		if !found || taken[k] {
-			k, t.Columns = len(t.Columns), append(t.Columns, Column{Name: c.Name})
+			k, t.Columns = len(t.Columns), append(t.Columns, grid.Column{Name: c.Name})
 			t.exact[c.Name], t.folded[t.same(c.Name)] = k, k
 		}
 		places[i], taken[k] = k, true
@@ -193,12 +193,12 @@ func (t *Table) match(own []Column) []int {
 
 // withPartitions adds the columns that Hive's folders name to those of the part, and returns their
 // cells. Polars writes such a column into the part as well; then the part's values count.
-func (p part) withPartitions(own []Column) (all []Column, cells []grid.Cell) {
+func (p part) withPartitions(own []grid.Column) (all []grid.Column, cells []grid.Cell) {
 	all = slices.Clip(own)
 	for folder := range strings.SplitSeq(path.Dir(p.Name), "/") {
 		name, value, found := strings.Cut(folder, "=")
 		name, value = unescape(name), unescape(value)
-		same := func(c Column) bool { return strings.EqualFold(c.Name, name) }
+		same := func(c grid.Column) bool { return strings.EqualFold(c.Name, name) }
 		if !found || name == "" || len(all) > maxFields || slices.ContainsFunc(all, same) {
 			continue
 		}
@@ -206,7 +206,7 @@ func (p part) withPartitions(own []Column) (all []Column, cells []grid.Cell) {
 			value = ""
 		}
 		_, err := strconv.ParseFloat(value, 64)
-		all = append(all, Column{Name: name})
+		all = append(all, grid.Column{Name: name})
 		cells = append(cells, grid.Cell{Text: value, Number: err == nil})
 	}
 	return all, cells

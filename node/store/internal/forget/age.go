@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // Times in this package are seconds since 1970.
@@ -41,7 +40,7 @@ func (t Times) Of(row schemas.Row, arrived int64) (at int64, ok bool) {
 	if len(t) == 0 {
 		return 0, false
 	}
-	at = data.TimeOf(row[t[0].from]).Unix()
+	at = schemas.StoredTime(row[t[0].from]).Unix()
 	return at, at >= earliest && at <= arrived+ahead
 }
 

@@ -11,7 +11,6 @@ import (
 	"choir.example/internal/data/imagefile"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
-	"choir.example/model/data"
 )
 
 // Describer turns stored rows into values that a person can read.
@@ -82,8 +81,8 @@ func readable(c *schemas.Column, x float64) any {
 		return c.Categories[int(x)]
 	case x <= float64(len(c.Categories)) && x >= 1:
 		return c.Categories[int(x)-1]
-	case c.Kind == schemas.Time && data.TimeOf(x).Year() >= 1980: // smaller numbers are counters
-		return data.TimeOf(x).Format(time.RFC3339)
+	case c.Kind == schemas.Time && schemas.StoredTime(x).Year() >= 1980: // smaller numbers are counters
+		return schemas.StoredTime(x).Format(time.RFC3339)
 	}
 	return json.Number(strconv.FormatFloat(x, 'f', -1, 64))
 }

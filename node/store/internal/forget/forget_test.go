@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 var today = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC).Unix()
@@ -116,8 +115,8 @@ func TestOneIDFindsAllKindsOfOwnerColumns(t *testing.T) {
 		column     schemas.Column
 		his, other []float64
 	}{
-		{schemas.Column{Hashed: true}, []float64{data.HashOwner("77"), data.HashOwner("77.0")},
-			[]float64{data.HashOwner("770"), data.HashOwner("077"), data.HashOwner("77.5"), 77}},
+		{schemas.Column{Hashed: true}, []float64{schemas.HashOwner("77"), schemas.HashOwner("77.0")},
+			[]float64{schemas.HashOwner("770"), schemas.HashOwner("077"), schemas.HashOwner("77.5"), 77}},
 		{schemas.Column{Min: 1, Max: 1000}, []float64{77}, []float64{78, 770}},
 		{schemas.Column{Categories: []string{"7", "77.0", "u77"}}, []float64{2}, []float64{1, 3}},
 	} {

@@ -18,7 +18,6 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // Person is an owner of rows: the hashes of the spellings of an id, and its number. Every owner
@@ -33,9 +32,9 @@ func Named(id string) (Person, error) {
 	if id = strings.TrimSpace(id); id == "" {
 		return nil, errors.New("the owner's id is empty")
 	}
-	who := Person{data.HashOwner(id)}
+	who := Person{schemas.HashOwner(id)}
 	if m := wholeNumber.FindStringSubmatch(id); m != nil {
-		who = append(who, data.HashOwner(m[1]), data.HashOwner(m[1]+".0"))
+		who = append(who, schemas.HashOwner(m[1]), schemas.HashOwner(m[1]+".0"))
 		if n, err := strconv.ParseUint(m[1], 10, 32); err == nil {
 			who = append(who, numbered(float64(n)))
 		}
@@ -46,7 +45,7 @@ func Named(id string) (Person, error) {
 
 // numbered stands for an id in a column of numbers, which reads 0077 as 77. It equals no hash: in
 // other columns these are two owners.
-func numbered(id float64) float64 { return data.OwnerHashes + 1 + id }
+func numbered(id float64) float64 { return schemas.OwnerHashes + 1 + id }
 
 // placed is a column with the place of its values in a row.
 type placed struct {
@@ -83,7 +82,7 @@ func (o Owners) Names() (names []string) {
 
 // Collides reports whether a column hashes owners to so few values that some would share one.
 func Collides(c *schemas.Column) bool {
-	return c.Owner && c.Hashed && (c.Min != 1 || c.Max != data.OwnerHashes)
+	return c.Owner && c.Hashed && (c.Min != 1 || c.Max != schemas.OwnerHashes)
 }
 
 // of yields the hash of each owner of a row.
@@ -95,7 +94,7 @@ func (o Owners) of(row schemas.Row) iter.Seq[float64] {
 			case math.IsNaN(x):
 				continue
 			case len(c.Categories) > 0:
-				x = data.HashOwner(c.Categories[int(x)-1])
+				x = schemas.HashOwner(c.Categories[int(x)-1])
 			case !c.Hashed:
 				x = numbered(x)
 			}

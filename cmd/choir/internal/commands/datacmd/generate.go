@@ -7,9 +7,8 @@ import (
 	"path/filepath"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/sampleorders"
+	"choir.example/internal/data/samples"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // generateCommand is `choir data generate`.
@@ -58,7 +57,7 @@ func (c *generateCommand) Run(t *cli.Terminal) error {
 const otherDirectory = "name another directory with --to"
 
 func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, error) {
-	shop, err := data.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
+	shop, err := samples.GenerateShop(c.Seed, c.Users, c.Items, c.Sessions)
 	if err != nil {
 		return nil, usererr.Usage(err.Error(), "")
 	}
@@ -72,7 +71,7 @@ func (c *generateCommand) writeShop(t *cli.Terminal, dir string) ([]string, erro
 }
 
 func (c *generateCommand) writeOrders(_ *cli.Terminal, dir string) (paths []string, _ error) {
-	files := sampleorders.Generate(c.Seed)
+	files := samples.GenerateOrders(c.Seed)
 	for _, f := range files {
 		path := filepath.Join(dir, f.Path)
 		if _, err := os.Lstat(path); err == nil {

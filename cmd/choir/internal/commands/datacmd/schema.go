@@ -12,11 +12,11 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/tableimport"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // schemaCommand is `choir data schema`.
@@ -67,7 +67,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 		return err
 	case c.Draft != "":
 		d, err := rowsfile.Draft(t, c.Draft, c.Format, &c.Flags,
-			data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
+			infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy})
 		if err == nil {
 			err = d.SetEncoder(t, c.Encoder, c.Draft)
 		}
@@ -98,7 +98,7 @@ func (c *schemaCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 			"choir data schema FILE sets one; so does choir data import --schema FILE")
 	}
 	noRows := func(func(schemas.Row)) error { return nil }
-	if schema, err = data.ToShare(schema, schema, noRows); err != nil { // all but blanked places
+	if schema, err = infer.ToShare(schema, schema, noRows); err != nil { // all but blanked places
 		return err
 	}
 	if !c.All {

@@ -14,11 +14,11 @@ import (
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/predict/matrixfile"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/modelcompress"
-	"choir.example/model/data"
 	"choir.example/model/task"
 )
 
@@ -61,7 +61,7 @@ func (f *StudentFlags) readModelTeacher(
 }
 
 func isColumnMismatch(err error) bool {
-	return errors.Is(err, data.ErrMissingColumn) || errors.Is(err, data.ErrUnknownColumn)
+	return errors.Is(err, validate.ErrMissingColumn) || errors.Is(err, validate.ErrUnknownColumn)
 }
 
 // readPublicTexts reads only the text columns of --public, whose columns have given the error

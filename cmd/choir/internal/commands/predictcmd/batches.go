@@ -14,17 +14,18 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/written"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // batch is some rows of a file, in their order.
 type batch struct {
-	layout written.Layout
+	layout dialects.Layout
 	rows   []predictionfile.Row
 	values []schemas.Row // of the rows without an error
 	cells  []string      // of all rows
@@ -37,7 +38,7 @@ const (
 	badNamed   = 20        // bad rows that standard error names
 )
 
-// batcher reads a file into batches. It is the file's written.Asker.
+// batcher reads a file into batches. It also receives the file's bad rows.
 type batcher struct {
 	t       *cli.Terminal
 	path    string
@@ -49,7 +50,7 @@ type batcher struct {
 	shown   *cli.Meter
 	counts  bool // whether the meter shows rows, and not bytes
 
-	file      written.File
+	file      readers.Scoring
 	next      batch
 	rows, bad int
 	firstBad  error
@@ -79,13 +80,10 @@ func newBatcher(t *cli.Terminal, path string, s *scorer) *batcher {
 	return b
 }
 
-// Asked returns what the reader tells of the file.
-func (b *batcher) Asked() *written.File { return &b.file }
-
 // read sends all batches, at least one, and closes their channel.
 func (b *batcher) read(
-	ctx context.Context, file io.ReadSeeker, size int64, kind data.Format, how data.CSV,
-) (data.Skipped, error) {
+	ctx context.Context, file io.ReadSeeker, size int64, kind readers.Format, how readers.CSV,
+) (validate.Skipped, error) {
 	defer close(b.batches)
 	b.done, b.shown = ctx.Done(), cli.NewMeter(b.t.Err, "scoring "+b.name)
 	defer b.shown.Finish()
@@ -96,7 +94,7 @@ func (b *batcher) read(
 	if !b.counts {
 		from = cli.WatchFile(file, size, b.shown)
 	}
-	skipped, err := kind.Read(from, b.name, b.schema, how, b.takeGood)
+	skipped, err := kind.ReadForScoring(from, b.name, b.schema, how, &b.file, b.takeGood)
 	if cut, ok := errors.AsType[*usererr.Hinted](rowsfile.PipeError(file)); ok {
 		return skipped, usererr.WithHint(cut, strings.TrimPrefix(cut.Hint, "nothing was imported; "))
 	}
@@ -123,7 +121,7 @@ func (b *batcher) takeGood(line int, row schemas.Row) error {
 }
 
 // Take receives a bad row.
-func (b *batcher) Take(bad *data.BadRow) error {
+func (b *batcher) Take(bad *validate.BadRow) error {
 	b.bad, b.firstBad = b.bad+1, cmp.Or(b.firstBad, error(bad))
 	if b.bad <= badNamed {
 		fmt.Fprintf(b.t.Err, "no answer: %s\n", format.ShowBidi([]byte(bad.Error())))
@@ -171,7 +169,7 @@ func (b *batcher) send() error {
 }
 
 // warn says what was not read as it is written, once for the whole file.
-func (b *batcher) warn(skipped data.Skipped) {
+func (b *batcher) warn(skipped validate.Skipped) {
 	if more := b.bad - badNamed; more > 0 {
 		fmt.Fprintf(b.t.Err, "no answer: %d more\n", more)
 	}
@@ -179,7 +177,7 @@ func (b *batcher) warn(skipped data.Skipped) {
 		fmt.Fprintf(b.t.Err, "warning: absent inputs are taken as missing: %s\n",
 			strings.Join(skipped.Absent, ", "))
 	}
-	rowsfile.PrintSkipped(b.t, data.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
+	rowsfile.PrintSkipped(b.t, validate.Skipped{Warnings: skipped.Warnings, Doubts: skipped.Doubts})
 	for _, u := range b.unknown[:min(len(b.unknown), badNamed)] {
 		fmt.Fprintf(b.t.Err, "warning: %s:%d: column %s: %s; %s", b.name, u.line, u.column, u.why,
 			u.taken)

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 )
 
 // A node fetches a new release a moment after its job has finished. So the command repeats its
@@ -156,7 +156,7 @@ func parseInput(datatype, value string) (any, error) {
 	switch datatype {
 	case "BOOL":
 		row, flag := make(schemas.Row, 1), &schemas.Schema{Columns: []schemas.Column{{Kind: schemas.Boolean}}}
-		if data.NewGrowth(flag).Set(row, "", value) != nil { // it knows the words of files
+		if growth.New(flag).Set(row, "", value) != nil { // it knows the words of files
 			return nil, errors.New("true or false")
 		}
 		return row[0] == 1, nil

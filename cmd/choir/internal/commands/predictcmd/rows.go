@@ -12,18 +12,19 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/encoderloader"
 	"choir.example/cmd/choir/internal/predictionfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/data/written"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/predict/scoring"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
-
-	"golang.org/x/sync/errgroup"
 )
 
 // namesRows reports whether a word on the command line is a file of rows, and neither KEY=VALUE nor
@@ -87,7 +88,7 @@ func (c *Command) scoreFile(ctx context.Context, t *cli.Terminal, path string) e
 	}
 	defer file.Close()
 	out := &output{w: t.Out, scorer: s, asJSON: c.JSON(), holds: size > 0}
-	var skipped data.Skipped
+	var skipped validate.Skipped
 	g, both := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(both, func() { file.Close() }) // ends a read from a pipe
 	g.Go(func() (err error) {
@@ -147,9 +148,9 @@ func (c *Command) scorer(ctx context.Context, t *cli.Terminal) (*scorer, error) 
 
 // spelling returns how earlier files were written. It is never that of a table before its first
 // file, which would refuse a decimal comma however plain it is.
-func spelling(remembered *data.Dialect) *data.Dialect {
-	d := *cmp.Or(remembered, &data.Dialect{ArrowZones: true})
-	if d == (data.Dialect{}) {
+func spelling(remembered *dialects.Dialect) *dialects.Dialect {
+	d := *cmp.Or(remembered, &dialects.Dialect{ArrowZones: true})
+	if d == (dialects.Dialect{}) {
 		d.Separator = ","
 	}
 	return &d
@@ -157,7 +158,7 @@ func spelling(remembered *data.Dialect) *data.Dialect {
 
 // openRows opens a file, a folder or standard input. The size is 0 for a pipe and for a folder.
 func openRows(
-	ctx context.Context, path string, how *data.CSV, s *schemas.Schema,
+	ctx context.Context, path string, how *readers.CSV, s *schemas.Schema,
 ) (io.ReadSeekCloser, int64, error) {
 	if path == "-" && cli.IsTerminal(os.Stdin) {
 		return nil, 0, usererr.Usage("standard input is a terminal, not rows",
@@ -205,12 +206,12 @@ func rowsHint(err error, s *schemas.Schema) string {
 	onlyText := len(s.Columns) == 2 &&
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	switch {
-	case errors.Is(err, written.ErrOtherRows) && onlyText:
+	case errors.Is(err, validate.ErrOtherRows) && onlyText:
 		return "a file with a text in each line, and no header, needs --format text"
-	case errors.Is(err, written.ErrOtherRows):
+	case errors.Is(err, validate.ErrOtherRows):
 		return "is it the right file for this model? If so, --as-is takes the others as missing; " +
 			renamed
-	case errors.Is(err, data.ErrMissingColumn):
+	case errors.Is(err, validate.ErrMissingColumn):
 		return renamed
 	}
 	cure := rowsfile.Hint(err)

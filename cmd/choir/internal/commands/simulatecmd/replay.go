@@ -14,10 +14,10 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/job"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/replay"
-	"choir.example/model/data"
 )
 
 // replayCommand is `choir simulate replay`.
@@ -132,7 +132,7 @@ func (c *replayCommand) read(t *cli.Terminal, out rowsfile.Output) (_ *replay.Fi
 	}
 	source.Read, err = out.WriteSchema(t, rowsfile.SchemaSource{File: c.File, Format: c.Format,
 		Flags: &c.Flags, Schema: c.Schema, Dated: true, Period: c.Time,
-		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
+		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return nil, err
 	}

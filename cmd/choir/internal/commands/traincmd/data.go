@@ -11,10 +11,10 @@ import (
 	"choir.example/cmd/choir/internal/modelfile"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/central"
 	"choir.example/model"
-	"choir.example/model/data"
 )
 
 // checkData refuses flags that do not apply to the kind of data.
@@ -83,8 +83,8 @@ func (c *Command) load(
 type rowReader struct {
 	flags    *Command
 	encoders encoderloader.Files
-	skipped  []data.Skipped    // by file
-	bad      *rowsfile.BadRows // nil without --bad-rows
+	skipped  []validate.Skipped // by file
+	bad      *rowsfile.BadRows  // nil without --bad-rows
 }
 
 // read reads both files, and encodes their texts.

@@ -7,8 +7,8 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/workflow/tryout"
-	"choir.example/model/data"
 )
 
 // print shows the result, and the command that comes next.
@@ -20,7 +20,7 @@ func (c *Command) print(
 		return cli.PrintJSON(t.Out, struct {
 			*tryout.Result
 			Verdict string           `json:"verdict"`
-			Read    data.Options     `json:"read"` // of the first file
+			Read    dialects.Options `json:"read"` // of the first file
 			Schema  string           `json:"schema"`
 			Job     string           `json:"job"`
 			Report  string           `json:"report"`

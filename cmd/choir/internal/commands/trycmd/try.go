@@ -16,11 +16,12 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/internal/workflow/tryout"
-	"choir.example/model/data"
 )
 
 // Command is `choir try`.
@@ -73,7 +74,7 @@ func (c *Command) Run(ctx context.Context, t *cli.Terminal) error {
 	}
 	chain, err := rowsfile.DraftChain(t, shops, rowsfile.SchemaSource{Format: c.Format,
 		Flags: &c.Flags, Schema: c.Schema, Owner: c.Owner, Encoder: c.Encoder, Out: out.Path(""),
-		Draft: data.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
+		Draft: infer.DraftOptions{Label: c.Label, NodesBy: c.NodesBy, Assume: true}})
 	if err != nil {
 		return err
 	}
@@ -214,7 +215,7 @@ func (c *Command) compare(
 		return err
 	}
 	if c.Schema != "" { // otherwise the draft has said the same
-		cfg.Skipped = func(s data.Skipped) { rowsfile.PrintSkipped(t, s) }
+		cfg.Skipped = func(s validate.Skipped) { rowsfile.PrintSkipped(t, s) }
 	}
 	meter, last := cli.NewMeter(t.Err, ""), ""
 	cfg.Progress = func(model string, done, runs, round int) {

@@ -18,8 +18,8 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/upfolder"
 	"choir.example/internal/config/setting"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -27,12 +27,12 @@ import (
 
 // invitation is the file that choir invite writes and choir join reads, in JSON.
 type invitation struct {
-	Name     string       `json:"name"` // of the node
-	Token    string       `json:"token"`
-	Job      string       `json:"job"`
-	Model    string       `json:"model"`
-	Schema   string       `json:"schema"` // the text of its file
-	Spelling data.Dialect `json:"spelling"`
+	Name     string           `json:"name"` // of the node
+	Token    string           `json:"token"`
+	Job      string           `json:"job"`
+	Model    string           `json:"model"`
+	Schema   string           `json:"schema"` // the text of its file
+	Spelling dialects.Dialect `json:"spelling"`
 }
 
 // InviteCommand is `choir invite`.
@@ -139,7 +139,7 @@ func (c *InviteCommand) describe(ctx context.Context, ch *chain) (inv invitation
 	schema, err := os.ReadFile(ch.job.SchemaFile)
 	inv = invitation{Name: c.Name, Job: ch.written.Name, Model: ch.model, Schema: string(schema),
 		Spelling: table.Dialect}
-	inv.Spelling.Odd = data.Dialect{}.Odd
+	inv.Spelling.Odd = dialects.Dialect{}.Odd
 	return inv, err
 }
 

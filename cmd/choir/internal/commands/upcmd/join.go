@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"google.golang.org/grpc/codes"
+
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/daemon"
@@ -15,14 +17,13 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/tableimport"
 	"choir.example/cmd/choir/internal/upfolder"
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
-	"google.golang.org/grpc/codes"
 )
 
 // JoinCommand is `choir join`.
@@ -210,7 +211,7 @@ func (c *JoinCommand) fillTable(ctx context.Context, m *member) error {
 
 // spelling returns the invitation's without what the flags say otherwise, so that the table
 // remembers the flags at once.
-func (c *JoinCommand) spelling(d data.Dialect) *data.Dialect {
+func (c *JoinCommand) spelling(d dialects.Dialect) *dialects.Dialect {
 	if c.Separator != "" || c.Numbers != "" || c.DecimalComma {
 		d.Separator, d.Numbers = "", ""
 	}

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/upfolder"
-	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/privacy/seal"
 )
 
@@ -35,12 +35,12 @@ type progress struct {
 // loaded has the digests of the files that a shop's node has last taken. A shop gets its entry
 // before its node enrols, so an enrolled node without one means that up.json was lost.
 type loaded struct {
-	Schema string       `json:"schema"`
-	Rows   string       `json:"rows"`          // as in the table's list of imports, so with the filter
-	Read   data.Options `json:"read,omitzero"` // as shops.yaml had it for those rows
+	Schema string           `json:"schema"`
+	Rows   string           `json:"rows"`          // as in the table's list of imports, so with the filter
+	Read   dialects.Options `json:"read,omitzero"` // as shops.yaml had it for those rows
 	// For a combined file: the digest of the file alone, and all values whose rows were imported.
-	File     string            `json:"file,omitempty"`
-	Imported *rowfilter.Filter `json:"imported,omitempty"`
+	File     string          `json:"file,omitempty"`
+	Imported *readers.Filter `json:"imported,omitempty"`
 	// the table was lost, and waits for a restore or an import
 	Lost bool `json:"lost,omitempty"`
 }

@@ -16,11 +16,11 @@ import (
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/cmd/choir/internal/shopsfile"
 	"choir.example/cmd/choir/internal/tableimport"
-	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/present/format"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store"
 )
 
@@ -199,7 +199,7 @@ func (ch *chain) applyEdits(ctx context.Context, s *shop, had loaded) error {
 		ch.warn(ch.editedLine(s, "rows"))
 		now.Imported = s.Rows
 	default:
-		added := &rowfilter.Filter{Column: old.Column}
+		added := &readers.Filter{Column: old.Column}
 		added.Values = slices.DeleteFunc(slices.Clone(s.Rows.Values),
 			func(value string) bool { return slices.Contains(old.Values, value) })
 		if len(added.Values) == 0 {
@@ -208,7 +208,7 @@ func (ch *chain) applyEdits(ctx context.Context, s *shop, had loaded) error {
 		if err := ch.importFile(ctx, s, s.Read, added); err != nil {
 			return err
 		}
-		now.Imported = &rowfilter.Filter{Column: old.Column,
+		now.Imported = &readers.Filter{Column: old.Column,
 			Values: slices.Concat(old.Values, added.Values)}
 	}
 	if s.Read != had.Read {
@@ -238,7 +238,7 @@ func (had loaded) file() string { return cmp.Or(had.File, had.Rows) }
 
 // optionsFor returns how to read the file with a digest. as_is vouches for one file, so it
 // must not switch off the checks of all later exports.
-func (had loaded) optionsFor(file string, read data.Options) data.Options {
+func (had loaded) optionsFor(file string, read dialects.Options) dialects.Options {
 	read.AsIs = read.AsIs && (!had.Read.AsIs || file == had.file())
 	return read
 }
@@ -253,7 +253,7 @@ func (ch *chain) flagOf(s *shop) localnode.Flag {
 }
 
 // importOf returns the import of the rows that a filter selects in a shop's file.
-func (ch *chain) importOf(s *shop, read data.Options, rows *rowfilter.Filter) *tableimport.Command {
+func (ch *chain) importOf(s *shop, read dialects.Options, rows *readers.Filter) *tableimport.Command {
 	c := &tableimport.Command{Flag: ch.flagOf(s), File: s.File, Format: read.Format,
 		Flags: rowsfile.FlagsFor(read), Filter: rows, RefuseOverlap: true}
 	c.Table = ch.schema.Name
@@ -261,7 +261,7 @@ func (ch *chain) importOf(s *shop, read data.Options, rows *rowfilter.Filter) *t
 }
 
 func (ch *chain) importFile(
-	ctx context.Context, s *shop, read data.Options, rows *rowfilter.Filter,
+	ctx context.Context, s *shop, read dialects.Options, rows *readers.Filter,
 ) error {
 	err := ch.importOf(s, read, rows).Run(ctx, talking(ch.t))
 	if errors.Is(err, store.ErrOverlap) {
@@ -283,7 +283,7 @@ func talking(t *cli.Terminal) *cli.Terminal {
 // setSchema gives a node's table the schema in a file, as an import does. A table that has no rows
 // also gets the spelling, unless that is nil.
 func setSchema(
-	ctx context.Context, t *cli.Terminal, flag localnode.Flag, path string, spelling *data.Dialect,
+	ctx context.Context, t *cli.Terminal, flag localnode.Flag, path string, spelling *dialects.Dialect,
 ) (err error) {
 	h, done, err := flag.OpenData(ctx, t)
 	if err != nil {

@@ -10,13 +10,13 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/shopsfile"
-	"choir.example/internal/data/rowfilter"
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 func TestAsIsVouchesForOneFile(t *testing.T) {
-	asIs := data.Options{AsIs: true}
+	asIs := dialects.Options{AsIs: true}
 	for name, c := range map[string]struct {
 		had  loaded
 		want bool
@@ -37,7 +37,7 @@ func TestACheckedFileIsNotReadAgain(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const rows = "shop\nNorth\n"
 	north := shopsfile.Shop{Name: "north", File: "all.csv",
-		Rows: &rowfilter.Filter{Column: "shop", Values: []string{"North"}}}
+		Rows: &readers.Filter{Column: "shop", Values: []string{"North"}}}
 	listed, _ := json.Marshal(shopsfile.File{Shops: []shopsfile.Shop{north}})
 	checked := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%x%s", sha256.Sum256([]byte(rows)),
 		listed)))

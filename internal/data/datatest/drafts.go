@@ -1,0 +1,82 @@
+package datatest
+
+import (
+	"encoding/csv"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"choir.example/internal/data/infer"
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+)
+
+// DraftOf drafts a schema and reads the file with it. Every row must fit.
+func DraftOf(t *testing.T, text string, how readers.CSV) *infer.Draft {
+	t.Helper()
+	d, err := infer.FromReader(readers.Format(""), strings.NewReader(text), "visits.csv", how)
+	if err != nil {
+		t.Fatalf("draft of %.200q: %v", text, err)
+	}
+	rows := 0
+	_, err = readers.Format("").Read(strings.NewReader(text), "visits.csv", d.Schema, how,
+		func(int, schemas.Row) error { rows++; return nil })
+	if err != nil || rows != d.Rows {
+		t.Fatalf("%d rows of %d fit %s: %v\n%.300s", rows, d.Rows, d.Schema.Encode(), err, text)
+	}
+	return d
+}
+
+// DraftFor drafts a schema with options, and reads the file as the draft says. Every row with a
+// label must fit.
+func DraftFor(t *testing.T, text string, want infer.DraftOptions) *infer.Draft {
+	t.Helper()
+	d, err := infer.FromFile(readers.Format(""), strings.NewReader(text), "shop.csv", readers.CSV{}, want)
+	if err != nil {
+		t.Fatalf("draft of %.200q: %v", text, err)
+	}
+	rows := 0
+	skipped, err := readers.Format("").Read(strings.NewReader(text), "shop.csv", d.Schema, d.How,
+		func(int, schemas.Row) error { rows++; return nil })
+	if err != nil || rows+skipped.NoOutcome+skipped.NoOwner != d.Rows-d.How.SkipBad {
+		t.Fatalf("%d rows of %d fit %.500s: %v", rows, d.Rows, d.Schema.Encode(), err)
+	}
+	return d
+}
+
+// MakeCSV returns a CSV file whose rows a function makes, with a seeded source of chance.
+func MakeCSV(header string, rows int, row func(i int, r *rand.Rand) []any) string {
+	var b strings.Builder
+	b.WriteString(header + "\n")
+	w, r := csv.NewWriter(&b), rand.New(rand.NewPCG(4, 1))
+	for i := range rows {
+		var fields []string
+		for _, v := range row(i, r) {
+			fields = append(fields, fmt.Sprint(v))
+		}
+		_ = w.Write(fields) // into memory
+	}
+	w.Flush()
+	return b.String()
+}
+
+// Drafted returns a column of the schema; the zero one if it is ignored.
+func Drafted(d *infer.Draft, name string) schemas.Column {
+	if i := schemas.ColumnIndex(d.Schema, name); i >= 0 {
+		return d.Schema.Columns[i]
+	}
+	return schemas.Column{}
+}
+
+// Shown returns all that a schema file shows of a draft.
+func Shown(d *infer.Draft) string {
+	text := fmt.Sprint(string(d.Schema.Encode()), d.Notes, d.Warnings)
+	for _, c := range d.Ignored {
+		text += c.Why
+		if c.As != nil {
+			text += string((&schemas.Schema{Columns: []schemas.Column{*c.As}}).Encode())
+		}
+	}
+	return text
+}

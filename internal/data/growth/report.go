@@ -1,0 +1,105 @@
+package growth
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
+)
+
+// Grown says what a schema has taken, column by column, and what it could not take.
+type Grown []GrownColumn
+
+// GrownColumn is the growth of one column.
+type GrownColumn struct {
+	Column string `json:"column"`
+	Label  bool   `json:"label,omitempty"` // it is the label, so new values are new classes
+
+	Added int      `json:"added,omitempty"` // number of new categories or listed ids
+	First []string `json:"first,omitempty"` // the first five of them
+
+	// the ends of its range before and after; nil if the range has stayed
+	Was   []float64 `json:"was,omitempty"`
+	Range []float64 `json:"range,omitempty"`
+
+	Unknown int    `json:"unknown,omitempty"` // values that it did not take; they count as missing
+	Why     string `json:"why,omitempty"`     // why not
+}
+
+// Grown returns what has happened so far; nil if nothing has.
+func (g *Growth) Grown() (all Grown) {
+	const shown = 5
+	for k := range g.schema.Columns {
+		c, was := &g.schema.Columns[k], &g.from.Columns[k]
+		added := c.Categories[len(was.Categories):]
+		one := GrownColumn{Column: c.Name, Label: c.Name == g.schema.Label, Added: len(added),
+			First: append([]string(nil), added[:min(len(added), shown)]...), Unknown: g.unknown[k]}
+		if len(c.Categories) == 0 && c.Of == "" && (c.Min != was.Min || c.Max != was.Max) {
+			one.Was, one.Range = []float64{was.Min, was.Max}, []float64{c.Min, c.Max}
+		}
+		if one.Unknown > 0 {
+			one.Why = g.whyUnknown(c)
+		}
+		if n := g.nulls[k]; n.count > 0 {
+			one.Unknown += n.count
+			if one.Why != "" {
+				one.Why += "; "
+			}
+			one.Why += schemas.QuotedList(n.first) +
+				": add a real value to its categories, or name a missing one with --missing"
+		}
+		if one.Added+one.Unknown > 0 || one.Range != nil {
+			all = append(all, one)
+		}
+	}
+	return all
+}
+
+func (g *Growth) whyUnknown(c *schemas.Column) string {
+	switch {
+	case c.Kind == schemas.Boolean:
+		return "neither true nor false"
+	case g.room(c) > 0:
+		return "too long for a category"
+	}
+	why := fmt.Sprintf("its list is full at %d", len(c.Categories))
+	if blanked := len(c.Categories) - len(schemas.WithoutPlaceholders(c.Categories)); blanked > 0 {
+		why += fmt.Sprintf(", with %s of removed values", format.Count(blanked, "place"))
+	}
+	return why
+}
+
+// String describes the growth in a line; empty if there is none.
+func (all Grown) String() string {
+	var parts []string
+	for _, c := range all {
+		if c.Added > 0 {
+			parts = append(parts, c.additions())
+		}
+		if c.Range != nil {
+			parts = append(parts, fmt.Sprintf("%s now ranges from %s to %s", c.Column,
+				strconv.FormatFloat(c.Range[0], 'f', -1, 64), strconv.FormatFloat(c.Range[1], 'f', -1, 64)))
+		}
+		if c.Unknown > 0 {
+			parts = append(parts, fmt.Sprintf("%s as unknown (%s)", format.Plural(fmt.Sprint(c.Unknown),
+				"value of "+c.Column+" counts", "values of "+c.Column+" count"), c.Why))
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+func (c GrownColumn) additions() string {
+	text := "new in " + c.Column + ": "
+	if c.Label && c.Added == 1 {
+		text = "new class of the label " + c.Column + ": "
+	} else if c.Label {
+		text = "new classes of the label " + c.Column + ": "
+	}
+	text += schemas.QuotedList(c.First)
+	if more := c.Added - len(c.First); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}

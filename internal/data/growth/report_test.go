@@ -1,0 +1,19 @@
+package growth
+
+import (
+	"testing"
+
+	"choir.example/internal/data/schemas"
+)
+
+func TestAFullListCountsItsBlankedPlaces(t *testing.T) {
+	names := []string{"a", "b"}
+	for len(names) < schemas.MaxCategories {
+		names = append(names, schemas.Placeholder(len(names)))
+	}
+	schema := &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Category, Categories: names}}}
+	got := (&Growth{schema: schema}).whyUnknown(&schema.Columns[0])
+	if want := "its list is full at 1024, with 1022 places of removed values"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,126 @@
+package infer
+
+import (
+	"fmt"
+	"hash/maphash"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+)
+
+// otherHeaders says how a file with other names for its columns can take part.
+const otherHeaders = "if its columns only have other names, try the other files without it, add " +
+	"its names to the columns in their schema.yaml, as in {name: price, aliases: [Preis], …}, and " +
+	"try all files with --schema"
+
+// twins warns of two columns that may be one: they have the same kind, and each file has just one.
+func (c *chain) twins(schema *schemas.Schema) (warnings []string) {
+	paired := map[*shared]bool{}
+	for i, a := range c.shared {
+		for _, b := range c.shared[i+1:] {
+			j, k := schemas.ColumnIndex(schema, a.name), schemas.ColumnIndex(schema, b.name)
+			if j < 0 || k < 0 || paired[a] || paired[b] || !a.apart(b) ||
+				schema.Columns[j].Kind != schema.Columns[k].Kind {
+				continue
+			}
+			paired[a], paired[b] = true, true
+			warnings = append(warnings, fmt.Sprintf("no file has both %s and %s; if they are one "+
+				"column, delete the line of %[2]s in schema.yaml, give %[1]s aliases: [%[3]q], and try "+
+				"again with --schema", a.name, b.name, b.name))
+		}
+	}
+	return warnings
+}
+
+// apart reports whether no file has both columns.
+func (s *shared) apart(other *shared) bool {
+	for i, o := range s.in {
+		if o != nil && other.in[i] != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// otherWords warns of a file that shares no value of a category with the others. That is normal
+// for codes such as postcodes, and if each of many shops has its own values.
+func (c *chain) otherWords(s *shared) (warnings []string) {
+	files, compared := map[string]int{}, 0
+	words := func(o *observed) (all []string) {
+		for _, word := range o.answered() {
+			all = append(all, strings.ToLower(word))
+		}
+		slices.Sort(all)
+		return slices.Compact(all)
+	}
+	c.each(s, func(_ *export, o *observed) {
+		compared++
+		for _, word := range words(o) {
+			files[word]++
+		}
+	})
+	c.each(s, func(e *export, o *observed) {
+		own := words(o)
+		if len(own) > 1 && len(own) < len(files) && 2*o.digits < o.values &&
+			!slices.ContainsFunc(own, func(word string) bool { return files[word] > 1 }) {
+			warnings = append(warnings, fmt.Sprintf("%s: column %s has no value in common with the "+
+				"other files; if their words mean the same, write them alike, or the shops learn "+
+				"nothing about it from each other", e.name, s.name))
+		}
+	})
+	if len(warnings) == compared && compared > 2 {
+		return nil
+	}
+	return warnings[:min(len(warnings), max(compared-1, 0))]
+}
+
+// overlaps warns of a file whose rows are mostly those of another, as in two exports of one shop.
+// Files whose own rows repeat show nothing: they have too few columns to differ.
+func (c *chain) overlaps() (warnings []string) {
+	var columns []*shared
+	for _, s := range c.shared {
+		if !slices.Contains(s.in, nil) && !rowNumbers.MatchString(s.name) {
+			columns = append(columns, s)
+		}
+	}
+	seed, first := maphash.MakeSeed(), map[uint64]int{} // the first file with each row
+	for i, e := range c.shops {
+		rows, equal := c.combinations(i, columns, seed), make([]int, i)
+		for row := range rows {
+			if other, seen := first[row]; seen {
+				equal[other]++
+			} else {
+				first[row] = i
+			}
+		}
+		for j, n := range equal {
+			other := c.shops[j]
+			if n >= keyRows && 2*n > min(e.rows, other.rows) && 10*len(rows) >= 9*e.rows {
+				warnings = append(warnings, fmt.Sprintf("%s and %s have %d rows in common, but count as "+
+					"two shops, which makes federating look better than it is; if they are exports of one "+
+					"shop, name one of them, and import the other later", other.name, e.name, n))
+			}
+		}
+	}
+	return warnings
+}
+
+// combinations counts the rows of a file by the hash of their values in some of its columns.
+func (c *chain) combinations(file int, columns []*shared, seed maphash.Seed) map[uint64]int {
+	var tapes []func() string
+	for _, s := range columns {
+		tapes = append(tapes, s.in[file].tape.play())
+	}
+	var hash maphash.Hash
+	hash.SetSeed(seed)
+	rows := map[uint64]int{}
+	for range c.shops[file].rows {
+		hash.Reset()
+		for _, next := range tapes {
+			_, _ = hash.WriteString(next() + "\x00") // it never fails
+		}
+		rows[hash.Sum64()]++
+	}
+	return rows
+}

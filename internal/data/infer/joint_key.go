@@ -1,0 +1,339 @@
+package infer
+
+import (
+	"hash/maphash"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"choir.example/internal/data/schemas"
+)
+
+// A wrong key shows on the second day. If rows can share it, an export is refused, or its rows
+// replace others. No key only counts overlapping rows twice, with a warning. So columns become the
+// key only if their names or their structure say why no two rows agree in them.
+
+const (
+	keyRows    = 20  // fewer rows differ by chance
+	peopleRows = 100 // and fewer customers may each have come once
+	// A column names series if chance would have given it one value in so many pairs of rows that
+	// agree in the rest of the key.
+	seriesEvidence = 10
+	seriesColumns  = 8 // most columns among which those of a series are sought
+)
+
+var (
+	rowNumbers = regexp.MustCompile(
+		`(?i)^(row|zeile|index|idx|unnamed|lfd|序号|行号)([^a-z]|$|id|n[our])`)
+	// rowCount matches a count with a word for row before it, or with signs between its thousands.
+	rowCount = regexp.MustCompile(
+		`(?i)^(?:row|zeile|line|rec|record|index|idx)?[ _#-]*(\d{1,3}(?:\D\d{3})+|\d+)(?:[.,]0+)?$`)
+	lineNames = regexp.MustCompile(
+		`(?i)(^|[^a-z]|order|invoice)(line|pos|position|行号)([^a-z]|$|id|n[our])`)
+)
+
+// setKey gives the schema the first key that all files can be imported with, or none. It returns
+// an error if they cannot be imported at all.
+func (c *chain) setKey(all *drafting, out *Draft) error {
+	out.Key = nil
+	for _, key := range c.keys(all, out.Schema) {
+		with := *out
+		with.Schema, with.Ignored = c.keyed(out, key)
+		if with.Schema.Validate() != nil || !c.identifies(key) || c.checkAll(&with) != nil {
+			continue
+		}
+		if slices.ContainsFunc(key, func(s *shared) bool { return s.name == with.Owner }) {
+			with.Owner = ""
+		}
+		*out = with
+		return nil
+	}
+	return c.checkAll(out)
+}
+
+// keys returns the columns that could be the key, the likeliest first: an id with the number of its
+// line, an id, an id with the item or shop, the columns of a log, and the day of a series.
+func (c *chain) keys(all *drafting, s *schemas.Schema) (keys [][]*shared) {
+	if all.rows < keyRows {
+		return nil
+	}
+	var ids, lines, things, log []*shared
+	var when *shared
+	timed := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	events := slices.ContainsFunc(all.columns, func(o *observed) bool { return o.header.Reference })
+	for _, one := range c.shared {
+		o, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
+		if k >= 0 && s.Gathers() {
+			log = append(log, one)
+		}
+		switch unique := one.every(func(o *observed) bool { return o.unique }); {
+		case o.values-o.nothing < all.rows || o.name == s.Label && !s.Gathers():
+		case k >= 0 && s.Columns[k].Kind == schemas.Time:
+			when = one
+		case o.rounded || o.lists || o.long || o.mixed != "" || o.fits(schemas.Numeric) && !o.whole ||
+			o.fits(schemas.Time) || o.column.Kind == schemas.Text:
+		case lineNames.MatchString(o.name) && o.fits(schemas.Numeric) && !unique && !h.Measure:
+			lines = append(lines, one)
+		case h.Measure || o.booleans:
+		case o.personal != "":
+			if h.Person && h.ID && unique && !timed && !events && all.rows >= peopleRows &&
+				!c.counts(one, all.rows) {
+				ids = append(ids, one)
+			}
+		case h.Reference && (k < 0 || h.ID), h.ID && !h.Thing() && unique:
+			if !c.counts(one, all.rows) {
+				ids = append(ids, one)
+			}
+		case h.Item || h.Code || h.ID || o.nodes || o.column.Kind == schemas.Category:
+			if !unique {
+				things = append(things, one)
+			}
+		}
+	}
+	// an item's number goes before its name, and both before what only describes the row
+	slices.SortStableFunc(things, func(a, b *shared) int { return b.all.naming() - a.all.naming() })
+	for _, id := range ids {
+		for _, line := range lines {
+			keys = append(keys, []*shared{id, line})
+		}
+	}
+	for _, id := range ids {
+		keys = append(keys, []*shared{id})
+	}
+	for _, id := range ids {
+		for _, thing := range things {
+			if thing.all.header.Item || thing.all.nodes {
+				keys = append(keys, []*shared{id, thing})
+			}
+		}
+	}
+	switch {
+	case log != nil:
+		keys = append(keys, log)
+	case when != nil && !when.all.clock:
+		keys = append(keys, c.series(when, things[:min(len(things), seriesColumns)], events)...)
+	}
+	return keys
+}
+
+// naming ranks how surely a column names a thing.
+func (o *observed) naming() (rank int) {
+	for _, says := range []bool{o.header.Item, o.header.ID, o.header.Item || o.header.Code, o.nodes} {
+		if says {
+			rank++
+		}
+	}
+	return rank
+}
+
+// counts reports whether a column may only count the rows or orders of an export, so that the next
+// export starts again: in some file its numbers start near 1, and leave few gaps.
+func (c *chain) counts(s *shared, rows int) bool {
+	const start, sparse = 10, 10 // a filter may have removed rows
+	counts := rowNumbers.MatchString(s.name)
+	c.each(s, func(e *export, o *observed) {
+		low, high, next := math.Inf(1), math.Inf(-1), o.tape.play()
+		for range e.rows {
+			x, isCount := countIn(next())
+			if !isCount {
+				return
+			}
+			low, high = min(low, x), max(high, x)
+		}
+		counts = counts || low <= start && high <= float64(sparse*rows)
+	})
+	return counts
+}
+
+// countIn reads a number that may count rows, such as 7, #7, Row7 or 1,007.
+func countIn(text string) (n float64, ok bool) {
+	if n, err := strconv.ParseFloat(text, 64); err == nil {
+		return n, true
+	}
+	m := rowCount.FindStringSubmatch(text)
+	if m == nil {
+		return 0, false
+	}
+	for _, r := range m[1] {
+		if r >= '0' && r <= '9' {
+			n = 10*n + float64(r-'0')
+		}
+	}
+	return n, true
+}
+
+// series returns the time with the fewest columns, up to three, that name a series.
+func (c *chain) series(when *shared, things []*shared, events bool) [][]*shared {
+	if !events && c.daily(when) {
+		return [][]*shared{{when}}
+	}
+	if !c.regular(when) || slices.ContainsFunc(c.shared, (*shared).groupsLines) {
+		return nil
+	}
+	level := [][]int{nil} // places in things
+	for range 3 {
+		var wider [][]int
+		for _, places := range level {
+			for next := slices.Max(append([]int{-1}, places...)) + 1; next < len(things); next++ {
+				wider = append(wider, append(slices.Clip(places), next))
+			}
+		}
+		for _, places := range wider {
+			var of []*shared
+			for _, at := range places {
+				of = append(of, things[at])
+			}
+			if key := append([]*shared{when}, of...); c.identifies(key) && c.fillsGrid(when, of) {
+				return [][]*shared{key}
+			}
+		}
+		level = wider
+	}
+	return nil
+}
+
+// daily reports whether each file is one series, with a row for most of its days or weeks.
+func (c *chain) daily(when *shared) bool {
+	const day = 24 * 60 * 60
+	daily := c.identifies([]*shared{when})
+	c.each(when, func(_ *export, o *observed) {
+		times := sortedNumbers(o.sampled(schemas.Time))
+		steps := map[int64]int{}
+		for i := 1; i < len(times); i++ {
+			before, _ := schemas.TimeOf(times[i-1])
+			now, _ := schemas.TimeOf(times[i])
+			steps[now.Unix()-before.Unix()]++
+		}
+		daily = daily && 3*max(steps[day], steps[7*day]) >= 2*(len(times)-1)
+	})
+	return daily
+}
+
+// groupsLines reports whether the column names orders with several rows. Those share their time
+// and differ in their items, but another order may have the same time and item.
+func (s *shared) groupsLines() bool {
+	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
+		!s.every(func(o *observed) bool { return o.unique })
+}
+
+// regular reports whether the times are periods such as days or months, and not moments: most of
+// them follow the one before by the same step.
+func (c *chain) regular(when *shared) bool {
+	const day, month = 24 * 60 * 60, 30 * 24 * 60 * 60
+	all, usual := 0, 0
+	c.each(when, func(_ *export, o *observed) {
+		times, steps, most := slices.Compact(sortedNumbers(o.sampled(schemas.Time))), map[int64]int{}, 0
+		for i := 1; i < len(times); i++ {
+			before, _ := schemas.TimeOf(times[i-1])
+			now, _ := schemas.TimeOf(times[i])
+			step := now.Unix() - before.Unix()
+			if step > 27*day {
+				step = (step + month/2) / month * month
+			}
+			steps[step]++
+			all, most = all+1, max(most, steps[step])
+		}
+		usual += most
+	})
+	return 2*usual >= all
+}
+
+// fillsGrid reports whether the rows fill so much of the grid of times and series that no two of
+// them would share a cell only by design. Each column must show that: one that parts a few equal
+// rows may do so by chance.
+func (c *chain) fillsGrid(when *shared, of []*shared) bool {
+	const leastFilled = .2
+	clashes := make([]float64, len(of)) // expected, if the column had its values at random
+	for i, e := range c.shops {
+		rows, series := float64(e.rows), float64(c.different(i, of, false))
+		filled := rows / series / float64(c.different(i, []*shared{when}, false))
+		if filled < leastFilled || rows < 2*series {
+			continue
+		}
+		for k := range of {
+			rest := slices.Concat([]*shared{when}, of[:k], of[k+1:])
+			clashes[k] += c.pairs(i, rest) * c.pairs(i, of[k:k+1]) / (rows * (rows - 1) / 2)
+		}
+	}
+	return slices.Min(clashes) >= seriesEvidence
+}
+
+// pairs counts the pairs of a file's rows that agree in some columns.
+func (c *chain) pairs(file int, columns []*shared) (pairs float64) {
+	for _, n := range c.combinations(file, columns, maphash.MakeSeed()) {
+		pairs += float64(n) * float64(n-1) / 2
+	}
+	return pairs
+}
+
+// identifies reports whether no two rows of a file agree in some columns.
+func (c *chain) identifies(key []*shared) bool {
+	for i, e := range c.shops {
+		if c.different(i, key, true) < e.rows {
+			return false
+		}
+	}
+	return true
+}
+
+// different counts the combinations of some columns in a file, if wanted only up to the first that
+// repeats.
+func (c *chain) different(file int, columns []*shared, untilRepeat bool) int {
+	var tapes []func() string
+	for _, s := range columns {
+		if s.in[file] == nil {
+			return 0
+		}
+		tapes = append(tapes, s.in[file].tape.play())
+	}
+	var hash maphash.Hash
+	seen := map[uint64]bool{}
+	for range c.shops[file].rows {
+		hash.Reset()
+		for _, next := range tapes {
+			_, _ = hash.WriteString(next() + "\x00") // it never fails
+		}
+		if untilRepeat && seen[hash.Sum64()] {
+			break
+		}
+		seen[hash.Sum64()] = true
+	}
+	return len(seen)
+}
+
+// keyed returns a draft's schema with a key, and the columns that are then still ignored.
+func (c *chain) keyed(d *Draft, key []*shared) (*schemas.Schema, []Ignored) {
+	s, ignored := d.Schema, d.Ignored
+	for _, one := range slices.Backward(key) {
+		s, ignored = c.withoutIgnoring(s, ignored, one)
+		if k := schemas.ColumnIndex(s, one.name); k >= 0 {
+			s.Columns[k] = one.all.asKey(s.Columns[k])
+			continue
+		}
+		s.Columns = slices.Insert(s.Columns, 0,
+			schemas.Column{Name: one.name, Kind: schemas.Key, Key: true, Aliases: c.otherNames(one)})
+	}
+	return s, ignored
+}
+
+// asKey makes a feature a part of the key, which must tell all values apart. A list that is not
+// open does, since a table grows by the values that it lacks. Things can be listed; other hashed
+// ids stay as they are, which no valid schema has.
+func (o *observed) asKey(c schemas.Column) schemas.Column {
+	c.Key, c.Open = true, false
+	if c.Hashed && !c.Owner && o.header.Thing() && o.personal == "" {
+		var words []string
+		for word, n := range o.counts() {
+			if n >= rare(o.values) && o.listable(word) {
+				words = append(words, word)
+			}
+		}
+		slices.SortFunc(words, byNumber)
+		c.Hashed, c.Categories, c.Min, c.Max = false, words, 1, float64(len(words))
+	}
+	if c.Kind == schemas.Category && 10*len(o.words) > 9*schemas.MaxCategories { // it would soon be full
+		c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))
+	}
+	return c
+}

@@ -1,0 +1,36 @@
+package infer
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"choir.example/internal/data/readers"
+	"choir.example/internal/testutil/tier"
+)
+
+// A draft keeps only a bounded part of a file, however long that is.
+func TestDraftIsBounded(t *testing.T) {
+	tier.Long.Require(t)
+	d := &drafting{name: "long.csv", byName: map[string]int{}}
+	text := bytes.NewBufferString("code,customer,price,bought\n")
+	for i := range 200_000 {
+		fmt.Fprintf(text, "%d-%d,customer-%d-of-many,%d.25,yes\n", i, i*7, i, i%9999)
+	}
+	err := d.readTable(readers.NewParser(readers.CSV{}), text)
+	if err != nil || d.rows != 200_000 {
+		t.Fatalf("%d rows: %v", d.rows, err)
+	}
+	for _, o := range d.columns {
+		bytes := 0
+		for word := range o.words {
+			bytes += len(word) + wordCosts
+		}
+		if bytes > roomOfOne || len(o.sample) > sampleRows {
+			t.Errorf("column %s holds %d bytes", o.name, bytes)
+		}
+	}
+	if d.columns[1].words != nil {
+		t.Error("200,000 customers are held, want none")
+	}
+}

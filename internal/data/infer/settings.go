@@ -1,0 +1,89 @@
+package infer
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/readers/parse"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// An import reads a file once, so it refuses a value with two readings. A draft has seen all
+// values, and often some of them tell.
+
+// dateOrders counts the dates that can have only one order of day and month.
+type dateOrders struct{ dayFirst, monthFirst int }
+
+func (s *dateOrders) add(text string) {
+	switch order, _ := schemas.DateOrder(text); order {
+	case schemas.DatesDayFirst:
+		s.dayFirst++
+	case schemas.DatesMonthFirst:
+		s.monthFirst++
+	}
+}
+
+// settings returns the settings that the file's values call for, and whether any is new.
+func (d *drafting) settings() (readers.CSV, bool) {
+	var numbers parse.NumberCounts
+	var dates dateOrders
+	var doubts error
+	for _, o := range d.columns {
+		doubts = errors.Join(doubts, o.settled())
+		if !o.trial(schemas.Numeric).out {
+			numbers.Merge(o.spelling)
+		} else if !o.trial(schemas.Time).out {
+			dates.dayFirst += o.dates.dayFirst
+			dates.monthFirst += o.dates.monthFirst
+		}
+	}
+	how := d.how
+	if (errors.Is(doubts, validate.ErrThousands) || errors.Is(doubts, validate.ErrDecimalComma)) && !how.DecimalComma {
+		how.Numbers = cmp.Or(how.Numbers, numbers.Form(d.comma))
+	}
+	if errors.Is(doubts, schemas.ErrDates) {
+		how.Dates = cmp.Or(how.Dates, dates.order())
+	}
+	if d.want.Assume {
+		how.Missing = cmp.Or(how.Missing, d.gaps())
+	}
+	return how,
+		how.Numbers != d.how.Numbers || how.Dates != d.how.Dates || how.Missing != d.how.Missing
+}
+
+// order returns the order that all dates agree on; empty if there is none.
+func (s *dateOrders) order() string {
+	switch {
+	case s.dayFirst > 0 && s.monthFirst == 0:
+		return schemas.DatesDayFirst
+	case s.monthFirst > 0 && s.dayFirst == 0:
+		return schemas.DatesMonthFirst
+	}
+	return ""
+}
+
+// gapWords are what people write among numbers when they have none.
+var gapWords = []string{"?", "-", "--", "—", ".", "unknown", "missing", "n.a.", "k.a.", "无", "未知"}
+
+func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
+
+// gaps returns those that keep a column from being numeric, in the form of CSV.Missing.
+func (d *drafting) gaps() string {
+	var all []string
+	for _, o := range d.columns {
+		values, s := o.distinct(sampleRows), o.trial(schemas.Numeric).schema
+		if o.fits(schemas.Numeric) || len(values) <= fewNumbers || slices.ContainsFunc(values,
+			func(word string) bool {
+				return !isGap(word) && o.probe.Read(s, word, make([]float64, 1)) != nil
+			}) {
+			continue
+		}
+		all = append(all, slices.DeleteFunc(values, func(word string) bool { return !isGap(word) })...)
+	}
+	slices.Sort(all)
+	return strings.Join(slices.Compact(all), ",")
+}

@@ -1,0 +1,147 @@
+package infer
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/data/infer/coltype"
+	"choir.example/internal/data/schemas"
+)
+
+// ToShare returns a table's schema with only those words that people have set, or that a draft of
+// its rows might list: frequent ones that do not look personal. A label keeps its rare classes. set
+// has the words of people. rows is called at most once, and passes on all rows of the table.
+// The result never has the placeholders of removed words, even if set is the table's schema.
+func ToShare(table, set *schemas.Schema, rows func(each func(schemas.Row)) error) (*schemas.Schema, error) {
+	var grown []*tally
+	for k := range table.Columns {
+		if t := newTally(table, k, set); t != nil {
+			grown = append(grown, t)
+		}
+	}
+	if grown == nil {
+		return table, nil
+	}
+	n, owner := 0, ownerPlace(table)
+	if err := rows(func(row schemas.Row) {
+		n++
+		for _, t := range grown {
+			t.see(row, owner)
+		}
+	}); err != nil {
+		return nil, err
+	}
+	shared := *table
+	shared.Columns = slices.Clone(table.Columns)
+	for _, t := range grown {
+		c := &shared.Columns[t.column]
+		c.Categories = t.listable(c, c.Name == table.Label, max(rare(n), 2))
+		if c.Kind == schemas.ID {
+			shrinkIDs(&shared, c)
+		}
+	}
+	return &shared, nil
+}
+
+// ownerPlace returns the place of the owner in a row, or -1.
+func ownerPlace(s *schemas.Schema) int {
+	k := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
+	if k < 0 {
+		return -1
+	}
+	return schemas.Places(s)[k]
+}
+
+// shrinkIDs gives a column of listed ids, and its histories, the range of its list.
+func shrinkIDs(s *schemas.Schema, of *schemas.Column) {
+	was := of.Max
+	of.Max = float64(len(of.Categories))
+	for k := range s.Columns {
+		if c := &s.Columns[k]; schemas.Gathered(c) && c.Of == of.Name && c.Max == was {
+			c.Max = of.Max
+		}
+	}
+}
+
+// tally counts the rows of each word of a column.
+type tally struct {
+	column, place int
+	first         float64 // the value of the first word
+	words         []wordTally
+}
+
+type wordTally struct {
+	set    bool // by a person
+	rows   int
+	owner  float64 // of the first row that has one
+	owners int     // 0, 1, or 2 for more
+}
+
+// newTally returns nil unless column k has words that no person has set.
+func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
+	c, known := &table.Columns[k], map[string]bool{}
+	if len(c.Categories) == 0 || c.Part != "" {
+		return nil
+	}
+	form := schemas.Composed
+	if schemas.Folds(table, c) {
+		form = schemas.Folded
+	}
+	if i := schemas.ColumnIndex(set, c.Name); i >= 0 {
+		for _, word := range set.Columns[i].Categories {
+			known[form(word)] = true
+		}
+	}
+	t := &tally{column: k, place: schemas.Places(table)[k]}
+	if c.Kind == schemas.ID {
+		t.first = 1
+	}
+	for _, word := range c.Categories {
+		t.words = append(t.words, wordTally{set: known[form(word)] && !schemas.IsPlaceholder(word)})
+	}
+	if !slices.ContainsFunc(t.words, func(w wordTally) bool { return !w.set }) {
+		return nil
+	}
+	return t
+}
+
+func (t *tally) see(row schemas.Row, owner int) {
+	if math.IsNaN(row[t.place]) {
+		return
+	}
+	w := &t.words[int(row[t.place]-t.first)]
+	w.rows++
+	switch {
+	case owner < 0 || math.IsNaN(row[owner]):
+	case w.owners == 0:
+		w.owner, w.owners = row[owner], 1
+	case w.owner != row[owner]:
+		w.owners = 2
+	}
+}
+
+// listable returns the column's words that may be shared. least is the number of rows that a word
+// needs. The first word always stays, because a list cannot be empty; it came with the column.
+func (t *tally) listable(c *schemas.Column, label bool, least int) (words []string) {
+	o := &observed{header: coltype.Of(c.Name), words: map[string]int{}}
+	for i, word := range c.Categories {
+		o.words[word] = t.words[i].rows
+		if w := t.words[i]; !w.set && (label || w.rows >= least) {
+			o.values, o.sample = o.values+1, append(o.sample, word)
+			o.count(word)
+		}
+	}
+	personal := c.Owner || o.personalValues() != "" || !label && (o.saysWho() || o.suspect())
+	for i, word := range c.Categories {
+		switch w := t.words[i]; {
+		case w.set, i == 0:
+		case personal, w.rows == 0, schemas.IsPlaceholder(word), o.personalValue(word) != "":
+			continue
+		case label && (o.header.Item || !coltype.FullName(word)):
+		case w.rows < least, w.owners == 1, !o.listable(word):
+			continue
+		}
+		words = append(words, word)
+	}
+	return words
+}

@@ -1,0 +1,31 @@
+package infer
+
+import "encoding/binary"
+
+// tape holds the values of a column in all rows, in about as many bytes as the file has for them.
+type tape struct {
+	bytes []byte // each value after its length
+	rows  int
+}
+
+// put adds the value of a row. Rows that were passed over have none.
+func (t *tape) put(row int, text string) {
+	for ; t.rows < row; t.rows++ {
+		t.bytes = append(t.bytes, 0)
+	}
+	if t.rows == row {
+		t.bytes = append(binary.AppendUvarint(t.bytes, uint64(len(text))), text...)
+		t.rows++
+	}
+}
+
+// play returns a function that returns the value of one row after the other; empty for none.
+func (t *tape) play() func() string {
+	rest := t.bytes
+	return func() string {
+		size, n := binary.Uvarint(rest)
+		text := string(rest[n:][:size])
+		rest = rest[n+len(text):]
+		return text
+	}
+}

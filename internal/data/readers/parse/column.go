@@ -1,0 +1,101 @@
+package parse
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
+)
+
+// ReadTableColumn calls each with the text of one column in every row of a table.
+func (c Parser) ReadTableColumn(
+	r io.Reader, name string, s *schemas.Schema, column string,
+	each func(line int, text string) error,
+) error {
+	c.wanted = column
+	f, err := c.open(r, name, s)
+	if err != nil {
+		return err
+	}
+	defer f.table.Close()
+	at, err := f.fieldOf(column)
+	if err != nil {
+		return err
+	}
+	for {
+		line, fields, err := f.table.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && c.SkipBad > 0 {
+			continue // counted by the reader of the rows
+		}
+		if err != nil {
+			return err
+		}
+		if err := each(line, fieldText(fields[at])); err != nil {
+			return fmt.Errorf("%s:%d: %w", name, line, err)
+		}
+	}
+}
+
+// fieldOf returns the position of a column in the header.
+func (f *csvFile) fieldOf(column string) (int, error) {
+	names, header := schemas.NamesOf(f.schema, column), f.table.Header
+	at := slices.IndexFunc(header, func(h string) bool { return slices.Contains(names, h) })
+	if at < 0 {
+		at = slices.IndexFunc(header, func(h string) bool { return strings.EqualFold(h, column) })
+	}
+	if at < 0 {
+		return 0, usererr.WithKind(fmt.Errorf("%s:%d: there is no column %s among %s", f.name, f.table.Line,
+			schemas.Quoted(column), strings.Join(header, ", ")), ErrNoColumn)
+	}
+	return at, nil
+}
+
+// memberText returns the value that an object has under one of a column's names.
+func memberText(object map[string]any, names []string) (text string) {
+	for _, key := range names {
+		if v := object[key]; v != nil {
+			text = schemas.Composed(fmt.Sprint(v))
+		}
+	}
+	return text
+}
+
+// ReadJSONColumn is ReadTableColumn for JSON.
+func (c Parser) ReadJSONColumn(
+	r io.Reader, name string, s *schemas.Schema, column string,
+	each func(line int, text string) error,
+) error {
+	f, err := c.OpenLines(r, name, s)
+	if err != nil {
+		return err
+	}
+	names := schemas.NamesOf(s, column)
+	for {
+		line, err := f.NextRecord()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		var object map[string]any
+		if err = json.Unmarshal(line, &object); err != nil && c.SkipBad > 0 {
+			continue
+		}
+		if err == nil {
+			err = each(f.Line, memberText(object, names))
+		}
+		if err != nil {
+			return fmt.Errorf("%s:%d: %w", name, f.Line, err)
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package parse
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// The columns of a file are matched with those of a schema by their names and aliases.
+
+// respell corrects the names in a header that differ from the schema's only in case.
+func respell(header []string, s *schemas.Schema) {
+	for i, name := range header {
+		if schemas.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
+			continue
+		}
+		if own := spelt(name, s); own != "" && !slices.Contains(header, own) {
+			header[i] = own
+		}
+	}
+}
+
+// spelt returns the name that the schema has in another case; empty if there is none.
+func spelt(name string, s *schemas.Schema) string {
+	same := func(own string) bool { return strings.EqualFold(own, name) }
+	for i := range s.Columns {
+		if same(s.Columns[i].Name) {
+			return s.Columns[i].Name
+		}
+	}
+	if i := slices.IndexFunc(s.Ignore, same); i >= 0 {
+		return s.Ignore[i]
+	}
+	for i := range s.Columns {
+		if at := slices.IndexFunc(s.Columns[i].Aliases, same); at >= 0 {
+			return s.Columns[i].Aliases[at]
+		}
+	}
+	return ""
+}
+
+// match maps the fields of a header to columns: -1 for ignored ones, for the field with the whole
+// image, and for fields without a name, which must be empty.
+func (f *csvFile) match(header []string) (err error) {
+	s := f.schema
+	f.columns = make([]int, len(header))
+	f.image = slices.IndexFunc(header,
+		func(name string) bool { return name != "" && strings.EqualFold(name, s.ImageInput()) })
+	has := make([]bool, len(s.Columns))
+	var unknown []string
+	for i, name := range header {
+		k := schemas.FieldIndex(s, name)
+		if f.image >= 0 && (i == f.image || k >= 0 && schemas.FillsPixel(s, k)) {
+			k = -1
+		}
+		switch f.columns[i] = k; {
+		case i == f.image:
+		case k < 0 && f.image >= 0 && name == header[f.image]:
+			return twice(name, name)
+		case k < 0 && name != "" && !slices.Contains(s.Ignore, name):
+			unknown = append(unknown, name)
+		case k >= 0 && has[k]:
+			return twice(header[slices.Index(f.columns, k)], name)
+		case k >= 0 && s.Columns[k].Of != "" && !f.fields.how.asking.takes(&s.Columns[k]):
+			return fmt.Errorf("column %q is gathered from column %q; the file must not have it",
+				name, s.Columns[k].Of)
+		case k >= 0:
+			has[k] = true
+		}
+	}
+	for k := 0; f.image >= 0 && k < len(has); k++ {
+		has[k] = has[k] || schemas.FillsPixel(s, k)
+	}
+	f.lacks, err = f.judgeColumns(has, unknown, header)
+	return err
+}
+
+func twice(first, second string) error {
+	if first == second {
+		return fmt.Errorf("column %s appears twice", schemas.Quoted(first))
+	}
+	return fmt.Errorf("columns %s and %s are two names of one column; export only one of them",
+		schemas.Quoted(first), schemas.Quoted(second))
+}
+
+// judgeColumns returns an error unless a file that has some of the schema's columns, and unknown
+// ones, can be read. It returns the columns whose values the file's rows then lack. header may be nil.
+func (f *reading) judgeColumns(has []bool, unknown, header []string) (lacks []int, err error) {
+	s, how := f.schema, &f.fields.how
+	if how.asking != nil {
+		return f.judgeInputs(has, unknown, header)
+	}
+	found := slices.Contains(has, true)
+	has[f.label] = has[f.label] || how.Unlabelled
+	absent := schemas.AbsentColumns(s, has)
+	needed := slices.IndexFunc(absent, func(k int) bool { return !schemas.IsOptional(s, &s.Columns[k]) })
+	switch {
+	case len(unknown) > 0 && !found:
+		return nil, fmt.Errorf("%w; no line names any column of the schema: is there a header?",
+			validate.UnknownColumnsError(s, unknown))
+	case len(unknown) > 0 && len(absent) > 0: // ignoring it would lose a column without a word
+		return nil, validate.RenamedColumnsError(s, absent, unknown, header)
+	case needed >= 0:
+		return nil, validate.MissingColumnError(s, absent[needed])
+	case len(unknown) > 0 && !s.Grow:
+		return nil, growth.MarkStrict(how.Growth, validate.UnknownColumnsError(s, unknown))
+	case len(absent) > 0 && !s.Grow:
+		return nil, growth.MarkStrict(how.Growth, validate.MissingColumnError(s, absent[0]))
+	}
+	for _, name := range unknown {
+		f.further(name)
+	}
+	for _, k := range absent {
+		f.skipped.Absent, lacks = append(f.skipped.Absent, s.Columns[k].Name), schemas.AppendWithParts(s, lacks, k)
+	}
+	return lacks, nil
+}
+
+// further notes a column that the schema does not know. Objects of JSON may each have other keys,
+// so only the first are noted.
+func (f *reading) further(name string) {
+	const most = 100
+	if len(f.skipped.Further) >= most {
+		return
+	}
+	name = strings.ToValidUTF8(name[:min(len(name), schemas.MaxWordBytes)], "?")
+	if !slices.Contains(f.skipped.Further, name) {
+		f.skipped.Further = append(f.skipped.Further, strings.Clone(name))
+	}
+}

@@ -1,0 +1,239 @@
+package parse
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/simplifiedchinese"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
+)
+
+// Stream is a file without its gzip.
+type Stream struct {
+	*bufio.Reader
+	gzip *grid.Gzip // nil if it had none
+}
+
+func WithoutGzip(r io.Reader, own bool) (*Stream, error) {
+	in := &Stream{Reader: bufio.NewReaderSize(r, BufferSize)}
+	magic, err := in.Peek(2)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if !bytes.Equal(magic, []byte{0x1F, 0x8B}) {
+		return in, nil
+	}
+	if in.gzip, err = grid.NewGzip(in.Reader, own); err != nil {
+		return nil, err
+	}
+	in.Reader = bufio.NewReaderSize(in.gzip, BufferSize)
+	return in, nil
+}
+
+// unpack checks the settings, and returns a file that is not empty with its first bytes.
+func (c Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err error) {
+	if err = c.Check(); err == nil {
+		in, err = WithoutGzip(r, c.Own)
+	}
+	if err == nil {
+		head, err = in.Peek(BufferSize) // an error recurs when the text is read
+	}
+	switch {
+	case len(head) > 0:
+		return in, head, nil
+	case in != nil && errors.Is(err, io.EOF):
+		return nil, nil, fmt.Errorf("%s:1: the file is empty", name)
+	}
+	return nil, nil, fmt.Errorf("read %s: %w", name, err)
+}
+
+// OpenText returns a file's text as UTF-8, without gzip and byte-order mark, and with line feeds at
+// the ends of lines.
+func (c Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
+	in, head, err := c.unpack(r, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.text(in, head, name)
+}
+
+// text is plain for an unpacked file that begins with head.
+func (c Parser) text(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
+	if err := otherFile(head); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if c.asking != nil {
+		c.asking.Mark = bytes.HasPrefix(head, mark) || hasMark16(head)
+	}
+	seen := cmp.Or(c.Clues, &EncodingSample{})
+	*seen = EncodingSample{r: in}
+	switch from := c.encodingOf(head); from {
+	case dialects.EncodingUTF16:
+		if !hasMark16(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
+			return nil, usererr.WithKind(fmt.Errorf("%s: the text is not utf-16", name), validate.ErrEncoding)
+		}
+		if c.asking != nil {
+			c.asking.Encoding = from
+		}
+		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
+	case "":
+		in = seen
+		if usual := c.earlier().Encoding; usual == dialects.EncodingWindows || usual == dialects.EncodingGBK {
+			in = newUsualText(seen, usual)
+		}
+	default:
+		in = seen.decoded(from)
+	}
+	text := bufio.NewReaderSize(in, BufferSize)
+	head, _ = text.Peek(BufferSize)
+	if seen.err != nil {
+		return nil, fmt.Errorf("%s: %w", name, seen.err)
+	}
+	if bytes.HasPrefix(head, mark) {
+		_, _ = text.Discard(len(mark)) // just seen
+	}
+	if bytes.ContainsRune(head, '\r') && !bytes.ContainsRune(head, '\n') {
+		return bufio.NewReaderSize(lineFeeds{text}, BufferSize), nil
+	}
+	return text, nil
+}
+
+// decoded returns the text that the clues read, as UTF-8.
+func (c *EncodingSample) decoded(from string) io.Reader {
+	switch from {
+	case dialects.EncodingWindows:
+		c.given = from
+		return strictly(charmap.Windows1252, c)
+	case dialects.EncodingGBK:
+		c.given = from
+		return strictly(simplifiedchinese.GB18030, c)
+	}
+	return c
+}
+
+// strictly decodes a text. Bytes that the encoding lacks stay invalid, so their row is refused.
+func strictly(e encoding.Encoding, r io.Reader) io.Reader {
+	return transform.NewReader(r, strictDecoder{e.NewDecoder()})
+}
+
+type strictDecoder struct{ transform.Transformer }
+
+func (d strictDecoder) Transform(dst, src []byte, atEOF bool) (written, read int, err error) {
+	written, read, err = d.Transformer.Transform(dst, src, atEOF)
+	for rest := dst[:written]; ; {
+		at := bytes.Index(rest, []byte("\ufffd"))
+		if at < 0 {
+			return written, read, err
+		}
+		rest = rest[at+copy(rest[at:], "\xfe\xfe\xfe"):]
+	}
+}
+
+// Peek returns the first characters of a file, and a reader for the whole file.
+func Peek(r io.Reader) (string, io.Reader) {
+	whole := bufio.NewReaderSize(r, BufferSize)
+	head, _ := whole.Peek(BufferSize)
+	text, err := Parser{Config: Config{Own: true}}.OpenText(bytes.NewReader(head), "")
+	if err != nil {
+		return "", whole // the error recurs when the file is read
+	}
+	start, _ := text.Peek(100)
+	return string(start), whole
+}
+
+var mark = []byte("\ufeff")
+
+// otherFile returns an error for file types that are not text, detected by their first bytes. It
+// says what to do.
+func otherFile(head []byte) error {
+	for start, is := range map[string]string{
+		"PK\x03\x04": "an Excel workbook or another zip file; leave its format to be detected",
+		"\xd0\xcf\x11\xe0": "an old Excel workbook (.xls), or has a password; " +
+			"save it as .xlsx without one, or as CSV UTF-8",
+		"%PDF":             "a PDF; export the table as CSV from the program that made it",
+		"SQLite format 3":  "an SQLite database; export the table, as with sqlite3 -csv -header FILE 'select * from TABLE'",
+		"PAR1\x15":         "a Parquet file; leave its format to be detected",
+		"BZh":              "compressed with bzip2; decompress it first, or compress it with gzip",
+		"\x28\xb5\x2f\xfd": "compressed with zstd; decompress it first, or compress it with gzip",
+		"\xfd7zXZ":         "compressed with xz; decompress it first, or compress it with gzip",
+	} {
+		if bytes.HasPrefix(head, []byte(start)) {
+			return usererr.WithKind(fmt.Errorf("the file is %s", is), validate.ErrOtherFile)
+		}
+	}
+	return nil
+}
+
+// encodingOf returns the text's encoding. A byte-order mark decides first, then the setting, then
+// the first bytes if they are unambiguous.
+func (c Parser) encodingOf(head []byte) string {
+	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
+	switch {
+	case bytes.HasPrefix(head, mark):
+		return dialects.EncodingUTF8
+	case hasMark16(head), zero(0), zero(1):
+		return dialects.EncodingUTF16
+	case c.Encoding == "" && c.earlier().Encoding == dialects.EncodingUTF16 && bytes.IndexByte(head, 0) >= 0:
+		return dialects.EncodingUTF16
+	case c.Encoding == "" && looksLikeGBK(head):
+		return dialects.EncodingGBK
+	}
+	return c.Encoding
+}
+
+func hasMark16(head []byte) bool {
+	return bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff})
+}
+
+// DetectEncoding reads on to a file's first lines outside ASCII, and returns the encoding that they
+// suggest; empty if that is UTF-8 or unknown.
+func DetectEncoding(r io.Reader) string {
+	seen := &EncodingSample{}
+	text, err := Parser{Config: Config{Encoding: dialects.EncodingUTF8, Own: true}, Clues: seen}.OpenText(r, "")
+	for err == nil && len(seen.lines) < enoughClues {
+		_, err = text.Discard(BufferSize)
+	}
+	if guess := guessEncoding(seen.lines); guess != dialects.EncodingUTF8 {
+		return guess
+	}
+	return ""
+}
+
+// byteOrder detects the order of UTF-16 by the zero bytes of digits, separators and line ends.
+func byteOrder(head []byte) unicode.Endianness {
+	var zeros [2]int
+	for i, b := range head {
+		if b == 0 {
+			zeros[i%2]++
+		}
+	}
+	if zeros[0] > zeros[1] {
+		return unicode.BigEndian
+	}
+	return unicode.LittleEndian
+}
+
+// lineFeeds reads a file whose lines end with only a carriage return.
+type lineFeeds struct{ r io.Reader }
+
+func (l lineFeeds) Read(b []byte) (int, error) {
+	n, err := l.r.Read(b)
+	for i, x := range b[:n] {
+		if x == '\r' {
+			b[i] = '\n'
+		}
+	}
+	return n, err
+}

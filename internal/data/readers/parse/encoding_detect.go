@@ -1,0 +1,257 @@
+package parse
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
+)
+
+// EncodingSample collects the first lines of a file that are not ASCII, which show its encoding. It stops
+// the reading if they contradict the encoding that was given.
+type EncodingSample struct {
+	r     io.Reader
+	given string
+	lines []byte // each with its end
+	part  []byte // the end of the last read, which is no whole line yet
+	err   error
+}
+
+const enoughClues = 1 << 14 // bytes
+
+func (c *EncodingSample) Read(b []byte) (int, error) {
+	if c.err != nil {
+		return 0, c.err
+	}
+	n, err := c.r.Read(b)
+	before := len(c.lines)
+	if before >= enoughClues {
+		return n, err
+	}
+	if end := bytes.LastIndexAny(b[:n], "\r\n") + 1; end > 0 {
+		first := bytes.IndexAny(b[:n], "\r\n") + 1
+		c.see(append(c.part, b[:first]...))
+		c.see(b[first:end])
+		c.part = append(c.part[:0], b[end:n]...)
+	} else if len(c.part) < maxRow {
+		c.part = append(c.part, b[:n]...)
+	}
+	if errors.Is(err, io.EOF) {
+		c.see(append(c.part, '\n'))
+		c.part = nil
+	}
+	if len(c.lines) > before && contradicts(c.lines, c.given) {
+		c.err = c.Explain(usererr.WithKind(fmt.Errorf("the text is not %s", c.given), validate.ErrEncoding))
+		return 0, c.err
+	}
+	return n, err
+}
+
+// see takes whole lines.
+func (c *EncodingSample) see(text []byte) {
+	if isASCII(text) {
+		return
+	}
+	for line := range bytes.Lines(text) {
+		if len(c.lines) < enoughClues && !isASCII(line) {
+			c.lines = append(c.lines, line...)
+		}
+	}
+}
+
+func isASCII(text []byte) bool {
+	var all uint64
+	for ; len(text) >= 8; text = text[8:] {
+		all |= binary.LittleEndian.Uint64(text)
+	}
+	for _, b := range text {
+		all |= uint64(b)
+	}
+	return all&0x8080808080808080 == 0
+}
+
+// Explain adds to an error about the encoding what the text looks like.
+func (c *EncodingSample) Explain(err error) error {
+	if !errors.Is(err, validate.ErrEncoding) || c.err != nil {
+		return err
+	}
+	switch guess := guessEncoding(c.lines); guess {
+	case c.given:
+	case dialects.EncodingWindows, dialects.EncodingGBK:
+		return fmt.Errorf("%w; it looks like %s, which --encoding %[2]s reads", err, guess)
+	case dialects.EncodingUTF8:
+		if c.given != "" {
+			return fmt.Errorf("%w; it looks like UTF-8, which needs no --encoding", err)
+		}
+	}
+	return err
+}
+
+// guessEncoding returns the encoding of lines outside ASCII; empty if it is none that choir knows,
+// or only some of them are UTF-8.
+func guessEncoding(lines []byte) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	if utf8.Valid(lines) {
+		return dialects.EncodingUTF8
+	}
+	if looksLikeGBK(lines) {
+		return dialects.EncodingGBK
+	}
+	for line := range bytes.Lines(lines) {
+		if utf8.Valid(line) {
+			return ""
+		}
+	}
+	if high, odd := notWestern(lines); 20*odd <= high {
+		return dialects.EncodingWindows
+	}
+	return ""
+}
+
+// contradicts reports whether lines outside ASCII are clearly not in an encoding.
+func contradicts(lines []byte, encoding string) bool {
+	switch encoding {
+	case dialects.EncodingWindows:
+		high, odd := notWestern(lines)
+		return utf8.Valid(lines) || odd >= 4 && 2*odd >= high || looksLikeGBK(lines)
+	case dialects.EncodingGBK:
+		p := pairsOf(lines)
+		if utf8.Valid(lines) { // a few Chinese characters can be so by chance
+			return p.all >= 8 || p.broken > 0 || p.inWords > 0
+		}
+		return p.all >= 4 && (2*p.japanese > p.all || 3*p.foreign > p.all) || p.isKorean() ||
+			guessEncoding(lines) == dialects.EncodingWindows
+	}
+	return false
+}
+
+// notWestern counts a text's bytes outside ASCII, and those that would not stand where they do in
+// Western European text.
+func notWestern(text []byte) (high, odd int) {
+	for start := 0; start < len(text); start++ {
+		end := start
+		for end < len(text) && text[end] >= utf8.RuneSelf {
+			end++
+		}
+		before, after := byte(' '), byte(' ')
+		if start > 0 {
+			before = text[start-1]
+		}
+		if end < len(text) {
+			after = text[end]
+		}
+		high += end - start
+		if end > start && !western(before, text[start:end], after) {
+			odd += end - start
+		}
+		start = end
+	}
+	return high, odd
+}
+
+// western reports whether bytes of windows-1252 make sense between two ASCII characters.
+func western(before byte, run []byte, after byte) bool {
+	const (
+		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // beside those from 0xC0
+		// „ … ‘ “ • – — no-break space ¡ « ° ´ µ · ¿ stand before words
+		opening = "\x84\x85\x91\x93\x95\x96\x97\xa0\xa1\xab\xb0\xb4\xb5\xb7\xbf"
+		// € ’ ” ™ ¢ £ ¥ § © ª soft hyphen ® ± ² ³ º » ¼ ½ ¾
+		others = "\x80\x92\x94\x99\xa2\xa3\xa5\xa7\xa9\xaa\xad\xae\xb1\xb2\xb3\xba\xbb\xbc\xbd\xbe"
+	)
+	in := func(set string, b byte) bool { return strings.IndexByte(set, b) >= 0 }
+	var last byte
+	var accents int
+	for _, last = range run {
+		if last >= 0xc0 || in(letters, last) {
+			accents++
+		} else if !in(opening+others, last) {
+			return false
+		}
+	}
+	switch inWord := letter(before) || letter(after); {
+	case len(run) > 3, len(run) > 1 && accents > 0 && !inWord:
+		return false
+	case in(others, last) && after >= '@': // the second byte of Big5 and Shift JIS
+		return last == 0x92 && (letter(before) || accents > 0) // an apostrophe
+	case len(run) == 1 && accents == 1 && after >= '@' && !letter(after):
+		return after == '_' || after == '|' || after == '@'
+	}
+	return true
+}
+
+func letter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
+
+// pairs counts the characters that a text would have in GBK.
+type pairs struct {
+	all, broken int
+	common      int // those of GB 2312
+	late        int // frequent ones with a first byte above 0xC8, which Korean lacks
+	neighbours  int // those that follow another, or are a word of their own
+	inWords     int // those between Latin letters
+	japanese    int // those with the first bytes of Shift JIS, which are rare in GBK
+	foreign     int // kana, Greek, Cyrillic and unused codes: the frequent ones of Big5 and EUC-JP
+	hangul      map[[2]byte]bool
+}
+
+// pairsOf counts in whole lines.
+func pairsOf(text []byte) pairs {
+	const words = "\xca\xc7\xb7\xf1\xc4\xd0\xc5\xae\xd3\xd0\xce\xde" // 是否男女有无
+	count := func(n *int, yes bool) {
+		if yes {
+			*n++
+		}
+	}
+	p := pairs{hangul: map[[2]byte]bool{}}
+	text = text[:bytes.LastIndexAny(text, "\r\n")+1]
+	for i, end := 0, -1; i < len(text); i++ {
+		first := text[i]
+		if first < utf8.RuneSelf {
+			continue
+		}
+		second := text[i+1] // the text ends in a line's end
+		if second < '0' || first == 0x80 {
+			count(&p.broken, first != 0x80) // € of Windows
+			continue
+		}
+		if IsDigit(second) && len(text) > i+4 && text[i+2] > 0x80 && IsDigit(text[i+3]) {
+			i, end = i+3, i+4 // one of the four-byte characters of GB 18030
+			continue
+		}
+		p.all++
+		count(&p.common, first >= 0xa1 && first <= 0xf7 && second >= 0xa1)
+		count(&p.late, first > 0xc8 && first <= 0xd7)
+		count(&p.neighbours, end == i || strings.Index(words, string(text[i:i+2]))%2 == 0)
+		count(&p.inWords, i > 0 && end != i && letter(text[i-1]) && letter(text[i+2]))
+		count(&p.japanese, first < 0xa0)
+		count(&p.foreign, first >= 0xa4 && first <= 0xaf)
+		if first >= 0xb0 && first <= 0xc8 && second >= 0xa1 {
+			p.hangul[[2]byte{first, second}] = true
+		}
+		i, end = i+1, i+2
+	}
+	return p
+}
+
+// isKorean reports whether many different characters all lie where EUC-KR has its syllables.
+func (p pairs) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
+
+// looksLikeGBK reports whether a text is not UTF-8, and nearly all of its bytes outside ASCII pair
+// up to common Chinese characters that stand in words. Those of European code pages do not pair up,
+// and Big5, Japanese and Korean use other ranges.
+func looksLikeGBK(text []byte) bool {
+	if utf8.Valid(text[:bytes.LastIndexAny(text, "\r\n")+1]) { // the last character may be cut
+		return false
+	}
+	p := pairsOf(text)
+	return p.broken == 0 && p.all >= 4 && 10*p.common >= 9*p.all && 20*p.late >= p.all &&
+		5*p.neighbours >= p.all && 5*p.foreign <= p.all
+}

@@ -1,0 +1,77 @@
+package parse
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+)
+
+// ErrNoColumn is wrapped by errors about a file that lacks the column.
+var ErrNoColumn = errors.New("the file lacks the column that selects rows")
+
+// Filter selects the rows in which a column has one of some values, so that several nodes can each
+// import their part of one file. The column need not be in the schema. Values are compared as texts,
+// and a missing value is the empty text.
+type Filter struct {
+	Column string   `json:"column" yaml:"column"`
+	Values []string `json:"values" yaml:"values"`
+}
+
+// Digest identifies the selected rows of the file that has a digest. Both digests are in hex. A nil
+// filter selects all rows, and returns the file's digest.
+func (f *Filter) Digest(file string) string {
+	if f == nil {
+		return file
+	}
+	values := slices.Sorted(slices.Values(f.Values))
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q", file, f.Column, values)))
+}
+
+// Rows that CSV.Filter does not select are skipped before their values are read. So they cannot be
+// bad rows, and the schema does not grow by them. A row that cannot be split into fields has no
+// value to select it by, and is a bad row under every filter.
+
+// nextSelected returns the fields of the next row that the filter selects.
+func (f *csvFile) nextSelected() (line int, texts []string, err error) {
+	filter := f.fields.how.Filter
+	for {
+		line, texts, err = f.table.Next()
+		if err != nil || filter == nil || slices.Contains(filter.Values, fieldText(texts[f.filtered])) {
+			return line, texts, err
+		}
+		if at := slices.Index(f.columns, f.label); at >= 0 {
+			f.noteSkippedLabel(texts[at])
+		}
+		f.table.leaveOut()
+	}
+}
+
+// nextSelected returns the next line that the filter selects.
+func (f *LineFile) nextSelected() ([]byte, error) {
+	filter := f.fields.how.Filter
+	for {
+		text, err := f.NextRecord()
+		if err != nil || filter == nil {
+			return text, err
+		}
+		var object map[string]any
+		if json.Unmarshal(text, &object) != nil ||
+			slices.Contains(filter.Values, memberText(object, schemas.NamesOf(f.schema, filter.Column))) {
+			return text, nil
+		}
+		f.noteSkippedLabel(memberText(object, schemas.NamesOf(f.schema, f.schema.Label)))
+	}
+}
+
+// noteSkippedLabel lets a skipped row confirm CSV.Positive, because the selected rows may all be
+// negative.
+func (f *reading) noteSkippedLabel(text string) {
+	f.fields.said = f.fields.said || fieldText(text) == f.fields.yes
+}
+
+func fieldText(field string) string { return schemas.Composed(strings.TrimSpace(field)) }

@@ -1,0 +1,93 @@
+package parse
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+
+	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/schemas"
+)
+
+// maxImageRow is the largest number of bytes in a row that may hold an image as base64.
+const maxImageRow = 8 << 20
+
+// rowLimit returns the largest number of bytes in a line of a file. The schema may be nil.
+func rowLimit(s *schemas.Schema) int {
+	if s != nil && s.Image != nil {
+		return maxImageRow
+	}
+	return maxRow
+}
+
+// setImage reads a row's image from a field: a file's base64, or its path.
+func (f *reading) setImage(row schemas.Row, text string) error {
+	how := &f.fields.how
+	file, err := imagefile.OpenText(text)
+	const longestPath = 4096
+	named := errors.Is(err, imagefile.ErrFormat) && len(text) <= longestPath
+	switch {
+	case named && how.images != nil:
+		file, err = openImage(how.images, strings.TrimSpace(text))
+	case named:
+		err = fmt.Errorf("%w; only a file on the disk can name images by their paths", err)
+	}
+	if err == nil {
+		err = file.Fits(imagefile.SizeOf(f.schema.Image), how.room().Bytes())
+	}
+	if err == nil {
+		err = schemas.SetImage(f.schema, row, file)
+	}
+	if err != nil && named {
+		err = fmt.Errorf("%.200q: %w", text, err)
+	}
+	return f.fault(f.schema.ImageInput(), err)
+}
+
+// openImage opens the file at a path, which may have been written on Windows.
+func openImage(dir fs.FS, name string) (*imagefile.File, error) {
+	if name = path.Clean(strings.ReplaceAll(name, `\`, "/")); !fs.ValidPath(name) {
+		return nil, errors.New("want a relative path that stays within the folder of this file")
+	}
+	info, err := fs.Stat(dir, name)
+	if err != nil {
+		return nil, withoutPath(err)
+	}
+	if !info.Mode().IsRegular() { // opening a named pipe would block
+		return nil, errors.New("it is not a file")
+	}
+	file, err := dir.Open(name)
+	if err != nil {
+		return nil, withoutPath(err)
+	}
+	defer file.Close()
+	b := make([]byte, min(info.Size(), imagefile.MaxBytes+1))
+	if _, err := io.ReadFull(file, b); err != nil {
+		return nil, withoutPath(err)
+	}
+	return imagefile.Open(b)
+}
+
+func withoutPath(err error) error {
+	if at, ok := errors.AsType[*fs.PathError](err); ok {
+		return at.Err
+	}
+	return err
+}
+
+// imageMember reads the key of a JSON object that holds the whole image.
+func (f *LineFile) imageMember(v any, row schemas.Row, given []bool) error {
+	for k := range given {
+		if schemas.FillsPixel(f.schema, k) {
+			if given[k] {
+				return fmt.Errorf("key %q is given twice, or beside single pixels", f.schema.ImageInput())
+			}
+			given[k] = true
+		}
+	}
+	text, _ := v.(string)
+	return f.setImage(row, text)
+}

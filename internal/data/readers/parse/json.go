@@ -1,0 +1,347 @@
+package parse
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/encoding/jsonvalue"
+	"choir.example/internal/usererr"
+)
+
+// ReadJSON calls each for every object of a file of JSON lines, or of one JSON array.
+func (c Parser) ReadJSON(
+	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
+) (validate.Skipped, error) {
+	f, err := c.OpenLines(r, name, s)
+	if err != nil {
+		return validate.Skipped{}, err
+	}
+	f.had = make([]bool, len(s.Columns))
+	if c.asking != nil {
+		return f.questions(each)
+	}
+	return f.rows(func() (int, schemas.Row, error) {
+		line, row, err := f.next(f.object)
+		if s.Grow && errors.Is(err, io.EOF) {
+			err = cmp.Or(f.checkKeys(), err)
+		}
+		return line, row, err
+	}, each)
+}
+
+// ReadText calls each for every line of a file with a label, a tab and a text in each.
+func (c Parser) ReadText(
+	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
+) (validate.Skipped, error) {
+	text := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
+	if text < 0 || len(s.Columns) != 2 {
+		return validate.Skipped{}, fmt.Errorf("read %s: a file of labelled texts needs a schema with two columns, the label and a text; %s has %d",
+			name, s.Name, len(s.Columns))
+	}
+	f, err := c.OpenLines(r, name, s)
+	if err != nil {
+		return validate.Skipped{}, err
+	}
+	if c.asking != nil {
+		return f.textQuestions(text, each)
+	}
+	return f.rows(func() (int, schemas.Row, error) {
+		return f.next(func(line []byte, row schemas.Row) error { return f.labelled(line, row, text) })
+	}, each)
+}
+
+// LineFile is a file of lines.
+type LineFile struct {
+	reading
+	r       *bufio.Reader
+	Line    int
+	limit   int          // bytes of a line
+	long    []byte       // a line that is longer than the reader's buffer
+	array   *jsonArray   // if the file is an array instead of lines
+	flat    []jsonMember // of the present line
+	had     []bool       // by column: whether any object had its key
+	given   []bool       // likewise for the present object
+	objects int          // number of those that were read
+
+	image    string         // the schema's ImageInput
+	columnOf map[string]int // by name, and by the other keys that have named a column
+}
+
+func (c Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineFile, error) {
+	text, err := c.OpenText(r, name)
+	if err != nil {
+		return nil, err
+	}
+	f := &LineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
+		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
+	f.watch.Line = &f.Line
+	for k := range s.Columns {
+		f.columnOf[s.Columns[k].Name] = k
+	}
+	return f, nil
+}
+
+var errNotUTF8 = usererr.WithKind(errors.New("the line is not UTF-8"), validate.ErrEncoding)
+
+// next parses the next line. After a BadRow the file can be read further; any other error is final.
+func (f *LineFile) next(parse func(line []byte, row schemas.Row) error) (int, schemas.Row, error) {
+	text, err := f.nextSelected()
+	if err != nil {
+		return 0, nil, err
+	}
+	row := f.empty()
+	if a := f.fields.how.asking; a != nil {
+		a.Cells = append(a.Cells[:0], string(text))
+	}
+	if !utf8.Valid(text) {
+		err = errNotUTF8
+	} else {
+		err = parse(text, row)
+	}
+	return f.Line, row, f.bad(f.Line, err)
+}
+
+// NextRecord returns the next line that is not blank, or the next object of an array.
+func (f *LineFile) NextRecord() (text []byte, err error) {
+	if f.array != nil {
+		f.Line, text, err = f.array.next(f.name)
+		return text, err
+	}
+	for {
+		if text, err = f.read(); err != nil || len(bytes.TrimSpace(text)) > 0 {
+			return text, err
+		}
+	}
+}
+
+// read returns the next line without its end. It is valid until the next call.
+func (f *LineFile) read() ([]byte, error) {
+	f.Line++
+	f.long = f.long[:0]
+	for {
+		part, err := f.r.ReadSlice('\n')
+		if len(f.long)+len(part) > f.limit {
+			return nil, fmt.Errorf("%s:%d: a line of more than %d bytes", f.name, f.Line, f.limit)
+		}
+		switch {
+		case errors.Is(err, bufio.ErrBufferFull):
+			f.long = append(f.long, part...)
+			continue
+		case errors.Is(err, io.EOF) && len(f.long)+len(part) == 0:
+			return nil, io.EOF
+		case err != nil && !errors.Is(err, io.EOF):
+			return nil, fmt.Errorf("read %s: %w", f.name, err)
+		}
+		if len(f.long) > 0 {
+			f.long = append(f.long, part...)
+			part = f.long
+		}
+		return bytes.TrimSuffix(bytes.TrimSuffix(part, []byte{'\n'}), []byte{'\r'}), nil
+	}
+}
+
+// object reads a line of JSON.
+func (f *LineFile) object(line []byte, row schemas.Row) error {
+	given := make([]bool, len(f.schema.Columns))
+	f.absent, f.given = nil, given
+	if err := f.members(line, row, given); err != nil {
+		return err
+	}
+	f.objects++
+	for k := range given {
+		f.had[k] = f.had[k] || given[k]
+		if given[k] || f.schema.Columns[k].Of != "" {
+			continue
+		}
+		if f.schema.Grow {
+			f.absent = schemas.AppendWithParts(f.schema, f.absent, k)
+			f.watch.Absent(k)
+		}
+		if err := f.setText(row, k, ""); err != nil {
+			return f.renamed(err, k)
+		}
+	}
+	return nil
+}
+
+// renamed adds to the error about an absent key that another one may stand for it.
+func (f *LineFile) renamed(err error, k int) error {
+	if f.had[k] || len(f.skipped.Further) == 0 {
+		return err
+	}
+	cure := validate.AliasHint(f.schema, []int{k}, f.skipped.Further, nil)
+	return usererr.WithKind(fmt.Errorf("%w; %s", err, cure), validate.ErrUnknownColumn)
+}
+
+// checkKeys judges the keys of all objects together, as if they were a header. An export may leave
+// out a label that no row has yet, and a batch the owner of a guest's order.
+func (f *LineFile) checkKeys() error {
+	if f.objects == 0 {
+		return nil
+	}
+	f.had[f.label] = f.had[f.label] || len(f.skipped.Further) == 0
+	for k := range f.schema.Columns {
+		c := &f.schema.Columns[k]
+		if c.Owner && !f.had[k] && f.fields.how.Batch && len(f.skipped.Further) == 0 {
+			f.had[k], f.skipped.Absent = true, append(f.skipped.Absent, c.Name)
+		}
+	}
+	if _, err := f.judgeColumns(f.had, f.skipped.Further, nil); err != nil {
+		return fmt.Errorf("%s: %w", f.name, err)
+	}
+	return nil
+}
+
+// members reads all keys and values of a line.
+func (f *LineFile) members(line []byte, row schemas.Row, given []bool) error {
+	var flat bool
+	if f.flat, flat = flatMembers(f.flat[:0], line); flat {
+		for _, m := range f.flat {
+			if err := f.setMember(m.name, m.value, row, given); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	f.flat = f.flat[:0]
+	d := json.NewDecoder(bytes.NewReader(line))
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return jsonError(d, err, "the line is not a JSON object")
+	}
+	for d.More() {
+		if err := f.member(d, line, row, given); err != nil {
+			return err
+		}
+	}
+	if _, err := d.Token(); err != nil {
+		return jsonError(d, err, "the object is not closed")
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("text after the object, at byte %d", d.InputOffset()+1)
+	}
+	return nil
+}
+
+// member reads one key and its value.
+func (f *LineFile) member(d *json.Decoder, line []byte, row schemas.Row, given []bool) error {
+	t, err := d.Token()
+	name, ok := t.(string)
+	if err != nil || !ok {
+		return jsonError(d, err, "a key is not a string")
+	}
+	v, err := jsonvalue.Next(d, line)
+	if err != nil {
+		return fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(d, err, ""))
+	}
+	return f.setMember(name, v, row, given)
+}
+
+// setMember writes the value of a key into the row.
+func (f *LineFile) setMember(name string, v any, row schemas.Row, given []bool) error {
+	name = schemas.Composed(name)
+	k := f.column(name)
+	switch {
+	case name != "" && name == f.image:
+		return f.imageMember(v, row, given)
+	case k < 0 && slices.Contains(f.schema.Ignore, name), k >= 0 && f.fields.how.asking.skips(k):
+		return nil
+	case k < 0 && f.schema.Grow:
+		f.further(name)
+		return nil
+	case k < 0:
+		return f.unknownKey(name)
+	case given[k]:
+		return fmt.Errorf("key %s is given twice", schemas.Quoted(name))
+	case f.schema.Columns[k].Of != "" && !f.fields.how.asking.takes(&f.schema.Columns[k]):
+		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
+			schemas.Quoted(name), f.schema.Columns[k].Of)
+	}
+	given[k] = true
+	if x, ok := v.(float64); ok && f.asText(k, x) {
+		return f.setText(row, k, strconv.FormatFloat(x, 'f', -1, 64))
+	}
+	if n, ok := v.(json.Number); ok && f.schema.Columns[k].Kind != schemas.Text {
+		v = string(n)
+	}
+	if text, ok := v.(string); ok || v == nil {
+		return f.setText(row, k, text)
+	}
+	return f.set(row, k,
+		func(_ *schemas.Column, into []float64) error { return f.fields.value(f.schema, k, v, into) })
+}
+
+// column returns the index of the column that a key names, or -1. It searches only once for each
+// other spelling, since a row may have thousands of keys.
+func (f *LineFile) column(key string) int {
+	k, known := f.columnOf[key]
+	if !known {
+		if k = schemas.FieldIndex(f.schema, key); k >= 0 {
+			f.columnOf[key] = k
+		}
+	}
+	return k
+}
+
+// unknownKey returns the error about a key in a schema without Grow.
+func (f *LineFile) unknownKey(name string) error {
+	err := usererr.WithKind(fmt.Errorf("key %s is not in schema %s, nor in its ignore", schemas.Quoted(name),
+		f.schema.Name), validate.ErrUnknownColumn)
+	if len(f.flat) == 0 {
+		return err
+	}
+	has := make([]bool, len(f.schema.Columns))
+	for _, m := range f.flat {
+		if k := schemas.FieldIndex(f.schema, m.name); k >= 0 {
+			has[k] = true
+		}
+	}
+	if absent := schemas.AbsentColumns(f.schema, has); len(absent) > 0 {
+		return fmt.Errorf("%w; %s", err, validate.AliasHint(f.schema, absent, []string{name}, nil))
+	}
+	return growth.MarkStrict(f.fields.how.Growth, err)
+}
+
+// asText reports whether a number is read like a text in CSV: for times and open categories,
+// and if the settings for labels or missing values apply to it.
+func (f *LineFile) asText(k int, x float64) bool {
+	c := &f.schema.Columns[k]
+	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
+		len(f.fields.missing) > 0 &&
+			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
+}
+
+// jsonError explains where a line stops being JSON.
+func jsonError(d *json.Decoder, err error, otherwise string) error {
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return errors.New("the JSON is cut, or the line is empty")
+	case errors.As(err, new(*json.UnmarshalTypeError)): // JSON has larger numbers than a float64
+		return errors.New("the number is too large")
+	case err != nil:
+		return fmt.Errorf("not JSON at byte %d: %w", d.InputOffset()+1, err)
+	}
+	return errors.New(otherwise)
+}
+
+// labelled reads a label, a tab and a text. text is the index of the text's column.
+func (f *LineFile) labelled(line []byte, row schemas.Row, text int) error {
+	label, rest, found := bytes.Cut(line, []byte{'\t'})
+	if !found {
+		return errors.New("there is no tab after the label")
+	}
+	if err := f.setText(row, f.label, string(label)); err != nil {
+		return err
+	}
+	return f.setText(row, text, string(rest))
+}

@@ -1,0 +1,112 @@
+package parse
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// jsonArray reads a file that is one array of objects, object by object. It also reads a file that
+// is one object over several lines.
+type jsonArray struct {
+	d      *json.Decoder
+	lines  *lineCounter
+	began  bool
+	single bool
+}
+
+// openArray returns nil if the text is neither.
+func openArray(text *bufio.Reader) *jsonArray {
+	head, _ := text.Peek(BufferSize)
+	for _, b := range head {
+		switch b {
+		case ' ', '\t', '\r', '\n':
+			continue
+		case '[':
+			lines := &lineCounter{r: text}
+			return &jsonArray{d: json.NewDecoder(lines), lines: lines}
+		case '{':
+			// In JSON lines, a first line that is cut is only a bad row.
+			whole := bytes.TrimSpace(head)
+			if len(head) < BufferSize && bytes.ContainsRune(whole, '\n') && json.Valid(whole) {
+				lines := &lineCounter{r: text}
+				return &jsonArray{d: json.NewDecoder(lines), lines: lines, began: true, single: true}
+			}
+		}
+		return nil
+	}
+	return nil
+}
+
+// next returns the next object and the line on which it ends.
+func (a *jsonArray) next(name string) (line int, object []byte, err error) {
+	if !a.began {
+		_, err = a.d.Token() // the opening bracket
+		a.began = true
+	}
+	var text json.RawMessage
+	if err == nil && !a.d.More() {
+		if a.single {
+			return a.end(name)
+		}
+		if _, err = a.d.Token(); err == nil {
+			return a.end(name)
+		}
+	}
+	if err == nil {
+		err = a.d.Decode(&text)
+	}
+	line = a.lines.at(a.d.InputOffset())
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return line, nil, fmt.Errorf("%s:%d: the array is cut: it has no end", name, line)
+	}
+	if err != nil {
+		return line, nil, fmt.Errorf("%s:%d: not JSON: %w", name, line, err)
+	}
+	if len(text) > maxRow {
+		return line, nil, fmt.Errorf("%s:%d: an object of more than %d bytes", name, line, maxRow)
+	}
+	return line, text, nil
+}
+
+// end returns an error if anything but white space follows the array.
+func (a *jsonArray) end(name string) (line int, object []byte, err error) {
+	if _, err := a.d.Token(); errors.Is(err, io.EOF) {
+		return 0, nil, io.EOF
+	}
+	line = a.lines.at(a.d.InputOffset())
+	return line, nil, fmt.Errorf("%s:%d: there is text after the end of the array", name, line)
+}
+
+// lineCounter remembers the line ends in text that was read ahead.
+type lineCounter struct {
+	r     io.Reader
+	read  int64
+	ends  []int64 // offsets of line ends after the last call of at
+	lines int     // number of lines before that
+}
+
+func (l *lineCounter) Read(b []byte) (int, error) {
+	n, err := l.r.Read(b)
+	for i, x := range b[:n] {
+		if x == '\n' {
+			l.ends = append(l.ends, l.read+int64(i))
+		}
+	}
+	l.read += int64(n)
+	return n, err
+}
+
+// at returns the line of an offset. Offsets must not decrease.
+func (l *lineCounter) at(offset int64) int {
+	passed := 0
+	for passed < len(l.ends) && l.ends[passed] < offset {
+		passed++
+	}
+	l.ends = append(l.ends[:0], l.ends[passed:]...)
+	l.lines += passed
+	return l.lines + 1
+}

@@ -1,0 +1,180 @@
+package parse
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// numbers reads the numbers of one column of a file.
+type numbers struct {
+	form string // see CSV.Numbers
+	seen int    // numbers with a decimal sign
+	like int    // those with three digits after it, like a thousands separator
+	as   string // the first of those
+	unit string // currency or per cent sign of the first amount
+}
+
+// tens lists the powers of ten that a float64 represents exactly.
+var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13,
+	1e14, 1e15}
+
+// shortNumber reads up to 15 digits with at most one point. Both operands of its division are
+// exact, so the result equals that of strconv.ParseFloat. Most numbers in files have this form, and
+// this is many times as fast.
+func shortNumber(text string) (x float64, ok bool) {
+	if len(text) > len(tens) {
+		return 0, false
+	}
+	digits, decimals, whole := 0, -1, int64(0)
+	for i := range len(text) {
+		switch b := text[i]; {
+		case IsDigit(b):
+			whole = 10*whole + int64(b-'0')
+			digits++
+		case b == '.' && decimals < 0:
+			decimals = digits
+		default:
+			return 0, false
+		}
+	}
+	if digits == 0 || digits == len(tens) {
+		return 0, false
+	}
+	if decimals < 0 {
+		return float64(whole), true
+	}
+	return float64(whole) / tens[digits-decimals], true
+}
+
+// IsPlainNumber reports whether a text consists of digits and at most one point.
+func IsPlainNumber(text string) bool {
+	points := 0
+	for i := range len(text) {
+		if text[i] == '.' {
+			points++
+		} else if !IsDigit(text[i]) {
+			return false
+		}
+	}
+	return points <= 1
+}
+
+// amount is plain for a number that may have a currency or a per cent sign, which it drops.
+func (n *numbers) amount(text string) (string, error) {
+	number, unit := schemas.CutUnit(text)
+	if unit == "" {
+		return n.plain(text)
+	}
+	n.unit = cmp.Or(n.unit, unit)
+	// these currencies have no three decimals, and their countries no decimal comma
+	if n.form == "" && strings.Contains("$£¥₹元円", unit) && inGroups(number, ',') {
+		return n.grouped(number)
+	}
+	return n.plain(number)
+}
+
+// plain rewrites a number in Go's form. A number with two possible readings is an error.
+func (n *numbers) plain(text string) (string, error) {
+	text = joinGroups(text)
+	point, comma := strings.Count(text, "."), strings.Count(text, ",")
+	switch {
+	case point == 0 && comma == 0:
+		return text, nil
+	case point > 0 && comma > 0, point > 1, comma > 1:
+		// thousands are separated, so the reading is clear
+		return n.grouped(text)
+	case n.form == dialects.NumbersGroupedByComma && comma == 1, n.form == dialects.NumbersGroupedByPoint && point == 1:
+		return n.grouped(text)
+	case point == 1 && (n.form == dialects.NumbersComma):
+		return "", fmt.Errorf("%s has a point, but numbers are said to have a decimal comma",
+			schemas.Quoted(text))
+	case comma == 1 && (n.form == "" || n.form == dialects.NumbersPoint):
+		if n.form == "" && inGroups(text, ',') {
+			return "", fmt.Errorf("%s: is it %s or %s? %w", schemas.Quoted(text),
+				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1), validate.ErrThousands)
+		}
+		if schemas.ParseNumber(strings.Replace(text, ",", ".", 1), new(float64)) != nil {
+			return "", fmt.Errorf("%s is not a number", schemas.Quoted(text))
+		}
+		return "", fmt.Errorf("%s is not a number; %w", schemas.Quoted(text), validate.ErrDecimalComma)
+	}
+	n.seen++
+	if sign := rune(",."[point]); inGroups(text, sign) {
+		n.like++
+		if n.as == "" {
+			n.as = text
+		}
+	}
+	return strings.Replace(text, ",", ".", 1), nil
+}
+
+// grouped reads a number with separators between thousands.
+func (n *numbers) grouped(text string) (string, error) {
+	between := ","
+	if strings.LastIndex(text, ".") < strings.LastIndex(text, ",") && strings.Contains(text, ".") ||
+		strings.Count(text, ".") > 1 ||
+		n.form == dialects.NumbersGroupedByPoint && strings.Count(text, ",") == 0 {
+		between = "."
+	}
+	if said := n.form; said != "" &&
+		(said == dialects.NumbersGroupedByPoint || said == dialects.NumbersComma) != (between == ".") {
+		return "", fmt.Errorf("%s is not written as %s, as numbers are said to be",
+			schemas.Quoted(text), said)
+	}
+	decimal := map[string]string{",": ".", ".": ","}[between]
+	whole, part, _ := strings.Cut(text, decimal)
+	if !inGroups(whole, rune(between[0])) || strings.Contains(part, between) ||
+		strings.Contains(part, decimal) {
+		return "", fmt.Errorf("%s is not a number", schemas.Quoted(text))
+	}
+	whole = strings.ReplaceAll(whole, between, "")
+	if part == "" {
+		return whole, nil
+	}
+	return whole + "." + part, nil
+}
+
+// inGroups reports whether a number consists of one to three digits, not starting with 0, and then
+// groups of exactly three.
+func inGroups(text string, between rune) bool {
+	groups := strings.Split(strings.TrimLeft(text, "+-"), string(between))
+	for i, g := range groups {
+		if strings.Trim(g, "0123456789") != "" || i > 0 && len(g) != 3 || i == 0 &&
+			(len(g) < 1 || len(g) > 3 || g[0] == '0') {
+			return false
+		}
+	}
+	return len(groups) > 1
+}
+
+// joinGroups removes signs that can only separate thousands: blanks of any width, and apostrophes.
+func joinGroups(text string) string {
+	if !strings.ContainsAny(text, " '’\u00a0\u202f\u2009") {
+		return text
+	}
+	whole, end := text, ""
+	if i := strings.IndexAny(text, ".,"); i >= 0 {
+		whole, end = text[:i], text[i:]
+	}
+	for _, between := range " '’\u00a0\u202f\u2009" {
+		if inGroups(whole, between) {
+			return strings.ReplaceAll(whole, string(between), "") + end
+		}
+	}
+	return text
+}
+
+// doubt returns a warning, after the last row, if all points or commas in the column may be
+// thousands separators.
+func (n *numbers) doubt() string {
+	if n.like == 0 || n.like < n.seen {
+		return ""
+	}
+	return fmt.Sprintf("all of its %d numbers with a decimal sign have three digits after it, "+
+		"as in %s", n.seen, schemas.Quoted(n.as))
+}

@@ -1,0 +1,30 @@
+package parse
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"testing"
+)
+
+// Short numbers have a faster parser, which must give the same bits as strconv and leave all other
+// numbers to it.
+func TestShortNumbers(t *testing.T) {
+	for _, text := range []string{"", ".", "-1", "+1", "1e3", "1.2.3", "1,5", "0x1", "1_000", "NaN",
+		" 1", "1234567890123456", "0.1234567890123456"} {
+		if x, ok := shortNumber(text); ok {
+			t.Errorf("%q is read as %v", text, x)
+		}
+	}
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 200_000 {
+		text := strconv.FormatInt(rng.Int64N(int64(tens[1+rng.IntN(15)])), 10)
+		at := rng.IntN(len(text) + 1)
+		if rng.IntN(4) > 0 {
+			text = text[:at] + "." + text[at:]
+		}
+		want, err := strconv.ParseFloat(text, 64)
+		if x, ok := shortNumber(text); err != nil || !ok || x != want {
+			t.Fatalf("%q is read as %v, want %v (%v)", text, x, want, err)
+		}
+	}
+}

@@ -1,0 +1,106 @@
+package parse
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/encoding/jsonvalue"
+)
+
+// Probe reads the values of a column whose kind is not known yet, as an import would read them.
+// It is for schema inference.
+type Probe struct{ fields fields }
+
+// NewProbe returns a probe for one column. semicolons says that these separate the file's fields.
+func (c Parser) NewProbe(semicolons bool) *Probe {
+	p := &Probe{newFields(c, &schemas.Schema{Columns: make([]schemas.Column, 1)})}
+	p.fields.doubting = semicolons
+	return p
+}
+
+// Read reads a text as the only column of a schema.
+func (p *Probe) Read(s *schemas.Schema, text string, into []float64) error {
+	return p.fields.read(s, 0, text, into)
+}
+
+// IsMissing reports whether the settings make a trimmed text a missing value.
+func (p *Probe) IsMissing(text string) bool { return slices.Contains(p.fields.missing, text) }
+
+// AddMissing adds words for a missing value.
+func (p *Probe) AddMissing(words []string) { p.fields.missing = append(p.fields.missing, words...) }
+
+// Unit returns the currency or per cent sign of the first amount that has one.
+func (p *Probe) Unit() string { return p.fields.numbers[0].unit }
+
+// Number rewrites an amount in Go's syntax, without its unit.
+func (p *Probe) Number(text string) (string, error) { return p.fields.numbers[0].amount(text) }
+
+// LearnDateOrder takes the order of day and month from a date that shows it, unless it is known.
+func (p *Probe) LearnDateOrder(text string) { p.fields.times.learn(text) }
+
+// DateOrder returns the order of day and month; empty while it is unknown.
+func (p *Probe) DateOrder() string { return p.fields.times.order }
+
+// YearFirst rewrites a date that has its year last, if the order is known.
+func (p *Probe) YearFirst(text string) string { return p.fields.times.yearFirst(text) }
+
+// IsAmbiguous reports whether an error of Read is about a value that a setting would make readable.
+func (p *Probe) IsAmbiguous(text string, err error) bool {
+	text, _ = schemas.CutUnit(text)
+	number := strings.Trim(joinGroups(text), "0123456789.,+-") == "" && p.fields.how.Numbers == ""
+	return errors.Is(err, schemas.ErrDates) || number &&
+		(errors.Is(err, validate.ErrThousands) || errors.Is(err, validate.ErrDecimalComma))
+}
+
+// CheckThousands returns an error if all decimal signs so far may be thousands separators.
+func (p *Probe) CheckThousands() error {
+	f := &p.fields
+	doubt := f.numbers[0].doubt()
+	if doubt == "" || !f.doubting || f.how.Numbers != "" || f.how.DecimalComma {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", doubt, validate.ErrThousands)
+}
+
+// Members decodes a whole JSON object. names has its keys in their order.
+func Members(text []byte) (names []string, values map[string]any, err error) {
+	if !utf8.Valid(text) { // the decoder would replace such bytes
+		return nil, nil, errNotUTF8
+	}
+	j := json.NewDecoder(bytes.NewReader(text))
+	if t, err := j.Token(); err != nil || t != json.Delim('{') {
+		return nil, nil, jsonError(j, err, "the line is not a JSON object")
+	}
+	values = map[string]any{}
+	for j.More() {
+		t, err := j.Token()
+		name, ok := t.(string)
+		if err != nil || !ok {
+			return nil, nil, jsonError(j, err, "a key is not a string")
+		}
+		name = schemas.Composed(name)
+		if _, twice := values[name]; twice {
+			return nil, nil, fmt.Errorf("key %s is given twice", schemas.Quoted(name))
+		}
+		v, err := jsonvalue.Next(j, text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(j, err, ""))
+		}
+		names, values[name] = append(names, name), v
+	}
+	if _, err := j.Token(); err != nil {
+		return nil, nil, jsonError(j, err, "the object is not closed")
+	}
+	if _, err := j.Token(); !errors.Is(err, io.EOF) {
+		return nil, nil, fmt.Errorf("text after the object, at byte %d", j.InputOffset()+1)
+	}
+	return names, values, nil
+}

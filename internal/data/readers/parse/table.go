@@ -1,0 +1,418 @@
+package parse
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// Table is a file as text: its header, and then its rows. It must be closed.
+type Table struct {
+	name      string
+	Separator rune
+	Header    []string
+	before    int // lines above the header
+	Line      int // line on which the last row begins
+	limit     *limitedReader
+	quotes    *bareQuotes
+	csv       *csv.Reader
+	head      []byte // the first whole lines, from the header on
+	// for columns without a name, the row number expected next; 0 before the first row
+	numbers []int
+	indexes []int      // columns whose names say that they hold row numbers
+	typed   *typedRows // nil for CSV
+
+	whole   bool             // whether head is all of the file
+	asIs    bool             // whether the file is said to be right
+	totals  *validate.Totals // nil if they count as rows
+	first   int              // line of the first row
+	opening [][]string       // the first rows, to compare the header with
+	raised  []FieldWarning
+	notes   sideNotes
+
+	twoHeaders bool // whether the first row goes on with the header, and is to be left out
+
+	spelt   []string // the header as it is written
+	sepLine bool     // whether a first line names the separator
+	echo    *Scoring // of an asker; may be nil
+	replay  *replay  // for an asker's CSV; otherwise nil
+}
+
+// maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
+const maxAbove = 20
+
+// OpenTable reads up to the header: the line that names most columns of the schema or, without a
+// schema, has most fields. The file's content says whether it is CSV.
+func (c Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table, err error) {
+	defer func() {
+		if err == nil {
+			t.asIs = c.AsIs
+			t.findIndexes(s)
+			t.expectTotals(c)
+			if s == nil || s.Grow {
+				t.expectNotes(t.opening)
+			}
+		}
+	}()
+	if file := c.typedFile(r); file != nil && c.Check() == nil {
+		return c.openTyped(file, file.Size(), name, s)
+	}
+	in, head, err := c.unpack(r, name)
+	if err != nil {
+		return nil, err
+	}
+	if c.isTyped(head) {
+		return c.spoolTyped(in, name, s)
+	}
+	text, err := c.text(in, head, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.openCSV(text, name, s)
+}
+
+// openCSV is OpenTable for CSV. Without a schema, the separator is the one that most lines agree
+// with.
+func (c Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Table, error) {
+	t := &Table{name: name, Separator: c.Separator}
+	t.separatorLine(text)
+	head, _ := text.Peek(BufferSize) // an error recurs when the header is read
+	above := t.findHeader(head, s)
+	for range above {
+		skipLine(text)
+	}
+	t.before += above
+	if head, _ = text.Peek(BufferSize); len(head) == BufferSize {
+		head = head[:bytes.LastIndexByte(head, '\n')+1]
+	}
+	t.head, t.whole = bytes.Clone(head), text.Buffered() < BufferSize
+	var rest io.Reader = text
+	if c.asking != nil {
+		t.replay = &replay{r: text}
+		rest = t.replay
+	}
+	t.startRecords(rest, rowLimit(s))
+	header, err := t.csv.Read()
+	if errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s:1: the file is empty", name)
+	}
+	if err != nil {
+		return nil, t.wrong(err)
+	}
+	t.Line = t.line()
+	t.quotes.restore(header)
+	if rowNames(t.head, t.Separator) {
+		header = slices.Insert(header, 0, "")
+	}
+	t.setHeader(header)
+	return t, nil
+}
+
+// startRecords reads CSV from the start of a row on. most is the size limit of a row.
+func (t *Table) startRecords(r io.Reader, most int) {
+	t.limit = newLimit(r, most)
+	t.quotes = newBareQuotes(t.limit, t.Separator)
+	t.csv = newRecords(t.quotes, t.Separator)
+}
+
+func (t *Table) setHeader(header []string) {
+	t.spelt = slices.Clone(header)
+	for _, field := range header {
+		t.Header = append(t.Header, schemas.Composed(strings.TrimSpace(field)))
+	}
+	t.numbers = make([]int, len(t.Header))
+}
+
+func newRecords(r io.Reader, comma rune) *csv.Reader {
+	records := csv.NewReader(bufio.NewReaderSize(r, BufferSize))
+	records.Comma, records.ReuseRecord, records.FieldsPerRecord = comma, true, -1
+	return records
+}
+
+// records returns the well-formed records of a text.
+func records(text []byte, comma rune) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		r := newRecords(newBareQuotes(bytes.NewReader(text), comma), comma)
+		for {
+			fields, err := r.Read()
+			if err == nil && !yield(fields) || err != nil && !errors.As(err, new(*csv.ParseError)) {
+				return
+			}
+		}
+	}
+}
+
+// LookAhead calls see for the first rows, and perhaps the header, without using them up.
+func (t *Table) LookAhead(see func(row []string)) {
+	if t.typed != nil {
+		var padded typedRow
+		for _, row := range t.typed.ahead {
+			padded.fields = append(padded.fields[:0], row.fields...)
+			padded.pad(len(t.Header))
+			see(padded.fields)
+		}
+		return
+	}
+	for row := range records(t.head, t.Separator) {
+		if len(row) >= len(t.Header) {
+			see(row)
+		}
+	}
+}
+
+// separatorLine skips the first line sep=; with which Excel declares the separator.
+func (t *Table) separatorLine(text *bufio.Reader) {
+	start, _ := text.Peek(5)
+	if len(start) < 5 || !strings.EqualFold(string(start[:4]), "sep=") {
+		return
+	}
+	skipLine(text)
+	t.before++
+	t.sepLine = true
+	if t.Separator == 0 {
+		t.Separator = rune(start[4])
+	}
+}
+
+func skipLine(text *bufio.Reader) {
+	for {
+		if _, err := text.ReadSlice('\n'); !errors.Is(err, bufio.ErrBufferFull) {
+			return
+		}
+	}
+}
+
+// findHeader tries all separators, unless one is given, on the first lines, and returns the number
+// of lines above the header.
+func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
+	try := separators
+	if t.Separator != 0 {
+		try = []rune{t.Separator}
+	}
+	width := math.MaxInt
+	if s == nil {
+		try, width = agreed(head, try)
+	}
+	t.Separator = try[0]
+	start, most := head, 0
+	var lines [][]string // if the separator is known
+	var scores []int
+	looked := maxAbove + 1
+	if s == nil && len(try) == 1 {
+		looked *= 5
+	}
+	for line := 0; line < looked && len(head) > 0; line++ {
+		for _, comma := range try {
+			quotes := newBareQuotes(bytes.NewReader(head), comma)
+			r := csv.NewReader(quotes)
+			r.Comma = comma
+			fields, _ := r.Read()
+			quotes.restore(fields)
+			if s == nil && len(fields) == width-1 && rowNames(head, comma) {
+				fields = slices.Insert(fields, 0, "")
+			}
+			n := min(likeHeader(fields, s), width)
+			if n > most {
+				most, above, t.Separator = n, line, comma
+			}
+			lines, scores = append(lines, fields), append(scores, n)
+		}
+		end := bytes.IndexByte(head, '\n')
+		if end < 0 {
+			break
+		}
+		head = head[end+1:]
+	}
+	if s != nil && most == 0 { // there is no header; the rows show the separator
+		try, _ = agreed(start, try)
+		t.Separator = try[0]
+	}
+	if s == nil && len(try) == 1 && most > 0 {
+		return validate.HeaderAt(lines, scores)
+	}
+	return above
+}
+
+// agreed returns the separator that gives most of the first lines the same number of fields, and
+// that number. If none divides a line, it returns them all.
+func agreed(head []byte, try []rune) (best []rune, width int) {
+	const looked = 5 * maxAbove
+	best, width = try, math.MaxInt
+	most := 0
+	for _, comma := range try {
+		lines, seen := map[int]int{}, 0
+		for fields := range records(head, comma) {
+			n := len(fields)
+			if lines[n]++; n > 1 && (lines[n] > most || lines[n] == most && n > width) {
+				best, width, most = []rune{comma}, n, lines[n]
+			}
+			if seen++; seen == looked {
+				break
+			}
+		}
+	}
+	return best, width
+}
+
+// likeHeader scores a line by the different names of the schema in it, most in the schema's own
+// case. Without a schema it counts the fields that are not empty; pandas and R leave the first out.
+func likeHeader(fields []string, s *schemas.Schema) (n int) {
+	seen := map[string]bool{}
+	for i, name := range fields {
+		name = schemas.Composed(strings.TrimSpace(name))
+		switch {
+		case s == nil && (name != "" || i == 0 && !blank(fields)):
+			n++
+		case s == nil, seen[name]:
+		case schemas.FieldIndex(s, name) >= 0, slices.Contains(s.Ignore, name):
+			n += 2
+		case spelt(name, s) != "":
+			n++
+		}
+		seen[name] = true
+	}
+	return n
+}
+
+// Next reads one row, with as many fields as the header. Rows without any value are skipped, as
+// spreadsheets leave them below a table. After a BadRow the file can be read further; any other
+// error is final.
+func (t *Table) Next() (line int, fields []string, err error) {
+	for {
+		if fields, err = t.record(); err != nil {
+			return 0, nil, t.end(err)
+		}
+		t.repeat(fields)
+		t.dropNotes(fields)
+		if !blank(fields) || t.typed != nil && t.typed.Columns != nil { // Parquet has no spare rows
+			break
+		}
+	}
+	t.first = cmp.Or(t.first, t.Line)
+	if err := t.headerAgain(fields); err != nil {
+		return t.Line, nil, t.bad(err)
+	}
+	if t.totals != nil && !blank(fields) {
+		if err := t.totals.Row(fields); err != nil {
+			return t.Line, nil, t.bad(err)
+		}
+	}
+	if more := fields[min(len(fields), len(t.Header)):]; len(fields) < len(t.Header) || !blank(more) {
+		return t.Line, nil,
+			t.bad(fmt.Errorf("wrong number of fields: %d, want %d", len(fields), len(t.Header)))
+	}
+	fields = fields[:len(t.Header)]
+	for i, name := range t.Header {
+		if name != "" || t.asIs {
+			continue
+		}
+		if _, index := slices.BinarySearch(t.indexes, i); index {
+			continue
+		}
+		if err := t.nameless(i, strings.TrimSpace(fields[i])); err != nil {
+			return t.Line, nil, t.bad(err)
+		}
+	}
+	return t.Line, fields, nil
+}
+
+// end returns the error with which the rows have ended, unless the first has proved to be a total.
+// That row was passed on, so it cannot be left out any more.
+func (t *Table) end(err error) error {
+	if t.totals == nil || !errors.Is(err, io.EOF) {
+		return err
+	}
+	if total := t.totals.End(); total != nil {
+		return fmt.Errorf("%s:%d: %w", t.name, t.first, total)
+	}
+	return err
+}
+
+// record reads the fields of the next line.
+func (t *Table) record() (fields []string, err error) {
+	if t.typed != nil {
+		t.Line, fields, err = t.typed.next(len(t.Header))
+		return fields, err
+	}
+	t.limit.reset()
+	if t.replay != nil {
+		t.replay.pass(t.csv.InputOffset())
+	}
+	fields, err = t.csv.Read()
+	if errors.Is(err, io.EOF) {
+		return nil, io.EOF
+	}
+	if err != nil {
+		return nil, cmp.Or(t.resume(err), t.wrong(err))
+	}
+	t.Line = t.line()
+	t.quotes.restore(fields)
+	return fields, nil
+}
+
+// nameless checks a value in a column without a name, which must be empty or, as pandas and R write
+// it, the row's number. In the first column the numbers may have gaps, as after a filter.
+func (t *Table) nameless(i int, text string) error {
+	if text == "" {
+		return nil
+	}
+	n, err := strconv.Atoi(text)
+	uncounted := t.notes.uncounted > 0 && i >= t.notes.uncounted
+	if err != nil || uncounted || i > 0 && t.numbers[i] > 0 && n != t.numbers[i] {
+		return fmt.Errorf("column %d has the value %s, and no name in the header; "+
+			"name it there, or export the file without it", i+1, schemas.Quoted(text))
+	}
+	t.numbers[i] = n + 1
+	return nil
+}
+
+func blank(fields []string) bool {
+	for _, f := range fields {
+		if strings.TrimSpace(f) != "" {
+			return false
+		}
+	}
+	return true
+}
+
+// line returns the line on which the last row begins.
+func (t *Table) line() int {
+	line, _ := t.csv.FieldPos(0)
+	return t.before + line
+}
+
+func (t *Table) bad(err error) error {
+	t.leaveOut()
+	return validate.NewBadRow(t.name, t.Line, validate.Fault{Err: err})
+}
+
+// wrong adds the file, the line and the position to an error.
+func (t *Table) wrong(err error) error {
+	var p *csv.ParseError
+	switch {
+	case errors.Is(err, errLongRow) && t.Line == 0:
+		return fmt.Errorf("%s:1: %w Or the header has too many columns: a schema has at most %d",
+			t.name, err, schemas.MaxColumns)
+	case errors.Is(err, errLongRow):
+		return fmt.Errorf("%s:%d: %w", t.name, t.Line+1, err)
+	case !errors.As(err, &p):
+		return fmt.Errorf("read %s: %w", t.name, err)
+	case p.StartLine != p.Line: // leaving it out would also drop uncounted rows
+		return fmt.Errorf("%s:%d: %w, in a field that goes on to line %d",
+			t.name, t.before+p.StartLine, p.Err, t.before+p.Line)
+	}
+	return validate.NewBadRow(t.name, t.before+p.Line,
+		validate.Fault{Err: fmt.Errorf("%w, at byte %d", p.Err, p.Column)})
+}

@@ -1,0 +1,61 @@
+package parse
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+)
+
+// indexName matches what pandas and R call row numbers when they save them a second time, and
+// what pandas calls them in Parquet.
+var indexName = regexp.MustCompile(`^(?:Unnamed: 0(?:\.\d+)?|\.\.\.1|__index_level_\d+__)$`)
+
+// findIndexes takes the names from columns of row numbers, unless the schema has them.
+func (t *Table) findIndexes(s *schemas.Schema) {
+	for i, name := range t.Header {
+		if indexName.MatchString(name) &&
+			(s == nil || schemas.FieldIndex(s, name) < 0 && !slices.Contains(s.Ignore, name)) {
+			t.indexes = append(t.indexes, i)
+		}
+	}
+	if len(t.indexes) == 0 {
+		return
+	}
+	t.LookAhead(func(row []string) {
+		t.indexes = slices.DeleteFunc(t.indexes, func(i int) bool {
+			_, err := strconv.Atoi(row[i])
+			return err != nil && row[i] != "" && row[i] != t.Header[i]
+		})
+	})
+	for _, i := range t.indexes {
+		t.Header[i] = ""
+	}
+}
+
+// rowNames reports whether a text begins with a header that lacks a field for the row numbers, as
+// R's write.table leaves it. They must be quoted or count from 1, because a decimal comma without
+// quotes makes one field more, too.
+func rowNames(text []byte, comma rune) bool {
+	const looked = 5 * maxAbove
+	width, rows, counted, filled := 0, -1, true, false
+	for fields := range records(text, comma) {
+		if rows++; rows == 0 {
+			width = len(fields)
+			continue
+		}
+		n, err := strconv.Atoi(fields[0])
+		if err != nil || len(fields) != width+1 {
+			return false
+		}
+		counted, filled = counted && n == rows, filled || strings.TrimSpace(fields[width]) != ""
+		if rows == looked {
+			break
+		}
+	}
+	_, second, _ := bytes.Cut(text, []byte("\n"))
+	return width > 1 && filled && (counted && rows >= 3 || bytes.HasPrefix(second, []byte(`"`)))
+}

@@ -1,0 +1,270 @@
+package parse
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers/grid"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
+)
+
+// typedRows are the rows of a Parquet file or a workbook, whose cells have types.
+type typedRows struct {
+	name string
+	*TypedFile
+	allowance grid.Allowance
+	comma     bool  // whether texts have a decimal comma, which numbers then get too
+	commaIn   []int // or only the numbers of these fields
+	ahead     []typedRow
+	whole     bool // whether ahead had all rows
+	last      typedRow
+	spool     *grid.Spool // holds a copy of a stream; nil if the file allows random access
+	marks     []marks     // by field, of the rows below the header
+}
+
+type typedRow struct {
+	line   int
+	fields []string
+	number []bool       // by cell: whether it is a number, and not a text
+	marked []markedCell // its long numbers and formulas
+}
+
+// IsTyped reports whether r is a Parquet file or workbook that allows random access.
+func (c Parser) IsTyped(r io.Reader) bool { return c.typedFile(r) != nil }
+
+func (c Parser) isTyped(head []byte) bool { return c.Decoder != nil && c.Decoder.Detects(head) }
+
+// typedFile returns r if IsTyped is true, and otherwise nil.
+func (c Parser) typedFile(r io.Reader) *io.SectionReader {
+	file, ok := r.(interface {
+		io.Seeker
+		io.ReaderAt
+	})
+	if !ok {
+		return nil
+	}
+	start, err := file.Seek(0, io.SeekCurrent) // fails for a pipe
+	if err != nil {
+		return nil
+	}
+	head := make([]byte, 8)
+	if n, _ := file.ReadAt(head, start); !c.isTyped(head[:n]) {
+		return nil
+	}
+	end, err := file.Seek(0, io.SeekEnd)
+	if _, back := file.Seek(start, io.SeekStart); err != nil || back != nil {
+		return nil
+	}
+	return io.NewSectionReader(file, start, end-start)
+}
+
+// spoolTyped is openTyped for a stream. Both formats have their directory at the end.
+func (c Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, error) {
+	spool := grid.NewSpool(c.room(), min(4<<20, c.room().Bytes()/8))
+	size, err := io.Copy(spool, in)
+	if err != nil {
+		spool.Close()
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	packed := size
+	if in.gzip != nil {
+		packed = in.gzip.Packed()
+	}
+	t, err := c.openTyped(io.NewSectionReader(spool, 0, size), packed, name, s)
+	if err != nil {
+		spool.Close()
+		return nil, err
+	}
+	t.typed.spool = spool
+	return t, nil
+}
+
+func (c Parser) room() grid.Room { return *cmp.Or(c.Room, &grid.Room{}) }
+
+// openTyped is openTable for a Parquet file or a workbook. packed is its size as it was given.
+func (c Parser) openTyped(in *io.SectionReader, packed int64, name string, s *schemas.Schema) (*Table, error) {
+	file := grid.File{SectionReader: in, Allowance: grid.Allow(packed), Room: c.room()}
+	if c.Own {
+		file.Allowance = grid.Unlimited
+	}
+	t := &Table{name: name, Line: 1, typed: &typedRows{name: name, allowance: file.Allowance,
+		comma: c.DecimalComma || dialects.HasDecimalComma(cmp.Or(c.Numbers, c.usualNumbers("")))}}
+	var err error
+	if t.typed.TypedFile, err = c.Decoder.Open(file, c.decodeOptions(s)); err != nil {
+		return nil, t.typed.wrong(err)
+	}
+	readHeader := c.readParquetHeader
+	if t.typed.Workbook {
+		readHeader = c.readSheetHeader
+	}
+	if err := readHeader(t, s); err != nil {
+		t.Close()
+		return nil, err
+	}
+	return t, nil
+}
+
+func (c Parser) decodeOptions(s *schemas.Schema) DecodeOptions {
+	name := c.Zone
+	if s != nil {
+		name = cmp.Or(name, s.Zone())
+	}
+	zone, _ := LoadZone(name) // Check reports the error
+	return DecodeOptions{Sheet: c.Sheet, Zone: zone, ColumnKey: sameColumn(s),
+		ArrowZones: s == nil || c.SetsZone || c.earlier().ArrowZones}
+}
+
+func (c Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
+	r := t.typed
+	if c.Place != nil && r.Folder != nil {
+		*c.Place = r.Folder.Place
+	}
+	var header []string
+	for _, column := range r.Columns {
+		header = append(header, column.Name)
+	}
+	t.setHeader(header)
+	if s == nil {
+		if err := CheckWidth(t.Header); err != nil { // a row needs a page of each column
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
+		return t.typed.readAhead()
+	}
+	respell(t.Header, s)
+	for i, name := range t.Header {
+		switch column, k := &r.Columns[i], schemas.FieldIndex(s, name); {
+		case c.asking != nil && (k < 0 || c.asking.skips(k)):
+			column.Skip = column.Unreadable != ""
+		case slices.Contains(s.Ignore, name):
+			column.Skip = !strings.EqualFold(name, schemas.Composed(c.wanted))
+		case k < 0 && s.Grow: // a further column
+		case column.Unreadable != "":
+			return t.typed.wrong(fmt.Errorf("column %s holds %s; list it under ignore in the schema, "+
+				"or export the file without it", schemas.Quoted(name), column.Unreadable))
+		}
+	}
+	return t.typed.readAhead()
+}
+
+func (c Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
+	rows := t.typed
+	if c.Review != nil {
+		c.Review.Sheet, c.Review.OnlySheet = rows.Sheet, rows.OnlySheet
+	}
+	if err := rows.readAhead(); err != nil {
+		return err
+	}
+	if len(rows.ahead) == 0 {
+		return fmt.Errorf("%s:1: the sheet is empty", t.name)
+	}
+	var lines [][]string
+	var scores []int
+	for _, row := range rows.ahead {
+		lines, scores = append(lines, row.fields), append(scores, likeHeader(row.fields, s))
+	}
+	at := slices.Index(scores, slices.Max(scores[:min(len(scores), maxAbove+1)]))
+	if s == nil {
+		at = validate.HeaderAt(lines, scores)
+	}
+	t.setHeader(rows.ahead[at].fields)
+	t.Line, rows.ahead = rows.ahead[at].line, rows.ahead[at+1:]
+	return nil
+}
+
+// BufferSize reads the first rows: about as many as are looked at in a CSV file.
+func (r *typedRows) readAhead() error {
+	const mostRows = 1000
+	for start := r.allowance; len(r.ahead) < mostRows; {
+		if bytes := start - r.allowance; bytes > maxRow || bytes > BufferSize && len(r.ahead) > maxAbove {
+			break
+		}
+		var row typedRow
+		if err := r.read(&row); errors.Is(err, io.EOF) {
+			r.whole = true
+			break
+		} else if err != nil {
+			return err
+		}
+		r.ahead = append(r.ahead, row)
+	}
+	return nil
+}
+
+// next returns a row of at least so many fields, which are valid until the next call.
+func (r *typedRows) next(width int) (line int, fields []string, err error) {
+	if len(r.ahead) > 0 {
+		r.last, r.ahead = r.ahead[0], r.ahead[1:]
+	} else if err := r.read(&r.last); err != nil {
+		return 0, nil, err
+	}
+	if err := r.allowance.Spend(int64(max(0, width-len(r.last.fields)))); err != nil {
+		return 0, nil, r.wrong(err)
+	}
+	for _, i := range r.commaIn {
+		if r.last.isNumber(i) {
+			r.last.fields[i] = strings.Replace(r.last.fields[i], ".", ",", 1)
+		}
+	}
+	r.last.pad(width)
+	r.mark(&r.last)
+	return r.last.line, r.last.fields, nil
+}
+
+func (r *typedRow) isNumber(field int) bool { return field < len(r.number) && r.number[field] }
+
+func (r *typedRow) pad(width int) {
+	r.fields = append(r.fields, make([]string, max(0, width-len(r.fields)))...)
+}
+
+func (r *typedRows) read(row *typedRow) error {
+	line, cells, err := r.Next()
+	if errors.Is(err, io.EOF) {
+		return io.EOF
+	}
+	*row = typedRow{line, row.fields[:0], row.number[:0], row.marked[:0]}
+	bytes := len(cells)
+	for i, cell := range cells {
+		if cell.Number && r.comma {
+			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
+		}
+		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 {
+			row.marked = append(row.marked, markedCell{i, cell})
+		}
+		row.number = append(row.number, cell.Number)
+		row.fields, bytes = append(row.fields, cell.Text), bytes+len(cell.Text)
+	}
+	if err = cmp.Or(err, r.allowance.Spend(int64(bytes))); err != nil {
+		return r.wrong(err)
+	}
+	return nil
+}
+
+func (r *typedRows) wrong(err error) error {
+	return usererr.WithKind(fmt.Errorf("%s: %w", r.name, err), validate.ErrOtherFile)
+}
+
+// Declared returns what a Parquet file declares about a field; zero for other files.
+func (t *Table) Declared(field int) grid.Column {
+	if t.typed == nil || field >= len(t.typed.Columns) {
+		return grid.Column{}
+	}
+	return t.typed.Columns[field]
+}
+
+// Close frees temporary files.
+func (t *Table) Close() {
+	if t.typed == nil {
+		return
+	}
+	t.typed.Close()
+	if t.typed.spool != nil {
+		t.typed.spool.Close()
+	}
+}

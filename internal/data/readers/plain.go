@@ -1,0 +1,114 @@
+package readers
+
+import (
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// Plain converts a file of rows to CSV that every version of choir reads without settings, to pass
+// it on to others. It includes the schema's columns that occur in files, and leaves out the same
+// bad rows as Read.
+//
+// With how.Growth, which itself stays as it is, the rows are meant for an import: values that would
+// grow the schema pass. If the schema has Grow, the result is then JSON lines, in which a row can
+// lack a column.
+func (f Format) Plain(
+	r io.Reader, name string, s *schemas.Schema, how CSV, w io.Writer,
+) (rows int, _ validate.Skipped, err error) {
+	inFile := fileSchema(s)
+	out := csv.NewWriter(w)
+	names := make([]string, len(inFile.Columns))
+	for i := range names {
+		names[i] = inFile.Columns[i].Name
+	}
+	write := out.Write
+	if how.Growth != nil {
+		how.Growth = growth.New(inFile)
+		inFile = how.Growth.Schema()
+	}
+	if how.Growth != nil && s.Grow {
+		write = objectWriter(w, names, how.Growth)
+	} else if err := out.Write(names); err != nil {
+		return 0, validate.Skipped{}, fmt.Errorf("write rows: %w", err)
+	}
+	places, texts := schemas.Places(inFile), make([]string, len(names))
+	p := NewParser(how)
+	p.Texts = &texts
+	skipped, err := f.read(r, name, inFile, p, func(_ int, row schemas.Row) error {
+		rows++
+		for i := range inFile.Columns {
+			if how.Growth != nil && growth.Lists(how.Growth, i) && schemas.IsMissingWord(texts[i]) {
+				continue // the import reports it
+			}
+			c, date := &inFile.Columns[i], ""
+			if c.Kind == schemas.Time {
+				date = plainDate(texts[i], s, how.Growth != nil)
+			}
+			if date != "" {
+				texts[i] = date
+			} else if c.Kind != schemas.Text && c.Kind != schemas.Key && !c.Hashed {
+				texts[i] = schemas.ToText(c, row[places[i]:places[i+1]])
+			}
+		}
+		return write(texts)
+	})
+	out.Flush()
+	if err == nil {
+		err = out.Error()
+	}
+	return rows, skipped, err
+}
+
+// plainDate returns a time as a date if seconds since 1970 would lose something, and else "".
+// Seconds have no offset, which gives the hour under a schema without a zone. An import also needs
+// to know whether a time is local, because the table has its own zone.
+func plainDate(text string, s *schemas.Schema, forImport bool) string {
+	t, err := schemas.ReadTime(text, time.UTC)
+	_, offset := t.Zone()
+	needed := forImport || schemas.HasParts(s) && (offset != 0 && s.Zone() == "" || schemas.ClockOnly(text))
+	switch {
+	case err != nil || !needed:
+		return ""
+	case schemas.Zoneless(text):
+		return t.Format("2006-01-02T15:04:05.999999999")
+	}
+	return t.Format(time.RFC3339Nano)
+}
+
+// objectWriter returns a function that writes the row which g has just read as a line of JSON.
+func objectWriter(w io.Writer, names []string, g *growth.Growth) func(texts []string) error {
+	out, object := json.NewEncoder(w), map[string]string{}
+	return func(texts []string) error {
+		for i, name := range names {
+			object[name] = texts[i]
+		}
+		for _, k := range g.Absent() {
+			delete(object, names[k])
+		}
+		return out.Encode(object)
+	}
+}
+
+// Check reads a file of rows as an import would, but keeps none, and grows no schema.
+func (f Format) Check(r io.Reader, name string, s *schemas.Schema, how CSV) (validate.Skipped, error) {
+	s = fileSchema(cmp.Or(schemas.ForFiles(s), s))
+	how.Growth = growth.New(s)
+	return f.Read(r, name, s, how, func(int, schemas.Row) error { return nil })
+}
+
+// fileSchema returns the schema without columns that are derived from others, which could require
+// all rows in memory.
+func fileSchema(s *schemas.Schema) *schemas.Schema {
+	in := *s
+	in.Columns = slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool { return c.Of != "" })
+	return &in
+}

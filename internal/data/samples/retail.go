@@ -1,0 +1,120 @@
+package samples
+
+import (
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"choir.example/internal/data/datasets"
+	"choir.example/internal/data/schemas"
+)
+
+// OnlineRetail reads the purchases of a web shop (Chen, Sain and Guo 2012) from purchases.csv in a
+// directory, with or without .gz. The columns customer, minute and item hold whole numbers from 0;
+// customers and items are then numbered from 1. An optional column country keeps its numbers. Other
+// columns are ignored. Purchases in the same minute keep the order of the file. Users with fewer
+// than least items, at least 3, are left out.
+func OnlineRetail(dir string, least int) (*datasets.Histories, error) {
+	if least < 3 {
+		return nil, fmt.Errorf("histories of at least %d items, want at least 3: one to learn from, to validate and to test with", least)
+	}
+	var h *datasets.Histories
+	err := readEither(dir, "purchases.csv", func(_ string, r io.Reader) error {
+		all, countries, err := readPurchases(r)
+		if err == nil {
+			h, err = histories(all, least)
+		}
+		if err == nil && !countries {
+			h.Country = nil
+		}
+		return err
+	})
+	return h, err
+}
+
+type purchase struct {
+	user, item, country int32
+	minute              float64
+}
+
+// readPurchases reads all lines, and reports whether they have a country.
+func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
+	cr := csv.NewReader(r)
+	cr.ReuseRecord = true
+	header, err := cr.Read()
+	if err != nil {
+		return nil, false, fmt.Errorf("header: %w", err)
+	}
+	columns := []string{"customer", "item", "minute", "country"}
+	if countries = slices.Contains(header, "country"); !countries {
+		columns = columns[:3]
+	}
+	at := make([]int, len(columns))
+	for i, name := range columns {
+		if at[i] = slices.Index(header, name); at[i] < 0 {
+			return nil, false, fmt.Errorf("line 1: columns %q, want %q among them", header, columns)
+		}
+	}
+	for {
+		fields, err := cr.Read()
+		if errors.Is(err, io.EOF) {
+			return all, countries, nil
+		}
+		if err != nil {
+			return nil, false, err
+		}
+		var v [4]float64
+		for i, name := range columns {
+			err := schemas.ParseNumber(fields[at[i]], &v[i])
+			if err != nil || !schemas.IsID(v[i], 0) || v[i] == schemas.MaxID {
+				line, _ := cr.FieldPos(at[i])
+				return nil, false, fmt.Errorf("line %d: column %s: %s is not a whole number from 0 to %d", line,
+					name, schemas.Quoted(fields[at[i]]), schemas.MaxID-1)
+			}
+		}
+		all = append(all, purchase{int32(v[0]) + 1, int32(v[1]) + 1, int32(v[3]), v[2]})
+	}
+}
+
+func histories(all []purchase, least int) (*datasets.Histories, error) {
+	slices.SortStableFunc(all, func(a, b purchase) int {
+		return cmp.Or(cmp.Compare(a.user, b.user), cmp.Compare(a.minute, b.minute))
+	})
+	h := &datasets.Histories{}
+	for len(all) > 0 {
+		n := slices.IndexFunc(all, func(p purchase) bool { return p.user != all[0].user })
+		if n < 0 {
+			n = len(all)
+		}
+		addUser(h, all[:n], least)
+		all = all[n:]
+	}
+	if len(h.User) == 0 {
+		return nil, fmt.Errorf("no user has %d items", least)
+	}
+	return h, nil
+}
+
+// addUser adds the purchases of one user.
+func addUser(h *datasets.Histories, of []purchase, least int) {
+	var items []int32
+	seen := map[int32]bool{}
+	for _, p := range of {
+		h.MaxItem = max(h.MaxItem, int(p.item))
+		if !seen[p.item] {
+			seen[p.item] = true
+			items = append(items, p.item)
+		}
+	}
+	n := len(items)
+	if n < least {
+		return
+	}
+	h.MaxUser = max(h.MaxUser, int(of[0].user))
+	h.User, h.Country = append(h.User, of[0].user), append(h.Country, of[0].country)
+	h.Train = append(h.Train, items[:n-2:n-2])
+	h.Validation, h.Test = append(h.Validation, items[n-2]), append(h.Test, items[n-1])
+}

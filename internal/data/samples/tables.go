@@ -1,0 +1,140 @@
+// Package samples has the built-in data sets, generators of synthetic ones, and loaders for public
+// benchmarks such as Fashion-MNIST and LEAF.
+//
+// Package model/data has aliases of Table, Purchases and Shop, so their methods are public.
+package samples
+
+import (
+	"bytes"
+	"embed"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/readers"
+	"choir.example/internal/data/schemas"
+)
+
+// tables has a folder with schema.json, train.csv.gz and test.csv.gz for each built-in table.
+//
+//go:embed tables
+var tables embed.FS
+
+// Table is a built-in public table whose rows belong to somebody.
+type Table struct {
+	Schema      *schemas.Schema
+	Train, Test []schemas.Row
+	// the owner of each row, as an index of Owners
+	TrainOwners, TestOwners []int
+	Owners                  []string // names, in order
+	By                      string   // the column that names the owners
+
+	header  []string
+	records map[*float64][]string // the fields of each row, by its first value's address
+}
+
+// TablesNotice returns the sources and licences of the built-in tables.
+func TablesNotice() string {
+	b, err := tables.ReadFile("tables/NOTICE")
+	if err != nil {
+		panic(err) // it is part of the program
+	}
+	return string(b)
+}
+
+// tableOwners has the column that names the owners of each table.
+var tableOwners = map[string]string{"questions": "desk", "loans": "state", "trips": "pickup"}
+
+// ReadTable returns a built-in table: questions, loans or trips.
+func ReadTable(name string) (*Table, error) {
+	text, err := tables.ReadFile("tables/" + name + "/schema.json")
+	if err != nil {
+		return nil, fmt.Errorf("there is no built-in table %q", name)
+	}
+	t := &Table{By: tableOwners[name], records: map[*float64][]string{}}
+	if t.Schema, err = schemas.ParseSchema(text); err != nil {
+		return nil, err
+	}
+	var train, test []string
+	if t.Train, train, err = t.part(name + "/train.csv.gz"); err != nil {
+		return nil, err
+	}
+	if t.Test, test, err = t.part(name + "/test.csv.gz"); err != nil {
+		return nil, err
+	}
+	t.Owners = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(train, test)), byLength))
+	t.TrainOwners, t.TestOwners = t.numbered(train), t.numbered(test)
+	return t, nil
+}
+
+// byLength sorts numbers that are written without leading zeros by value.
+func byLength(a, b string) int {
+	if a[0] <= '9' && len(a) != len(b) {
+		return len(a) - len(b)
+	}
+	return strings.Compare(a, b)
+}
+
+// part reads the rows of a file with the names of their owners.
+func (t *Table) part(path string) (rows []schemas.Row, owners []string, err error) {
+	text, err := unpackTable(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	records, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
+	if err != nil {
+		return nil, nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	t.header = records[0]
+	by := slices.Index(t.header, t.By)
+	err = readers.ReadCSV(bytes.NewReader(text), path, t.Schema, func(_ int, row schemas.Row) error {
+		record := records[len(rows)+1]
+		rows, owners = append(rows, row), append(owners, record[by])
+		t.records[&row[0]] = record
+		return nil
+	})
+	return rows, owners, err
+}
+
+// unpackTable returns the text of a built-in file.
+func unpackTable(path string) ([]byte, error) {
+	packed, err := tables.ReadFile("tables/" + path)
+	if err != nil {
+		return nil, err
+	}
+	return unpack(packed)
+}
+
+// WriteCSV writes rows of the table as published, with the texts that a Row has only as hashes.
+func (t *Table) WriteCSV(w io.Writer, rows []schemas.Row) error {
+	cw := csv.NewWriter(w)
+	if err := cw.Write(t.header); err != nil {
+		return err
+	}
+	for _, row := range rows {
+		record, known := t.records[&row[0]]
+		if !known {
+			return errors.New("a row is not from this table")
+		}
+		if err := cw.Write(record); err != nil {
+			return err
+		}
+	}
+	cw.Flush()
+	return cw.Error()
+}
+
+// numbered returns the indices of owners in Owners.
+func (t *Table) numbered(owners []string) (numbers []int) {
+	number := map[string]int{}
+	for i, name := range t.Owners {
+		number[name] = i
+	}
+	for _, name := range owners {
+		numbers = append(numbers, number[name])
+	}
+	return numbers
+}

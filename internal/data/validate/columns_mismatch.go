@@ -1,0 +1,103 @@
+package validate
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+)
+
+// MissingColumnError returns the error about a file that lacks column k.
+func MissingColumnError(s *schemas.Schema, k int) error {
+	return usererr.WithKind(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name, s.Name),
+		ErrMissingColumn)
+}
+
+// UnknownColumnsError returns an error that lists all unknown columns at once, in a form that can be
+// copied to the schema's ignore.
+func UnknownColumnsError(s *schemas.Schema, names []string) error {
+	text := "column " + schemas.QuotedList(names) + " is"
+	if len(names) > 1 {
+		text = "columns [" + schemas.QuotedList(names) + "] are"
+	}
+	return usererr.WithKind(fmt.Errorf("%s not in schema %s, nor in its ignore", text, s.Name),
+		ErrUnknownColumn)
+}
+
+// RenamedColumnsError is unknownColumns for a file that also lacks columns. It suggests aliases.
+func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []string) error {
+	return fmt.Errorf("%w; %s", UnknownColumnsError(s, unknown), AliasHint(s, absent, unknown, header))
+}
+
+// AliasHint suggests for absent columns the unknown ones that are most like them, as keys of a
+// schema. Where names tell nothing, a column that must exist goes first, and then one that has the
+// same neighbours in the header, which may be nil. That is a guess, so the others are named too.
+func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string {
+	const most = 5
+	absent, unknown = slices.Clone(absent), slices.Clone(unknown)
+	var cures []string
+	for len(absent) > 0 && len(unknown) > 0 && len(cures) < most {
+		at, from, best := 0, 0, 0
+		for i, k := range absent[:min(len(absent), 100)] {
+			for j, name := range unknown[:min(len(unknown), 100)] {
+				n := 6*likeness(s.Columns[k].Name, name) + neighbours(s, k, header, name)
+				if !schemas.IsOptional(s, &s.Columns[k]) {
+					n += 3
+				}
+				if n > best {
+					at, from, best = i, j, n
+				}
+			}
+		}
+		c := &s.Columns[absent[at]]
+		cures = append(cures, fmt.Sprintf("column %s is absent; if it is called %s now, give it "+
+			"aliases: %s in the schema", c.Name, schemas.Quoted(unknown[from]),
+			flowList(append(slices.Clip(c.Aliases), unknown[from]))))
+		absent, unknown = slices.Delete(absent, at, at+1), slices.Delete(unknown, from, from+1)
+	}
+	if len(unknown) == 0 && len(absent) > 0 {
+		var others []string
+		for _, k := range absent[:min(len(absent), most)] {
+			others = append(others, s.Columns[k].Name)
+		}
+		cures = append(cures, "also absent: "+schemas.QuotedList(others))
+	}
+	return strings.Join(cures, "; ")
+}
+
+// neighbours counts on how many sides a name in a header has the neighbour that column k has in
+// the schema.
+func neighbours(s *schemas.Schema, k int, header []string, name string) (n int) {
+	at := slices.Index(header, name)
+	for _, side := range []int{-1, 1} {
+		if i := at + side; at >= 0 && i >= 0 && i < len(header) && k+side >= 0 &&
+			schemas.FieldIndex(s, header[i]) == k+side {
+			n++
+		}
+	}
+	return n
+}
+
+// likeness counts the runs of three bytes in a name that another one has too, in any case.
+func likeness(a, b string) (n int) {
+	a, b = strings.ToLower(a), strings.ToLower(b[:min(len(b), schemas.MaxWordBytes)])
+	for i := 0; i+3 <= len(a); i++ {
+		if strings.Contains(b, a[i:i+3]) {
+			n++
+		}
+	}
+	return n
+}
+
+// flowList writes names as both YAML and JSON read them.
+func flowList(names []string) string {
+	var all []string
+	for _, name := range names {
+		text, _ := json.Marshal(name[:min(len(name), schemas.MaxWordBytes)]) // a string always encodes
+		all = append(all, string(text))
+	}
+	return "[" + strings.Join(all, ", ") + "]"
+}
