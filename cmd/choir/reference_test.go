@@ -171,7 +171,7 @@ var wholeUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 // defaultOf prefers the value that the program sets, then the tag usual, then the comment's word.
 func defaultOf(f yamlfile.Field, stated string) string {
 	v := f.Value
-	if said := cmp.Or(f.Usual, stated); v.IsZero() && said != "" {
+	if said := cmp.Or(f.ZeroDefault, stated); v.IsZero() && said != "" {
 		return said
 	}
 	switch value := v.Interface().(type) {

@@ -7,9 +7,9 @@ import (
 
 // Field is a struct's field that has a key in files.
 type Field struct {
-	Key   string
-	Usual string // the value that 0 stands for in a file; empty if 0 means 0
-	Value reflect.Value
+	Key         string
+	ZeroDefault string // the value that 0 stands for in a file; empty if 0 means 0
+	Value       reflect.Value
 }
 
 // Fields lists the fields of a struct that have keys in files. The key is the yaml tag, or the name

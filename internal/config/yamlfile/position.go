@@ -13,11 +13,11 @@ import (
 
 // Locate adds the file and the line of a setting to an error about it.
 func Locate(path string, err error) error {
-	var about *setting.Error
-	if !errors.As(err, &about) {
+	var settingErr *setting.Error
+	if !errors.As(err, &settingErr) {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	return fmt.Errorf("%s: %w", Position(path, about.Path), err)
+	return fmt.Errorf("%s: %w", Position(path, settingErr.Path), err)
 }
 
 // Position returns PATH:LINE of the setting with these keys. If the file does not have it, the line

@@ -144,7 +144,7 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 	seen := map[string]int{}
 	for i := 0; i < len(n.Content); i += 2 {
 		k, value := n.Content[i], n.Content[i+1]
-		if line, twice := seen[k.Value]; twice {
+		if line, duplicate := seen[k.Value]; duplicate {
 			return w.fail(k, joinKeys(key, k.Value), "given twice, first in line %d", line)
 		}
 		seen[k.Value] = k.Line
@@ -155,7 +155,7 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 		if err := w.value(joinKeys(key, k.Value), value, f.Value); err != nil {
 			return err
 		}
-		if err := w.checkZero(joinKeys(key, k.Value), value, f.Value, f.Usual); err != nil {
+		if err := w.checkZero(joinKeys(key, k.Value), value, f.Value, f.ZeroDefault); err != nil {
 			return err
 		}
 	}
@@ -164,17 +164,17 @@ func (w decoder) mapping(key string, n *yaml.Node, v reflect.Value) error {
 
 // checkZero refuses an explicit 0 if 0 means the default: somebody who writes momentum: 0 does not
 // want 0.9. The same goes for a section of zeros. usual is the default, or empty if 0 means 0.
-func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, usual string) error {
-	if usual == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
+func (w decoder) checkZero(key string, n *yaml.Node, v reflect.Value, zeroDefault string) error {
+	if zeroDefault == "" || !v.IsZero() || n.Kind == yaml.MappingNode && len(n.Content) == 0 {
 		return nil
 	}
-	return w.fail(n, key, "%s", zeroError(usual))
+	return w.fail(n, key, "%s", zeroError(zeroDefault))
 }
 
 // zeroError is the reason why 0 is refused.
-func zeroError(usual string) string {
+func zeroError(zeroDefault string) string {
 	return fmt.Sprintf("0 would mean the default, %s: leave it out for the default, or use "+
-		"more than 0", usual)
+		"more than 0", zeroDefault)
 }
 
 func (w decoder) stringMap(key string, n *yaml.Node, v reflect.Value) error {
@@ -224,11 +224,11 @@ func (w decoder) scalar(key string, n *yaml.Node, v reflect.Value) error {
 		return w.fail(n, key, "want %s, not %s", want, describeNode(n))
 	}
 	bad := w.fail(n, key, "want %s, not %s", want, describeNode(n))
-	if own, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
+	if unmarshaler, ok := v.Addr().Interface().(encoding.TextUnmarshaler); ok {
 		if v.CanInt() && n.Tag != "!!int" {
 			return bad
 		}
-		if err := own.UnmarshalText([]byte(n.Value)); err != nil {
+		if err := unmarshaler.UnmarshalText([]byte(n.Value)); err != nil {
 			return w.fail(n, key, "%w", err)
 		}
 		return nil

@@ -20,7 +20,7 @@ func Set(from, assignment string, into any) error {
 		return usererr.Usage(fmt.Sprintf("%s %.60q, want path=value", from, assignment),
 			"such as local.learning_rate=0.05")
 	}
-	v, usual, err := valueAt(reflect.ValueOf(into).Elem(), path)
+	v, zeroDefault, err := valueAt(reflect.ValueOf(into).Elem(), path)
 	if err != nil {
 		return usererr.Usage(from+" "+err.Text, err.Hint)
 	}
@@ -41,7 +41,7 @@ func Set(from, assignment string, into any) error {
 	}
 	w := decoder{lines: map[string]int{}}
 	if err := cmp.Or(w.value(path, doc.Content[0], v),
-		w.checkZero(path, doc.Content[0], v, usual)); err != nil {
+		w.checkZero(path, doc.Content[0], v, zeroDefault)); err != nil {
 		return usererr.Usage(from+" "+err.Error(), "")
 	}
 	return nil
@@ -58,8 +58,8 @@ func CheckZeros(from, assignment string, of any) error {
 		}
 		f := find(Fields(v), key)
 		at = joinKeys(at, key)
-		if f.Usual != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
-			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.Usual)), "")
+		if f.ZeroDefault != "" && f.Value.Kind() == reflect.Struct && f.Value.IsZero() {
+			return usererr.Usage(fmt.Sprintf("%s %s: %s", from, at, zeroError(f.ZeroDefault)), "")
 		}
 		v = f.Value
 	}
@@ -67,7 +67,7 @@ func CheckZeros(from, assignment string, of any) error {
 }
 
 // valueAt returns the value with a dotted name, and the default that 0 means there.
-func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *usererr.UsageError) {
+func valueAt(v reflect.Value, path string) (_ reflect.Value, zeroDefault string, _ *usererr.UsageError) {
 	at := ""
 	for key := range strings.SplitSeq(path, ".") {
 		switch v.Kind() {
@@ -77,7 +77,7 @@ func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *us
 				return v, "", usererr.Usage(fmt.Sprintf("%s: %v", path, &UnknownKey{key, at}),
 					suggestKey(key, Fields(v)))
 			}
-			v, usual = f.Value, f.Usual
+			v, zeroDefault = f.Value, f.ZeroDefault
 		case reflect.Slice:
 			i, err := strconv.Atoi(key)
 			if err != nil || i < 0 || i >= v.Len() {
@@ -85,11 +85,11 @@ func valueAt(v reflect.Value, path string) (_ reflect.Value, usual string, _ *us
 					"counted from 0",
 					path, at, v.Len()), "")
 			}
-			v, usual = v.Index(i), ""
+			v, zeroDefault = v.Index(i), ""
 		default:
 			return v, "", usererr.Usage(fmt.Sprintf("%s: %s is a value and has no key %q", path, at, key), "")
 		}
 		at = joinKeys(at, key)
 	}
-	return v, usual, nil
+	return v, zeroDefault, nil
 }

@@ -28,7 +28,7 @@ type Flags struct {
 func (f Flags) Source() *Source {
 	e := &Source{name: f.Experiment}
 	for _, text := range f.Set {
-		e.Changes = append(e.Changes, Change{"--set", text})
+		e.Overrides = append(e.Overrides, Override{"--set", text})
 	}
 	return e
 }
@@ -41,33 +41,33 @@ func (f Flags) Explain(err error) error { return f.Source().Explain(err) }
 
 // Source is a built-in experiment or a file, with changes from the command line.
 type Source struct {
-	name    string
-	Changes []Change // in the order in which they are applied
+	name      string
+	Overrides []Override // in the order in which they are applied
 }
 
-// Change is a value that a flag sets.
-type Change struct {
+// Override is a value that a flag sets.
+type Override struct {
 	Flag string // such as --set
 	Text string // path=value
 }
 
-func (c Change) key() string {
+func (c Override) key() string {
 	key, _, _ := strings.Cut(c.Text, "=")
 	return strings.TrimSpace(key)
 }
 
-// keeps reports whether the change sets a section but not the value with this path in it.
-func (c Change) keeps(path string) bool {
+// omits reports whether the change sets a section but not the value with this path in it.
+func (c Override) omits(path string) bool {
 	_, value, _ := strings.Cut(c.Text, "=")
 	return c.Flag == "--set" && c.key() != path &&
 		!strings.Contains(value, path[strings.LastIndex(path, ".")+1:])
 }
 
-func (c Change) String() string { return fmt.Sprintf("%s %.80s", c.Flag, c.Text) }
+func (c Override) String() string { return fmt.Sprintf("%s %.80s", c.Flag, c.Text) }
 
-// has reports whether a change sets this key.
-func (e *Source) has(key string) bool {
-	return slices.ContainsFunc(e.Changes, func(c Change) bool { return c.key() == key })
+// overrides reports whether a change sets this key.
+func (e *Source) overrides(key string) bool {
+	return slices.ContainsFunc(e.Overrides, func(c Override) bool { return c.key() == key })
 }
 
 // Read reads the experiment and applies the changes. Settings of the experiment that a change
@@ -75,27 +75,27 @@ func (e *Source) has(key string) bool {
 func (e *Source) Read() (x simulate.Experiment, err error) {
 	if b, ok := simulate.BuiltinNamed(e.name); ok {
 		x = b.Experiment
-		if b.FollowsData && e.namesRows() {
+		if b.FollowsData && e.overridesData() {
 			x = e.withoutSettings(x)
 		}
-		if e.has("data.path") {
+		if e.overrides("data.path") {
 			x.Data = x.Data.At("") // a file replaces generated data
 		}
 	} else if x, err = ReadFile(e.name); err != nil {
 		return x, err
 	}
-	if e.has("cohort.share") {
+	if e.overrides("cohort.share") {
 		x.Cohort.Nodes = 0
 	}
-	if e.has("cohort.nodes") {
+	if e.overrides("cohort.nodes") {
 		x.Cohort.Share = 0
 	}
-	for _, c := range e.Changes {
+	for _, c := range e.Overrides {
 		if err := yamlfile.Set(c.Flag, c.Text, &x); err != nil {
 			return x, err
 		}
 	}
-	for _, c := range e.Changes {
+	for _, c := range e.Overrides {
 		if err := yamlfile.CheckZeros(c.Flag, c.Text, &x); err != nil {
 			return x, err
 		}
@@ -103,10 +103,10 @@ func (e *Source) Read() (x simulate.Experiment, err error) {
 	return x, MakeAbsolute(&x)
 }
 
-// namesRows reports whether the changes name rows with a schema.
-func (e *Source) namesRows() bool {
+// overridesData reports whether the changes name rows with a schema.
+func (e *Source) overridesData() bool {
 	var x simulate.Experiment
-	for _, c := range e.Changes {
+	for _, c := range e.Overrides {
 		_ = yamlfile.Set(c.Flag, c.Text, &x) // Read reports errors
 	}
 	return x.Data.AreRows()
@@ -115,7 +115,7 @@ func (e *Source) namesRows() bool {
 // withoutSettings leaves the settings of a built-in experiment to other rows.
 func (e *Source) withoutSettings(x simulate.Experiment) simulate.Experiment {
 	x = simulate.Experiment{Name: x.Name, Source: "the default settings of a job"}
-	if !slices.ContainsFunc(e.Changes, func(c Change) bool {
+	if !slices.ContainsFunc(e.Overrides, func(c Override) bool {
 		return strings.HasPrefix(c.key(), "partition") && c.key() != "partition.nodes"
 	}) {
 		x.Partition.Kind = "auto"
@@ -198,21 +198,21 @@ func (e *Source) Explain(err error) error {
 			err = usererr.WithHint(err, usererr.DidYouMean(best))
 		}
 	}
-	var about *setting.Error
-	if !errors.As(err, &about) {
+	var settingErr *setting.Error
+	if !errors.As(err, &settingErr) {
 		return err
 	}
-	if cure := rowsfile.Hint(err); cure != "" && !errors.As(err, new(*usererr.Hinted)) {
-		err = usererr.WithHint(err, inExperimentKeys(cure))
+	if hint := rowsfile.Hint(err); hint != "" && !errors.As(err, new(*usererr.Hinted)) {
+		err = usererr.WithHint(err, withSetFlags(hint))
 	}
 	_, builtin := simulate.BuiltinNamed(e.name)
-	switch c := e.cause(about.Path); {
-	case c != nil && c.keeps(about.Path):
+	switch c := e.lastOverride(settingErr.Path); {
+	case c != nil && c.omits(settingErr.Path):
 		return usererr.WithHint(fmt.Errorf("%s: %w", c, err),
-			fmt.Sprintf("the experiment sets this value; --set %s=null removes it", about.Path))
+			fmt.Sprintf("the experiment sets this value; --set %s=null removes it", settingErr.Path))
 	case c != nil:
 		return fmt.Errorf("%s: %w", c, err)
-	case builtin && about.Path == "data.path":
+	case builtin && settingErr.Path == "data.path":
 		return usererr.WithHint(err, "--set data.path=DIR")
 	case builtin:
 		return err
@@ -220,11 +220,11 @@ func (e *Source) Explain(err error) error {
 	return yamlfile.Locate(e.name, err)
 }
 
-// cause is the last change that sets the value with this path, or nil.
-func (e *Source) cause(path string) *Change {
-	for i := range slices.Backward(e.Changes) {
-		if key := e.Changes[i].key(); path == key || strings.HasPrefix(path, key+".") {
-			return &e.Changes[i]
+// lastOverride is the last change that sets the value with this path, or nil.
+func (e *Source) lastOverride(path string) *Override {
+	for i := range slices.Backward(e.Overrides) {
+		if key := e.Overrides[i].key(); path == key || strings.HasPrefix(path, key+".") {
+			return &e.Overrides[i]
 		}
 	}
 	return nil

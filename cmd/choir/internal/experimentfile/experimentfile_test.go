@@ -26,35 +26,35 @@ func TestErrorsNameFlagOrLine(t *testing.T) {
 	kind := setting.At("local.optimiser.kind", errors.New(`local: optimiser "adma"`))
 	for _, c := range []struct {
 		experiment string
-		said       error
-		changes    []Change
+		cause      error
+		changes    []Override
 		want       string
 	}{
 		{path, batch, nil, "FILE:3"},
-		{path, batch, []Change{{"--set", "local.batch=-1"}}, "--set local.batch=-1"},
-		{path, batch, []Change{{"--set", "local.batch=-2"}, {"--grid", "local.batch=-1"}},
+		{path, batch, []Override{{"--set", "local.batch=-1"}}, "--set local.batch=-1"},
+		{path, batch, []Override{{"--set", "local.batch=-2"}, {"--grid", "local.batch=-1"}},
 			"--grid local.batch=-1"},
-		{path, batch, []Change{{"--list", "local={batch: -1}"}}, "--list local={batch: -1}"},
-		{path, batch, []Change{{"--set", "local.epochs=1"}, {"--set", "data.name=-1"}}, "FILE:3"},
+		{path, batch, []Override{{"--list", "local={batch: -1}"}}, "--list local={batch: -1}"},
+		{path, batch, []Override{{"--set", "local.epochs=1"}, {"--set", "data.name=-1"}}, "FILE:3"},
 		{path, kind, nil, "FILE:5"},
-		{path, kind, []Change{{"--set", "local.optimiser.kind=adma"}}, "--set local.optimiser.kind=adma"},
-		{path, kind, []Change{{"--set", "local.optimiser.momentum=0.5"}}, "FILE:5"},
+		{path, kind, []Override{{"--set", "local.optimiser.kind=adma"}}, "--set local.optimiser.kind=adma"},
+		{path, kind, []Override{{"--set", "local.optimiser.momentum=0.5"}}, "FILE:5"},
 		{path, setting.Errorf("local.optimiser.beta1", " -0.5, want above 0"), nil, "FILE:4"},
 		{path, setting.Errorf("local.optimiser.beta1", " -0.5, want above 0"),
-			[]Change{{"--set", "local.optimiser.beta1=-.50"}}, "--set local.optimiser.beta1=-.50"},
-		{path, setting.Errorf("rounds", ": -3, want 1 to 10"), []Change{{"--set", "rounds=-3"}},
+			[]Override{{"--set", "local.optimiser.beta1=-.50"}}, "--set local.optimiser.beta1=-.50"},
+		{path, setting.Errorf("rounds", ": -3, want 1 to 10"), []Override{{"--set", "rounds=-3"}},
 			"--set rounds=-3"},
-		{"quick", batch, []Change{{"--set", "local.batch=-1"}}, "--set local.batch=-1"},
+		{"quick", batch, []Override{{"--set", "local.batch=-1"}}, "--set local.batch=-1"},
 		{"quick", batch, nil, ""},
-		{path, errors.New("round 3: the loss is 20000"), []Change{{"--set", "rounds=3"}}, ""},
+		{path, errors.New("round 3: the loss is 20000"), []Override{{"--set", "rounds=3"}}, ""},
 	} {
 		e := &Source{c.experiment, c.changes}
-		said := fmt.Errorf("experiment x: %w", c.said)
-		want := said.Error()
+		cause := fmt.Errorf("experiment x: %w", c.cause)
+		want := cause.Error()
 		if c.want != "" {
 			want = strings.Replace(c.want, "FILE", path, 1) + ": " + want
 		}
-		if got := e.Explain(said).Error(); got != want {
+		if got := e.Explain(cause).Error(); got != want {
 			t.Errorf("%v: %s, want %s", c.changes, got, want)
 		}
 	}

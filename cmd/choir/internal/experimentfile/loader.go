@@ -27,7 +27,7 @@ type Loader struct {
 
 // NewLoader returns a loader that stops fetching and encoding when ctx ends.
 func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
-	var told sync.Map // by path
+	var warned sync.Map // by path
 	l := &Loader{files: encoderloader.Files{Bytes: map[string][]byte{}, Set: vectors.Set{}}}
 	l.Schema = func(path string) (*schemas.Schema, error) { return l.resolve(ctx, t, path) }
 	l.Encode = func(s *schemas.Schema, rows []schemas.Row) error {
@@ -38,8 +38,8 @@ func NewLoader(ctx context.Context, t *cli.Terminal) *Loader {
 		return err
 	}
 	l.Doubtful = func(path string, skipped validate.Skipped) {
-		if _, again := told.LoadOrStore(path, true); !again {
-			rowsfile.PrintDoubtful(t, skipped, inExperimentKeys("--numbers 1.249,5 or 1,249.5"))
+		if _, seen := warned.LoadOrStore(path, true); !seen {
+			rowsfile.PrintDoubtful(t, skipped, withSetFlags("--numbers 1.249,5 or 1,249.5"))
 		}
 	}
 	return l
@@ -56,7 +56,7 @@ func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*sc
 	s, files, err := encoderloader.Resolve(ctx, t, s, filepath.Dir(path))
 	for digest, e := range files.Set {
 		if l.files.Set[digest] == nil {
-			l.files.Bytes[digest], l.files.Set[digest] = files.Bytes[digest], &remembering{encoder: e}
+			l.files.Bytes[digest], l.files.Set[digest] = files.Bytes[digest], &cachingEncoder{encoder: e}
 		}
 	}
 	l.last = s
@@ -73,17 +73,17 @@ func (l *Loader) Attach(file []byte) ([]byte, error) {
 	return l.files.Attach(file, l.last)
 }
 
-// remembering encodes a text once, and reports that it is cut only then.
-type remembering struct {
+// cachingEncoder encodes a text once, and reports that it is cut only then.
+type cachingEncoder struct {
 	encoder vectors.Encoder
-	known   sync.Map // vectors by text
+	vectors sync.Map // vectors by text
 }
 
-func (r *remembering) Round(text string) (_ textvalue.Rounded, cut bool) {
-	if vector, ok := r.known.Load(text); ok {
+func (r *cachingEncoder) Round(text string) (_ textvalue.Rounded, cut bool) {
+	if vector, ok := r.vectors.Load(text); ok {
 		return vector.(textvalue.Rounded), false
 	}
 	vector, cut := r.encoder.Round(text)
-	r.known.Store(text, vector)
+	r.vectors.Store(text, vector)
 	return vector, cut
 }

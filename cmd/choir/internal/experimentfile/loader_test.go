@@ -51,8 +51,8 @@ func TestHeadsLearnWithoutSettings(t *testing.T) {
 	loader := NewLoader(t.Context(), &cli.Terminal{Out: io.Discard, Err: io.Discard})
 	const private = "privacy: {protect: example, epsilon: 3"
 	for _, c := range []struct {
-		label, keys, figure string
-		least               float64
+		label, keys, metric string
+		minScore            float64
 	}{
 		{"topic", "", "accuracy", .95},
 		{"topic", "privacy: {updates: masked}", "accuracy", .95},
@@ -76,10 +76,10 @@ func TestHeadsLearnWithoutSettings(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s, %s: %v", c.label, c.keys, err)
 		}
-		got, notes := r.Figures[c.figure], strings.Join(r.Notes, "; ")
+		got, notes := r.Figures[c.metric], strings.Join(r.Notes, "; ")
 		t.Log(c.label, c.keys, r.Rounds, r.Figures, notes)
-		if got < c.least || strings.Contains(notes, "drowns") {
-			t.Errorf("%s, %s: %s is %.3f, want at least %v; %s", c.label, c.keys, c.figure, got, c.least,
+		if got < c.minScore || strings.Contains(notes, "drowns") {
+			t.Errorf("%s, %s: %s is %.3f, want at least %v; %s", c.label, c.keys, c.metric, got, c.minScore,
 				notes)
 		}
 	}

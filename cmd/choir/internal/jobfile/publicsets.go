@@ -65,7 +65,7 @@ func readSets(
 		if *s.set, err = readSet(yamlfile.Beside(path, s.name), schema, format, how, room); err != nil {
 			err = fmt.Errorf("%s: %s: %w", yamlfile.Position(path, s.key), s.key, err)
 			if cure := rowsfile.Hint(err); cure != "" {
-				err = usererr.WithHint(err, experimentfile.InJobKeys(cure))
+				err = usererr.WithHint(err, experimentfile.WithJobKeys(cure))
 			}
 			return err
 		}

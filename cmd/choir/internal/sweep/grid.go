@@ -55,13 +55,13 @@ func (f *Flags) Cells(fidelity simulate.Fidelity) (all []Cell, err error) {
 	for _, name := range experiments {
 		for _, combination := range combinations {
 			from := experimentfile.Flags{Experiment: name, Set: f.Set}.Source()
-			from.Changes = append(from.Changes, combination.changes...)
+			from.Overrides = append(from.Overrides, combination.changes...)
 			x, err := from.Read()
 			if err != nil {
 				return nil, err
 			}
 			if f.triesStrategies() {
-				complete(&x.Strategy)
+				setStrategyDefaults(&x.Strategy)
 			}
 			for _, seed := range seedsOf(&x, seeds) {
 				c, err := newCell(x, seed, fidelity, combination.text)
@@ -90,9 +90,9 @@ func (f *Flags) triesStrategies() bool {
 		func(g string) bool { return strings.HasPrefix(g, "strategy.name=") })
 }
 
-// complete sets the parameters that have no default, because a grid of strategies cannot set them
+// setStrategyDefaults sets the parameters that have no default, because a grid of strategies cannot set them
 // for one strategy alone. The report's labels show the values.
-func complete(s *fedavg.StrategySettings) {
+func setStrategyDefaults(s *fedavg.StrategySettings) {
 	switch s.Name {
 	case "fedprox":
 		s.Mu = cmp.Or(s.Mu, .01)
@@ -123,7 +123,7 @@ func newCell(
 		return Cell{}, err
 	}
 	sum := sha256.Sum256(text)
-	name := plainName(strings.TrimSpace(x.Name + " " + values))
+	name := sanitizeName(strings.TrimSpace(x.Name + " " + values))
 	if len(name) > 80 {
 		name = name[:80]
 	}
@@ -131,8 +131,8 @@ func newCell(
 		dir: fmt.Sprintf("%s_seed-%d_%s", name, seed, hex.EncodeToString(sum[:4]))}, nil
 }
 
-// plainName replaces characters that are special in file systems and shells.
-func plainName(s string) string {
+// sanitizeName replaces characters that are special in file systems and shells.
+func sanitizeName(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '.', r == '-',
@@ -170,7 +170,7 @@ func MatchNames(given []string) (names []string, err error) {
 
 // combination is a set of values that are tried together.
 type combination struct {
-	changes []experimentfile.Change
+	changes []experimentfile.Override
 	text    string
 }
 
@@ -188,7 +188,7 @@ func (f *Flags) combinations() ([]combination, error) {
 				return nil, usererr.Usage(fmt.Sprintf("--list %.80q, want PATH=VALUE,PATH=VALUE", l),
 					"put a value with commas into [ ] or quotes")
 			}
-			c = c.with(experimentfile.Change{Flag: "--list", Text: a})
+			c = c.with(experimentfile.Override{Flag: "--list", Text: a})
 		}
 		all = append(all, c)
 	}
@@ -201,7 +201,7 @@ func (f *Flags) combinations() ([]combination, error) {
 		var more []combination
 		for _, c := range all {
 			for _, v := range splitValues(values) {
-				more = append(more, c.with(experimentfile.Change{Flag: "--grid", Text: key + "=" + v}))
+				more = append(more, c.with(experimentfile.Override{Flag: "--grid", Text: key + "=" + v}))
 			}
 		}
 		if all = more; len(all) > maxCells {
@@ -232,7 +232,7 @@ func (c combination) checkKeys() error {
 }
 
 // with returns the combination with one more change.
-func (c combination) with(more experimentfile.Change) combination {
+func (c combination) with(more experimentfile.Override) combination {
 	key, value, _ := strings.Cut(more.Text, "=")
 	text := strings.TrimSpace(c.text + " " + key[strings.LastIndexByte(key, '.')+1:] + "=" + value)
 	return combination{append(slices.Clone(c.changes), more), text}

@@ -71,8 +71,8 @@ func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
 }
 
 // directory returns the directory of a cell, for reading.
-func (s *Sweep) directory(name string) *directory {
-	return &directory{path: filepath.Join(s.Dir, name), system: s.Fidelity == simulate.System}
+func (s *Sweep) directory(name string) *runDir {
+	return &runDir{path: filepath.Join(s.Dir, name), system: s.Fidelity == simulate.System}
 }
 
 // withoutDigest cuts the digest from the name of a cell's directory.
@@ -92,8 +92,8 @@ func (s *Sweep) takeOver(c *Cell, names []string, cells []Cell) {
 
 // recordedInputs returns the digests in the run's result or snapshot. It returns nil if there are
 // none; opening the directory reports damaged files.
-func (d *directory) recordedInputs() map[string]string {
-	if r, _ := readResult(d.file(resultName)); r != nil {
+func (d *runDir) recordedInputs() map[string]string {
+	if r, _ := readResult(d.file(resultFile)); r != nil {
 		return r.Inputs
 	}
 	if s, _ := d.readSnapshot(); s != nil {
@@ -104,13 +104,13 @@ func (d *directory) recordedInputs() map[string]string {
 
 // relocatedInputs returns the recorded digests if the run's experiment differs from x only in the
 // paths of its inputs, and nil otherwise.
-func (d *directory) relocatedInputs(
+func (d *runDir) relocatedInputs(
 	x *simulate.Experiment, fidelity simulate.Fidelity,
 ) map[string]string {
 	var earlier simulate.Experiment
-	text, _ := os.ReadFile(d.file(experimentName))
+	text, _ := os.ReadFile(d.file(experimentFile))
 	if !bytes.HasPrefix(text, fidelityLine(fidelity)) ||
-		yamlfile.Read(d.file(experimentName), &earlier) != nil {
+		yamlfile.Read(d.file(experimentFile), &earlier) != nil {
 		return nil
 	}
 	// A trainer may read files without a digest from its directory. So a directory that still exists

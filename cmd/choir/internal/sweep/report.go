@@ -25,7 +25,7 @@ func ReadRuns(dirs []string) (runs []report.Run, unfinished []string, err error)
 	for _, root := range dirs {
 		err := filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
 			dir := filepath.Dir(path)
-			if err != nil || e.IsDir() || e.Name() != experimentName || seen[dir] {
+			if err != nil || e.IsDir() || e.Name() != experimentFile || seen[dir] {
 				return err
 			}
 			seen[dir] = true
@@ -49,8 +49,8 @@ func ReadRuns(dirs []string) (runs []report.Run, unfinished []string, err error)
 
 // readRun reads a run; nil if it is not finished.
 func readRun(dir string) (*report.Run, error) {
-	d := directory{path: dir}
-	r, err := readResult(d.file(resultName))
+	d := runDir{path: dir}
+	r, err := readResult(d.file(resultFile))
 	if r == nil || err != nil {
 		return nil, err
 	}
@@ -63,35 +63,35 @@ func readRun(dir string) (*report.Run, error) {
 }
 
 // readReportRun reads the files of a finished run.
-func (d *directory) readReportRun(r *simulate.Result) (*report.Run, error) {
+func (d *runDir) readReportRun(r *simulate.Result) (*report.Run, error) {
 	var x simulate.Experiment
-	if err := yamlfile.Read(d.file(experimentName), &x); err != nil {
+	if err := yamlfile.Read(d.file(experimentFile), &x); err != nil {
 		return nil, err
 	}
-	points, err := readPoints(d.file(linesName))
+	points, err := readPoints(d.file(roundsFile))
 	if err != nil {
 		return nil, err
 	}
 	picture := &partition.Picture{}
-	b, err := os.ReadFile(d.file(pictureName))
+	b, err := os.ReadFile(d.file(partitionFile))
 	if err == nil {
 		err = json.Unmarshal(b, picture)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", d.file(pictureName), err)
+		return nil, fmt.Errorf("%s: %w", d.file(partitionFile), err)
 	}
 	x = *withClipping(x, mechanism.PlainClipping) // today's directories name theirs
 	return &report.Run{Experiment: x, Result: r, Points: points, Picture: picture}, nil
 }
 
-// reportFiles are the paths of a report's files.
-type reportFiles struct {
+// ReportFiles are the paths of a report's files.
+type ReportFiles struct {
 	Page, Table string
 	Figures     []string
 }
 
 // WriteReport writes the page, the table and the figures of a report into a directory.
-func WriteReport(dir string, r *report.Report) (f reportFiles, err error) {
+func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return f, err
 	}
@@ -102,11 +102,11 @@ func WriteReport(dir string, r *report.Report) (f reportFiles, err error) {
 	write := func(name string, body []byte) (path string) {
 		path = filepath.Join(dir, name)
 		if err == nil {
-			err = publish(path, body)
+			err = writePublicFile(path, body)
 		}
 		return path
 	}
-	f.Page, f.Table = write(pageName, page.Bytes()), write("results.csv", table.Bytes())
+	f.Page, f.Table = write(pageFile, page.Bytes()), write("results.csv", table.Bytes())
 	taken := map[string]bool{} // labels that differ may give the same file name
 	for _, figure := range slices.Concat(r.Figures(), r.Grids(), r.Partitions()) {
 		name := figure.File

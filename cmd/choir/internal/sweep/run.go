@@ -54,14 +54,14 @@ func (o *Run) ReportRun(r *simulate.Result) report.Run {
 // Do runs the experiment, or the rest of it. If it diverged, there are a result and an error. Notes
 // go to talk.
 func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) {
-	d, first := &directory{}, 1
+	d, first := &runDir{}, 1
 	cfg := simulate.RunConfig{Seed: o.Experiment.Seeds[0], Fidelity: o.Fidelity, Workers: o.workers,
 		Loader: o.Loader, Stage: o.Stage}
 	if o.Dir != "" {
 		var done *simulate.Result
 		var err error
 		named := o.Experiment.Privacy.Clipping
-		if d, cfg.Start, done, err = openDirectory(o.Dir, &o.Experiment, o.Fidelity,
+		if d, cfg.Start, done, err = openRunDir(o.Dir, &o.Experiment, o.Fidelity,
 			o.Resume); err != nil {
 			return nil, err
 		}
@@ -70,7 +70,7 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 			fmt.Fprintf(talk, "%s: the run in %s keeps the plain clipping that it began with\n",
 				o.Experiment.Name, o.Dir)
 		}
-		if d.alone {
+		if d.noLocks {
 			fmt.Fprintf(talk,
 				"%s: the file system of %s has no locks: make sure that no second process uses this run\n",
 				o.Experiment.Name, o.Dir)
@@ -81,16 +81,16 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 		if cfg.Start != nil {
 			first = cfg.Start.Round + 1
 		}
-		if d.again {
+		if d.resumed {
 			fmt.Fprintf(talk, "%s: %s\n", o.Experiment.Name,
-				d.describeStart(cfg.Start, experimentfile.Rounds(&o.Experiment)))
+				d.describeResume(cfg.Start, experimentfile.Rounds(&o.Experiment)))
 		}
 		if o.Restored != nil {
 			for _, p := range d.points {
 				o.Restored(p)
 			}
 		}
-		cfg.Keep, cfg.Dir = d.keep, d.file(FederationName)
+		cfg.Keep, cfg.Dir = d.saveSnapshotIfDue, d.file(FederationDir)
 		if o.Model {
 			cfg.Model = func(file []byte) (err error) {
 				if o.Attach != nil {
@@ -99,7 +99,7 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 				if err != nil {
 					return err
 				}
-				return d.write(ModelName, file)
+				return d.write(ModelFile, file)
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (o *Run) Do(ctx context.Context, talk io.Writer) (*simulate.Result, error) 
 	if errors.Is(err, federation.ErrFederation) && o.Dir != "" {
 		err = usererr.WithHint(err,
 			fmt.Sprintf("remove %s; the run then starts again and gives the same result",
-				d.file(FederationName)))
+				d.file(FederationDir)))
 	}
 	if err != nil && (r == nil || r.Diverged == "") {
 		return nil, err
@@ -203,7 +203,7 @@ func (o *Run) PointFigures(p simulate.Point) map[string]float64 {
 // Identity tells the run in Dir from all others, also from an earlier one in the same place. It is
 // empty if there is none.
 func (o *Run) Identity() string {
-	path, _ := filepath.Abs(filepath.Join(o.Dir, experimentName)) // Stat then fails
+	path, _ := filepath.Abs(filepath.Join(o.Dir, experimentFile)) // Stat then fails
 	begun, err := os.Stat(path)
 	if o.Dir == "" || err != nil {
 		return ""

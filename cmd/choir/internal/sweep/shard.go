@@ -88,8 +88,8 @@ func slurmShard(getenv func(string) string) (Shard, error) {
 				"use --shard I/N")
 		}
 	}
-	of, step, past := n["COUNT"], max(n["STEP"], 1), n["ID"]-n["MIN"]
-	cure := fmt.Sprintf("number the tasks without gaps, such as --array=0-%d, or use --shard I/N",
+	of, step, offset := n["COUNT"], max(n["STEP"], 1), n["ID"]-n["MIN"]
+	hint := fmt.Sprintf("number the tasks without gaps, such as --array=0-%d, or use --shard I/N",
 		max(of-1, 0))
 	switch {
 	case of == 0:
@@ -97,9 +97,9 @@ func slurmShard(getenv func(string) string) (Shard, error) {
 			"use --shard I/N")
 	case getenv(variable+"MAX") != "" && (n["MAX"]-n["MIN"])/step+1 != of:
 		return Shard{}, usererr.Usage(fmt.Sprintf("the array has gaps: %sMIN is %d, _MAX %d and _STEP %d, which would be %d tasks, and _COUNT is %d",
-			variable, n["MIN"], n["MAX"], step, (n["MAX"]-n["MIN"])/step+1, of), cure)
-	case past < 0 || past%step != 0 || past/step >= of:
-		return Shard{}, usererr.Usage(fmt.Sprintf("%sID is %d, which is not in an array with _MIN %d, _STEP %d and _COUNT %d", variable, n["ID"], n["MIN"], step, of), cure)
+			variable, n["MIN"], n["MAX"], step, (n["MAX"]-n["MIN"])/step+1, of), hint)
+	case offset < 0 || offset%step != 0 || offset/step >= of:
+		return Shard{}, usererr.Usage(fmt.Sprintf("%sID is %d, which is not in an array with _MIN %d, _STEP %d and _COUNT %d", variable, n["ID"], n["MIN"], step, of), hint)
 	}
-	return ParseShard(fmt.Sprintf("%d/%d", past/step, of), variable+"ID of "+variable+"COUNT")
+	return ParseShard(fmt.Sprintf("%d/%d", offset/step, of), variable+"ID of "+variable+"COUNT")
 }

@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/eval"
 )
 
-func TestAMeanFarFromTheLabelsIsWarnedOf(t *testing.T) {
+func TestMiscalibratedMeanWarns(t *testing.T) {
 	for ratio, warns := range map[float64]bool{.23: true, .9: false, 1.1: false, 1.3: true} {
 		var out strings.Builder
 		printCalibration(&out, map[string]float64{eval.MeanRatioKey: ratio})

@@ -48,7 +48,7 @@ func (c *listCommand) Run(t *cli.Terminal) error {
 	}
 	var all []listed
 	tab := cli.NewTable("NAME", "EXPECTED")
-	wanted, err := c.wanted()
+	wanted, err := c.selectedNames()
 	if err != nil {
 		return err
 	}
@@ -97,12 +97,12 @@ var experimentGroups = []struct{ first, about string }{
 
 // listGroups prints a line for each group.
 func listGroups(w io.Writer) error {
-	names, needs := map[string][]string{}, map[string][]string{}
+	names, datasets := map[string][]string{}, map[string][]string{}
 	for _, b := range simulate.Builtins() {
 		first, _, _ := strings.Cut(b.Name, "-")
 		names[first] = append(names[first], b.Name)
-		if name := cmp.Or(b.Data.Name, "shoppers"); !slices.Contains(needs[first], name) {
-			needs[first] = append(needs[first], name)
+		if name := cmp.Or(b.Data.Name, "shoppers"); !slices.Contains(datasets[first], name) {
+			datasets[first] = append(datasets[first], name)
 		}
 	}
 	tab := cli.NewTable("EXPERIMENTS", "COUNT", "DATA", "ABOUT")
@@ -112,7 +112,7 @@ func listGroups(w io.Writer) error {
 		if len(all) > 1 {
 			name = g.first + "-*"
 		}
-		tab.Add(name, len(all), strings.Join(needs[g.first], ", "), g.about)
+		tab.Add(name, len(all), strings.Join(datasets[g.first], ", "), g.about)
 	}
 	if err := tab.Print(w, "none"); err != nil {
 		return err
@@ -125,8 +125,8 @@ func listGroups(w io.Writer) error {
 	return err
 }
 
-// wanted returns the names to list.
-func (c *listCommand) wanted() ([]string, error) {
+// selectedNames returns the names to list.
+func (c *listCommand) selectedNames() ([]string, error) {
 	all := experimentfile.BuiltinNames()
 	if len(c.Names) == 0 {
 		return all, nil

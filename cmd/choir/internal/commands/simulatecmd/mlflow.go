@@ -14,7 +14,7 @@ import (
 // tracker reports an experiment to MLflow. Without a server it does nothing.
 type tracker struct {
 	server *mlflow.Server
-	talk   io.Writer
+	log    io.Writer
 	of     *sweep.Run
 
 	run   *mlflow.Run // nil before the first round
@@ -31,7 +31,7 @@ func (t *tracker) start(begun bool) {
 		identity = rand.Text()
 	}
 	x := t.of.Experiment
-	t.run = t.server.Start(x.Name, identity, t.talk)
+	t.run = t.server.Start(x.Name, identity, t.log)
 	x.Trainer = simulate.TrainerSettings{} // its arguments and variables may be secrets
 	t.run.Settings(x)
 	t.run.Settings(map[string]any{"fidelity": t.of.Fidelity})
@@ -84,8 +84,8 @@ func (t *tracker) reportResult(r *simulate.Result) {
 		final := t.of.PointFigures(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
 			AUC: r.Final.AUC})
 		delete(final, "updates")
-		for _, figures := range []map[string]float64{r.Figures, final, r.Metrics} { // the first counts
-			for name, value := range figures {
+		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} { // the first counts
+			for name, value := range metrics {
 				t.run.Metrics("final."+name, last, now, value)
 			}
 		}

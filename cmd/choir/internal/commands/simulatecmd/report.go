@@ -57,7 +57,7 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{
-			"report": files.Page, "csv": files.Table, "figures": files.Figures, "setups": setupsFound(r),
+			"report": files.Page, "csv": files.Table, "figures": files.Figures, "setups": summarizeSetups(r),
 			"unfinished": append([]string{}, unfinished...),
 			"warnings":   append([]string{}, r.Doubts()...),
 		})
@@ -69,24 +69,24 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	return err
 }
 
-// setupFound is a setup of a report in JSON.
-type setupFound struct {
+// setupSummary is a setup of a report in JSON.
+type setupSummary struct {
 	Setup    string   `json:"setup"`
 	Seeds    []uint64 `json:"seeds"`
 	Accuracy *float64 `json:"accuracy"` // mean over the seeds; null if nothing was measured
-	Least    *float64 `json:"least"`
-	Most     *float64 `json:"most"`
+	Min      *float64 `json:"least"`
+	Max      *float64 `json:"most"`
 }
 
-func setupsFound(r *report.Report) []setupFound {
-	out := []setupFound{}
+func summarizeSetups(r *report.Report) []setupSummary {
+	out := []setupSummary{}
 	for _, s := range r.Setups {
-		f := setupFound{Setup: s.Label}
+		f := setupSummary{Setup: s.Label}
 		for _, run := range s.Runs {
 			f.Seeds = append(f.Seeds, run.Result.Seed)
 		}
 		if a := s.Accuracy(); a.Mean == a.Mean {
-			f.Accuracy, f.Least, f.Most = &a.Mean, &a.Least, &a.Most
+			f.Accuracy, f.Min, f.Max = &a.Mean, &a.Least, &a.Most
 		}
 		out = append(out, f)
 	}
@@ -99,7 +99,7 @@ func setupsTable(r *report.Report) *cli.Table {
 		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "LEAST", "MOST")
 		for _, s := range r.Setups {
 			a := s.Accuracy()
-			tab.Add(s.Label, len(s.Runs), formatShare(a.Mean), formatShare(a.Least), formatShare(a.Most))
+			tab.Add(s.Label, len(s.Runs), formatMetric(a.Mean), formatMetric(a.Least), formatMetric(a.Most))
 		}
 		return tab
 	}
@@ -107,8 +107,8 @@ func setupsTable(r *report.Report) *cli.Table {
 	for _, s := range r.Setups {
 		for _, name := range r.Others() {
 			f := s.Other(name)
-			tab.Add(s.Label, len(s.Runs), name, formatShare(f.Mean), formatShare(f.Least),
-				formatShare(f.Most))
+			tab.Add(s.Label, len(s.Runs), name, formatMetric(f.Mean), formatMetric(f.Least),
+				formatMetric(f.Most))
 		}
 	}
 	return tab
@@ -139,8 +139,8 @@ func printSetups(w io.Writer, r *report.Report) error {
 	return nil
 }
 
-// formatShare formats a share with four digits. It is empty for NaN.
-func formatShare(v float64) string {
+// formatMetric formats a share with four digits. It is empty for NaN.
+func formatMetric(v float64) string {
 	if v != v {
 		return ""
 	}

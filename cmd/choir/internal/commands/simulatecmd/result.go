@@ -52,7 +52,7 @@ func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
 	}
 	printNotes(w, r)
 	fmt.Fprintf(w, "\nmodel %s\n", r.ModelDigest)
-	if file := filepath.Join(o.Dir, sweep.ModelName); o.Model && cli.Exists(file) {
+	if file := filepath.Join(o.Dir, sweep.ModelFile); o.Model && cli.Exists(file) {
 		fmt.Fprintf(w, "written to %s\n", file)
 	}
 	if r.Report == "" {
@@ -113,8 +113,8 @@ func printNotes(w io.Writer, r *simulate.Result) {
 		fmt.Fprintf(w, "\nnodes serve personal models: %s %.4f, where the shared model has %.4f\n",
 			r.Decides, served, r.Figures[r.Decides])
 	}
-	if sure, ok := r.Figures["surest_80"]; ok {
-		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", sure)
+	if accuracy, ok := r.Figures["surest_80"]; ok {
+		fmt.Fprintf(w, "\naccuracy of the surest 80 %%: %.4f\n", accuracy)
 	}
 	if p := r.Privacy; p != nil {
 		printCalibration(w, r.Figures)
@@ -146,31 +146,31 @@ func printNotes(w io.Writer, r *simulate.Result) {
 }
 
 // printCalibration says how well the answers of a private model fit the labels, if that is known.
-func printCalibration(w io.Writer, figures map[string]float64) {
+func printCalibration(w io.Writer, metrics map[string]float64) {
 	var each []string
-	if ratio, ok := figures[eval.MeanRatioKey]; ok {
+	if ratio, ok := metrics[eval.MeanRatioKey]; ok {
 		each = append(each, fmt.Sprintf("%s %.4f", eval.MeanRatioTitle, ratio))
 	}
-	if off, ok := figures["calibration_error"]; ok {
-		each = append(each, fmt.Sprintf("calibration error %.4f", off))
+	if ece, ok := metrics["calibration_error"]; ok {
+		each = append(each, fmt.Sprintf("calibration error %.4f", ece))
 	}
 	if each != nil {
 		fmt.Fprintln(w, "\n"+strings.Join(each, ", "))
 	}
-	if ratio, ok := figures[eval.MeanRatioKey]; ok && metricfmt.Miscalibrated(ratio) != "" {
+	if ratio, ok := metrics[eval.MeanRatioKey]; ok && metricfmt.Miscalibrated(ratio) != "" {
 		fmt.Fprintln(w, metricfmt.Miscalibrated(ratio))
 	}
 }
 
 // sampleRounds returns about ten of the measured rounds, including the last one.
 func sampleRounds(series []simulate.Measurement) (out []simulate.Measurement) {
-	const most = 10
+	const maxRows = 10
 	n := len(series)
-	if n <= most {
+	if n <= maxRows {
 		return series
 	}
-	for i := range most {
-		out = append(out, series[(i+1)*n/most-1])
+	for i := range maxRows {
+		out = append(out, series[(i+1)*n/maxRows-1])
 	}
 	return out
 }

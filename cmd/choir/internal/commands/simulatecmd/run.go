@@ -84,35 +84,35 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
 		Resume: c.Resume, Model: c.Out != "", Attach: loader.Attach, Loader: &loader.Loader,
 		Version: version}
-	early, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
+	stages, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	x, err = simulate.Resolve(x,
-		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: early.Begin})
+		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: stages.Begin})
 	if err != nil {
-		early.End()
+		stages.End()
 		return c.Explain(err)
 	}
 	one.Experiment = x
 	one.Stage = func(what string) {
-		early.Begin(what)
+		stages.Begin(what)
 		m = cli.NewMeter(t.Err, x.Name) // measure the time of rounds alone
 	}
-	track := tracker{server: server, talk: t.Err, of: &one}
+	track := tracker{server: server, log: t.Err, of: &one}
 	one.Restored = track.report
 	one.Progress = func(first int, p simulate.Point) {
-		early.End()
+		stages.End()
 		track.report(p)
 		m.Rounds(first, p.Round, experimentfile.Rounds(&x), one.PointText(p))
 	}
 	r, err := one.Do(ctx, t.Err)
-	early.End()
+	stages.End()
 	m.Finish()
 	defer track.end(ctx, r, err) // after the result is printed
 	if r == nil || err != nil && len(r.Series) == 0 && !c.JSON() {
-		return c.explain(ctx, &x, err)
+		return c.addHint(ctx, &x, err)
 	}
 	if c.Out == "" {
-		if lost := one.KeepPage(r); lost != nil { // a missing page is only a warning
-			fmt.Fprintf(t.Err, "cannot write the page: %v; use --out DIR to write it elsewhere\n", lost)
+		if pageErr := one.KeepPage(r); pageErr != nil { // a missing page is only a warning
+			fmt.Fprintf(t.Err, "cannot write the page: %v; use --out DIR to write it elsewhere\n", pageErr)
 		}
 	}
 	if c.JSON() {
@@ -120,16 +120,16 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	} else {
 		err = errors.Join(err, printResult(t.Out, &one, r))
 	}
-	return c.explain(ctx, &x, err)
+	return c.addHint(ctx, &x, err)
 }
 
 // seed returns the seed of the run.
-func (c *runCommand) seed(talk io.Writer, x *simulate.Experiment) uint64 {
+func (c *runCommand) seed(log io.Writer, x *simulate.Experiment) uint64 {
 	switch {
 	case c.Seed != nil:
 		return *c.Seed
 	case len(x.Seeds) > 1:
-		fmt.Fprintf(talk, "using seed %d, the first of %d; choir simulate sweep runs them all\n",
+		fmt.Fprintf(log, "using seed %d, the first of %d; choir simulate sweep runs them all\n",
 			x.Seeds[0],
 			len(x.Seeds))
 		fallthrough
@@ -139,8 +139,8 @@ func (c *runCommand) seed(talk io.Writer, x *simulate.Experiment) uint64 {
 	return 0
 }
 
-// explain adds a hint to the error of a run that ended early.
-func (c *runCommand) explain(ctx context.Context, x *simulate.Experiment, err error) error {
+// addHint adds a hint to the error of a run that ended early.
+func (c *runCommand) addHint(ctx context.Context, x *simulate.Experiment, err error) error {
 	var file *fs.PathError
 	switch {
 	case err != nil && ctx.Err() != nil && c.Out != "":
@@ -153,18 +153,18 @@ func (c *runCommand) explain(ctx context.Context, x *simulate.Experiment, err er
 				"what there is")
 	case errors.As(err, new(*usererr.Hinted)):
 	case errors.Is(err, model.ErrDiverged):
-		return usererr.WithHint(err, "try a lower "+rateOf(x, err))
-	case err != nil && c.Out != "" && simulate.Founded(filepath.Join(c.Out, sweep.FederationName)):
+		return usererr.WithHint(err, "try a lower "+learningRateFlags(x, err))
+	case err != nil && c.Out != "" && simulate.Founded(filepath.Join(c.Out, sweep.FederationDir)):
 		return usererr.WithHint(err,
 			"run the same command with --resume to continue; should that come to the same, remove "+
-				filepath.Join(c.Out, sweep.FederationName)+": the run then begins anew")
+				filepath.Join(c.Out, sweep.FederationDir)+": the run then begins anew")
 	}
 	return c.Explain(err)
 }
 
-// rateOf names the flags that may lower the learning rate that diverged. If nodes diverge and the
+// learningRateFlags names the flags that may lower the learning rate that diverged. If nodes diverge and the
 // server has a rate, too, either may be the cause.
-func rateOf(x *simulate.Experiment, err error) string {
+func learningRateFlags(x *simulate.Experiment, err error) string {
 	const local, server = "--set local.learning_rate=…", "--set strategy.server_rate=…"
 	switch byServer := errors.Is(err, fedavg.ErrServerDiverged); {
 	case byServer && x.Strategy.Name == "feddf":

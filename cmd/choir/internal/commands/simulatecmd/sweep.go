@@ -54,7 +54,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	if err != nil {
 		return err
 	}
-	share, err := c.share()
+	share, err := c.shard()
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 			len(mine)), "run the same command again to continue")
 	}
 	printSkipped(t.Err, s)
-	if err := c.answer(t.Out, s, len(all), len(mine)); err != nil {
+	if err := c.printResult(t.Out, s, len(all), len(mine)); err != nil {
 		return err
 	}
 	printFailed(t.Err, s.Failed[refused:])
@@ -95,16 +95,16 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	return nil
 }
 
-// share returns this machine's share.
-func (c *sweepCommand) share() (sweep.Shard, error) {
+// shard returns this machine's share.
+func (c *sweepCommand) shard() (sweep.Shard, error) {
 	if c.Shard != "" {
 		return sweep.ParseShard(c.Shard, "--shard")
 	}
 	return sweep.ScheduledShard(os.Getenv)
 }
 
-// answer writes the report and prints its figures.
-func (c *sweepCommand) answer(out io.Writer, s *sweep.Sweep, cells, share int) error {
+// printResult writes the report and prints its figures.
+func (c *sweepCommand) printResult(out io.Writer, s *sweep.Sweep, cells, share int) error {
 	page := ""
 	r := report.New(s.Runs)
 	if len(s.Runs) > 0 {
@@ -117,7 +117,7 @@ func (c *sweepCommand) answer(out io.Writer, s *sweep.Sweep, cells, share int) e
 	if c.JSON() {
 		return cli.PrintJSON(out, map[string]any{
 			"cells": cells, "share": share, "done": len(s.Runs), "skipped": s.Skipped,
-			"failed": append([]sweep.FailedCell{}, s.Failed...), "setups": setupsFound(r), "report": page,
+			"failed": append([]sweep.FailedCell{}, s.Failed...), "setups": summarizeSetups(r), "report": page,
 			"warnings": append([]string{}, r.Doubts()...),
 		})
 	}
@@ -147,13 +147,13 @@ func printFailed(w io.Writer, failed []sweep.FailedCell) {
 		cells[f.Reason] = append(cells[f.Reason], f.Cell)
 	}
 	for _, f := range failed {
-		alike := cells[f.Reason]
-		if alike[0] != f.Cell {
+		sameReason := cells[f.Reason]
+		if sameReason[0] != f.Cell {
 			continue
 		}
 		more := ""
-		if len(alike) > 1 {
-			more = fmt.Sprintf(" and %d more", len(alike)-1)
+		if len(sameReason) > 1 {
+			more = fmt.Sprintf(" and %d more", len(sameReason)-1)
 		}
 		fmt.Fprintf(w, "choir: error: %s%s: %s\n", f.Cell, more, f.Reason)
 		if f.Hint != "" {

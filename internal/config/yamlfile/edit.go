@@ -14,11 +14,11 @@ func SetInItem(text []byte, list, name, key, value string) ([]byte, error) {
 		return nil, err
 	}
 	for _, top := range doc.Content {
-		for _, item := range entryOf(top, list).Content {
-			if entryOf(item, "name").Value != name {
+		for _, item := range mappingValue(top, list).Content {
+			if mappingValue(item, "name").Value != name {
 				continue
 			}
-			entry := entryOf(item, key)
+			entry := mappingValue(item, key)
 			if entry.Kind == 0 {
 				item.Content = append(item.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, entry)
 			}
@@ -29,8 +29,8 @@ func SetInItem(text []byte, list, name, key, value string) ([]byte, error) {
 	return nil, fmt.Errorf("%s has no item with name: %s", list, name)
 }
 
-// entryOf returns the value of a key in a mapping, or a new empty node.
-func entryOf(mapping *yaml.Node, key string) *yaml.Node {
+// mappingValue returns the value of a key in a mapping, or a new empty node.
+func mappingValue(mapping *yaml.Node, key string) *yaml.Node {
 	for i := 0; mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {
 			return mapping.Content[i+1]

@@ -23,36 +23,36 @@ import (
 	"choir.example/simulate/report"
 )
 
-// directory is the directory of one run. It has the experiment, the rounds and, at the end, the
+// runDir is the directory of one run. It has the experiment, the rounds and, at the end, the
 // result and a page. Until then it has a snapshot, from which --resume continues, and with fidelity
 // system the coordinators and nodes. Files are replaced as a whole.
-type directory struct {
-	path   string
-	system bool // the run's fidelity
-	again  bool // the run was started before
-	points []simulate.Point
-	saved  time.Time     // time of the last snapshot, or of the start
-	cost   time.Duration // time that writing the snapshot took
-	unlock func()
-	alone  bool // the file system has no locks
+type runDir struct {
+	path         string
+	system       bool // the run's fidelity
+	resumed      bool // the run was started before
+	points       []simulate.Point
+	lastSnapshot time.Time     // time of the last snapshot, or of the start
+	snapshotCost time.Duration // time that writing the snapshot took
+	unlock       func()
+	noLocks      bool // the file system has no locks
 }
 
-// openDirectory starts a run in a directory, or continues the one in it. start is its last snapshot
+// openRunDir starts a run in a directory, or continues the one in it. start is its last snapshot
 // and done its result; each may be nil. x has only the run's seed.
-func openDirectory(
+func openRunDir(
 	path string, x *simulate.Experiment, fidelity simulate.Fidelity, resume bool,
-) (d *directory, start *simulate.Snapshot, done *simulate.Result, err error) {
+) (d *runDir, start *simulate.Snapshot, done *simulate.Result, err error) {
 	want, err := experimentText(withClipping(*x, mechanism.CalibratedClipping), fidelity)
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	earlier, _ := experimentText(withoutPersonal(*x), fidelity) // it has fewer keys
-	d = &directory{path: path, system: fidelity == simulate.System, saved: time.Now(),
+	d = &runDir{path: path, system: fidelity == simulate.System, lastSnapshot: time.Now(),
 		unlock: func() {}}
-	have, err := os.ReadFile(d.file(experimentName))
+	have, err := os.ReadFile(d.file(experimentFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return d, nil, nil, d.begin(want)
+		return d, nil, nil, d.create(want)
 	case err != nil:
 		return nil, nil, nil, err
 	case !resume:
@@ -64,18 +64,18 @@ func openDirectory(
 	default:
 		return nil, nil, nil, usererr.WithHint(fmt.Errorf("%s contains another run", path),
 			fmt.Sprintf("compare %s with your experiment, or choose another directory",
-				d.file(experimentName)))
+				d.file(experimentFile)))
 	}
-	if done, err = readResult(d.file(resultName)); err != nil {
+	if done, err = readResult(d.file(resultFile)); err != nil {
 		return nil, nil, nil, err
 	}
 	if done != nil {
-		return d, nil, done, d.finishClear()
+		return d, nil, done, d.resumeCleanUp()
 	}
 	if err := d.lock(); err != nil {
 		return nil, nil, nil, err
 	}
-	d.again = true
+	d.resumed = true
 	if start, err = d.restore(); err != nil {
 		d.unlock()
 	}
@@ -84,40 +84,40 @@ func openDirectory(
 
 // The files of a run.
 const (
-	experimentName = "experiment.yaml"
-	snapshotName   = "snapshot"
-	linesName      = "rounds.jsonl"
-	csvName        = "rounds.csv"
-	pageName       = "report.html"
-	resultName     = "result.json"
-	pictureName    = "partition.json"
-	ModelName      = "model.safetensors"
-	lockName       = ".lock"
-	FederationName = "federation"
+	experimentFile = "experiment.yaml"
+	snapshotFile   = "snapshot"
+	roundsFile     = "rounds.jsonl"
+	csvFile        = "rounds.csv"
+	pageFile       = "report.html"
+	resultFile     = "result.json"
+	partitionFile  = "partition.json"
+	ModelFile      = "model.safetensors"
+	lockFile       = ".lock"
+	FederationDir  = "federation"
 )
 
-// A snapshot is written at most every saveAfter, and so rarely that writing takes at most
-// 1/saveShare of the time.
+// A snapshot is written at most every minSnapshotInterval, and so rarely that writing takes at most
+// 1/snapshotCostFactor of the time.
 const (
-	saveAfter = 250 * time.Millisecond
-	saveShare = 50
+	minSnapshotInterval = 250 * time.Millisecond
+	snapshotCostFactor  = 50
 )
 
 // errHasRun is the error for a directory that already has a run.
-func (d *directory) errHasRun() error {
+func (d *runDir) errHasRun() error {
 	return usererr.WithHint(fmt.Errorf("%s already contains a run", d.path),
 		"add --resume to continue it, or choose another directory")
 }
 
 // Unfinished reports whether a directory has an unfinished run.
 func Unfinished(path string) bool {
-	_, finished := os.Stat(filepath.Join(path, resultName))
+	_, finished := os.Stat(filepath.Join(path, resultFile))
 	return hasRun(path) && finished != nil
 }
 
 // hasRun reports whether a directory has a run.
 func hasRun(path string) bool {
-	_, err := os.Stat(filepath.Join(path, experimentName))
+	_, err := os.Stat(filepath.Join(path, experimentFile))
 	return err == nil
 }
 
@@ -149,12 +149,12 @@ func withClipping(x simulate.Experiment, clipping string) *simulate.Experiment {
 	return &x
 }
 
-func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
+func (d *runDir) file(name string) string { return filepath.Join(d.path, name) }
 
-// begin makes the directory of a new run.
-func (d *directory) begin(experiment []byte) error {
+// create makes the directory of a new run.
+func (d *runDir) create(experiment []byte) error {
 	if entries, err := os.ReadDir(d.path); err == nil &&
-		slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lockName }) {
+		slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lockFile }) {
 		return usererr.WithHint(fmt.Errorf("%s is not empty and contains no run", d.path),
 			"choose a directory that is empty or does not exist")
 	}
@@ -165,10 +165,10 @@ func (d *directory) begin(experiment []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, none := os.Stat(d.file(experimentName)); none == nil { // another process was faster
+	if _, statErr := os.Stat(d.file(experimentFile)); statErr == nil { // another process was faster
 		err = d.errHasRun()
 	} else {
-		err = d.write(experimentName, experiment)
+		err = d.write(experimentFile, experiment)
 	}
 	if err != nil {
 		d.unlock()
@@ -177,15 +177,15 @@ func (d *directory) begin(experiment []byte) error {
 }
 
 // lock keeps other processes out until unlock, and removes temporary files of a killed process.
-func (d *directory) lock() error {
-	return d.handleLock(lockdir.Lock(d.file(lockName)))
+func (d *runDir) lock() error {
+	return d.handleLock(lockdir.Lock(d.file(lockFile)))
 }
 
 // handleLock handles the result of an attempt to lock. Network file systems may have no locks; each
 // machine of a sweep has its own cells, so that is no error.
-func (d *directory) handleLock(unlock func(), err error) error {
+func (d *runDir) handleLock(unlock func(), err error) error {
 	if errors.Is(err, lockdir.ErrNone) {
-		unlock, err, d.alone = func() {}, nil, true
+		unlock, err, d.noLocks = func() {}, nil, true
 	}
 	if errors.Is(err, lockdir.ErrTaken) {
 		return usererr.WithHint(fmt.Errorf("the run in %s is still running: %w", d.path, err),
@@ -195,7 +195,7 @@ func (d *directory) handleLock(unlock func(), err error) error {
 		return err
 	}
 	d.unlock = unlock
-	for _, pattern := range []string{".new-*", "." + snapshotName + "-*"} {
+	for _, pattern := range []string{".new-*", "." + snapshotFile + "-*"} {
 		left, _ := filepath.Glob(d.file(pattern)) // the patterns are valid
 		for _, name := range left {
 			if err := os.Remove(name); err != nil {
@@ -208,11 +208,11 @@ func (d *directory) handleLock(unlock func(), err error) error {
 }
 
 // abandon removes the directory of a run that was refused before its first round.
-func (d *directory) abandon() error {
-	if d.again {
+func (d *runDir) abandon() error {
+	if d.resumed {
 		return nil
 	}
-	if err := d.remove(experimentName, lockName); err != nil {
+	if err := d.remove(experimentFile, lockFile); err != nil {
 		return err
 	}
 	d.unlock() // on Windows an open file may keep its directory
@@ -220,7 +220,7 @@ func (d *directory) abandon() error {
 }
 
 // remove removes the files that exist.
-func (d *directory) remove(names ...string) error {
+func (d *runDir) remove(names ...string) error {
 	for _, name := range names {
 		if err := os.Remove(d.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -229,12 +229,12 @@ func (d *directory) remove(names ...string) error {
 	return nil
 }
 
-// describeStart says from where a run continues.
-func (d *directory) describeStart(start *simulate.Snapshot, rounds int) string {
+// describeResume says from where a run continues.
+func (d *runDir) describeResume(start *simulate.Snapshot, rounds int) string {
 	switch {
 	case start != nil:
 		return fmt.Sprintf("continues after round %d of %d", start.Round, rounds)
-	case d.system && simulate.Founded(d.file(FederationName)):
+	case d.system && simulate.Founded(d.file(FederationDir)):
 		return "continues with its coordinators and nodes"
 	case d.system:
 		return "there are no coordinators and nodes yet, so it starts again"
@@ -244,11 +244,11 @@ func (d *directory) describeStart(start *simulate.Snapshot, rounds int) string {
 
 // readSnapshot reads the snapshot; nil if there is none. With fidelity system, a snapshot is
 // useless without the coordinators and nodes.
-func (d *directory) readSnapshot() (*simulate.Snapshot, error) {
-	if d.system && !simulate.Founded(d.file(FederationName)) {
+func (d *runDir) readSnapshot() (*simulate.Snapshot, error) {
+	if d.system && !simulate.Founded(d.file(FederationDir)) {
 		return nil, nil
 	}
-	f, err := os.Open(d.file(snapshotName))
+	f, err := os.Open(d.file(snapshotFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // stopped before the first one
 	}
@@ -263,35 +263,35 @@ func (d *directory) readSnapshot() (*simulate.Snapshot, error) {
 	return s, nil
 }
 
-func (d *directory) restartHint() string {
+func (d *runDir) restartHint() string {
 	return fmt.Sprintf("remove %s and %s; the run then starts again and gives the same result",
-		d.file(snapshotName), d.file(linesName))
+		d.file(snapshotFile), d.file(roundsFile))
 }
 
 // restore reads the snapshot and the rounds before it.
-func (d *directory) restore() (*simulate.Snapshot, error) {
+func (d *runDir) restore() (*simulate.Snapshot, error) {
 	s, err := d.readSnapshot()
 	if s == nil {
 		return nil, err
 	}
-	if d.points, err = readPoints(d.file(linesName)); err != nil {
+	if d.points, err = readPoints(d.file(roundsFile)); err != nil {
 		return nil, usererr.WithHint(err, d.restartHint())
 	}
 	if len(d.points) < s.Round {
 		return nil, usererr.WithHint(fmt.Errorf("%s ends after round %d, but the snapshot is from round %d",
-			d.file(linesName), len(d.points), s.Round), d.restartHint())
+			d.file(roundsFile), len(d.points), s.Round), d.restartHint())
 	}
 	d.points = d.points[:s.Round]
 	return s, nil
 }
 
 // add appends a round.
-func (d *directory) add(p simulate.Point) { d.points = append(d.points, p) }
+func (d *runDir) add(p simulate.Point) { d.points = append(d.points, p) }
 
-// keep writes a snapshot if one is due.
-func (d *directory) keep(s *simulate.Snapshot) error {
+// saveSnapshotIfDue writes a snapshot if one is due.
+func (d *runDir) saveSnapshotIfDue(s *simulate.Snapshot) error {
 	now := time.Now()
-	if since := now.Sub(d.saved); since < max(saveAfter, saveShare*d.cost) {
+	if since := now.Sub(d.lastSnapshot); since < max(minSnapshotInterval, snapshotCostFactor*d.snapshotCost) {
 		return nil
 	}
 	if err := d.writeRounds(); err != nil { // first, because a snapshot needs the rounds before it
@@ -300,15 +300,15 @@ func (d *directory) keep(s *simulate.Snapshot) error {
 	if err := d.writeSnapshot(s); err != nil {
 		return err
 	}
-	d.saved = time.Now()
-	d.cost = d.saved.Sub(now)
+	d.lastSnapshot = time.Now()
+	d.snapshotCost = d.lastSnapshot.Sub(now)
 	return nil
 }
 
 // writeSnapshot replaces the snapshot when the new one is complete. It does not hold it in memory,
 // because a snapshot may be as large as the memory of all nodes.
-func (d *directory) writeSnapshot(s *simulate.Snapshot) error {
-	f, err := os.CreateTemp(d.path, "."+snapshotName+"-*")
+func (d *runDir) writeSnapshot(s *simulate.Snapshot) error {
+	f, err := os.CreateTemp(d.path, "."+snapshotFile+"-*")
 	if err != nil {
 		return err
 	}
@@ -321,21 +321,21 @@ func (d *directory) writeSnapshot(s *simulate.Snapshot) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	return osfile.Rename(f.Name(), d.file(snapshotName))
+	return osfile.Rename(f.Name(), d.file(snapshotFile))
 }
 
-func (d *directory) writeRounds() error {
+func (d *runDir) writeRounds() error {
 	var b bytes.Buffer
 	if err := simulate.WriteJSONLines(&b, d.points); err != nil {
 		return err
 	}
-	return d.write(linesName, b.Bytes())
+	return d.write(roundsFile, b.Bytes())
 }
 
 // finish writes the files of a finished run. The result comes last, so a directory with a result is
 // complete.
-func (d *directory) finish(run report.Run) error {
-	run.Result.Report = d.file(pageName)
+func (d *runDir) finish(run report.Run) error {
+	run.Result.Report = d.file(pageFile)
 	if err := d.writeRounds(); err != nil {
 		return err
 	}
@@ -345,8 +345,8 @@ func (d *directory) finish(run report.Run) error {
 	for _, f := range []struct {
 		name string
 		body []byte
-	}{{csvName, table.Bytes()}, {pictureName, picture.Bytes()}, {pageName, page.Bytes()},
-		{resultName, result.Bytes()}} {
+	}{{csvFile, table.Bytes()}, {partitionFile, picture.Bytes()}, {pageFile, page.Bytes()},
+		{resultFile, result.Bytes()}} {
 		if err == nil {
 			err = d.write(f.name, f.body)
 		}
@@ -354,33 +354,33 @@ func (d *directory) finish(run report.Run) error {
 	if err != nil {
 		return err
 	}
-	return d.clear()
+	return d.cleanUp()
 }
 
-// clear removes files that a finished run does not need.
-func (d *directory) clear() error {
-	if err := os.RemoveAll(d.file(FederationName)); err != nil {
+// cleanUp removes files that a finished run does not need.
+func (d *runDir) cleanUp() error {
+	if err := os.RemoveAll(d.file(FederationDir)); err != nil {
 		return err
 	}
-	return d.remove(snapshotName, lockName)
+	return d.remove(snapshotFile, lockFile)
 }
 
-// finishClear finishes the clean-up of a run that was killed during clear.
-func (d *directory) finishClear() error {
-	if _, err := os.Stat(d.file(lockName)); errors.Is(err, fs.ErrNotExist) {
+// resumeCleanUp finishes the clean-up of a run that was killed during clear.
+func (d *runDir) resumeCleanUp() error {
+	if _, err := os.Stat(d.file(lockFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err := d.lock(); err != nil {
 		return err
 	}
-	return d.clear()
+	return d.cleanUp()
 }
 
 // write writes a file that everybody may read.
-func (d *directory) write(name string, body []byte) error { return publish(d.file(name), body) }
+func (d *runDir) write(name string, body []byte) error { return writePublicFile(d.file(name), body) }
 
-// publish writes a whole file that everybody may read.
-func publish(path string, body []byte) error {
+// writePublicFile writes a whole file that everybody may read.
+func writePublicFile(path string, body []byte) error {
 	if err := seal.WriteFile(path, body); err != nil {
 		return err
 	}

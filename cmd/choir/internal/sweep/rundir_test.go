@@ -14,9 +14,9 @@ import (
 // A run continues on a file system without locks, but not if another process has the lock.
 func TestRunWithoutLocks(t *testing.T) {
 	t.Parallel()
-	d := &directory{path: t.TempDir()}
-	if err := d.handleLock(nil, lockdir.ErrNone); err != nil || !d.alone {
-		t.Errorf("%v, alone %v", err, d.alone)
+	d := &runDir{path: t.TempDir()}
+	if err := d.handleLock(nil, lockdir.ErrNone); err != nil || !d.noLocks {
+		t.Errorf("%v, alone %v", err, d.noLocks)
 	}
 	d.unlock()
 	if err := d.handleLock(nil, lockdir.ErrTaken); !errors.Is(err, lockdir.ErrTaken) {
@@ -25,24 +25,24 @@ func TestRunWithoutLocks(t *testing.T) {
 }
 
 // A run whose coordinators and nodes were removed starts again, whatever its snapshot says.
-func TestSystemRunWithoutItsFederationBeginsAnew(t *testing.T) {
+func TestSystemRunWithoutItsFederationRestarts(t *testing.T) {
 	dir, x := filepath.Join(t.TempDir(), "run"), simulate.Experiment{Name: "x", Seeds: []uint64{1}}
-	d, _, _, err := openDirectory(dir, &x, simulate.System, false)
+	d, _, _, err := openRunDir(dir, &x, simulate.System, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.unlock()
-	if err := os.WriteFile(d.file(snapshotName),
+	if err := os.WriteFile(d.file(snapshotFile),
 		[]byte("a snapshot of coordinators and nodes that are gone"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d, start, done, err := openDirectory(dir, &x, simulate.System, true)
+	d, start, done, err := openRunDir(dir, &x, simulate.System, true)
 	if err != nil || start != nil || done != nil || len(d.points) != 0 {
 		t.Fatalf("it goes on from %+v: %v", start, err)
 	}
 	defer d.unlock()
-	if said := d.describeStart(start, 3); !strings.Contains(said, "starts again") {
-		t.Error(said)
+	if note := d.describeResume(start, 3); !strings.Contains(note, "starts again") {
+		t.Error(note)
 	}
 }
 
@@ -53,13 +53,13 @@ func TestARunKeepsTheClippingThatItBeganWith(t *testing.T) {
 		x.Privacy.Protect, x.Privacy.Epsilon = "example", 3
 		earlier, _ := experimentText(&x, simulate.Math)
 		x.Personalise = new(true)
-		d, _, _, err := openDirectory(dir, &x, simulate.Math, false)
+		d, _, _, err := openRunDir(dir, &x, simulate.Math, false)
 		if err == nil && isEarlier {
-			err = os.WriteFile(d.file(experimentName), earlier, 0o600)
+			err = os.WriteFile(d.file(experimentFile), earlier, 0o600)
 		}
 		if err == nil {
 			d.unlock()
-			d, _, _, err = openDirectory(dir, &x, simulate.Math, true)
+			d, _, _, err = openRunDir(dir, &x, simulate.Math, true)
 		}
 		if err != nil || x.Privacy.Clipping != want {
 			t.Fatalf("clipping %q, want %q: %v", x.Privacy.Clipping, want, err)
