@@ -67,7 +67,9 @@ func CheckZeros(from, assignment string, of any) error {
 }
 
 // valueAt returns the value with a dotted name, and the default that 0 means there.
-func valueAt(v reflect.Value, path string) (_ reflect.Value, zeroDefault string, _ *usererr.UsageError) {
+func valueAt(
+	v reflect.Value, path string,
+) (_ reflect.Value, zeroDefault string, _ *usererr.UsageError) {
 	at := ""
 	for key := range strings.SplitSeq(path, ".") {
 		switch v.Kind() {

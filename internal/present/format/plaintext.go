@@ -2,7 +2,9 @@ package format
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"io"
 	"regexp"
 )
 
@@ -26,8 +28,20 @@ func OneLine(text string) string {
 var lineBreaking = regexp.MustCompile(`[\p{Cc}\p{Zl}\p{Zp}]`)
 
 // EscapeBidi writes those characters as escapes in JSON, whose value stays the same.
-func EscapeBidi(json []byte) []byte {
-	return bidi.ReplaceAllFunc(json, func(b []byte) []byte {
+func EscapeBidi(text []byte) []byte {
+	return bidi.ReplaceAllFunc(text, func(b []byte) []byte {
 		return fmt.Appendf(nil, `\u%04x`, bytes.Runes(b)[0])
 	})
+}
+
+// WriteJSON writes a value as one line of JSON, with EscapeBidi and without escapes for HTML.
+func WriteJSON(w io.Writer, v any) error {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(EscapeBidi(b.Bytes()))
+	return err
 }

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -38,16 +36,7 @@ func (o OutputFlag) Tell(
 }
 
 // PrintJSON writes one JSON object and a line end.
-func PrintJSON(w io.Writer, v any) error {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return err
-	}
-	_, err := w.Write(format.EscapeBidi(b.Bytes()))
-	return err
-}
+func PrintJSON(w io.Writer, v any) error { return format.WriteJSON(w, v) }
 
 // Table is text in columns. An empty cell is shown as a dash.
 type Table struct {

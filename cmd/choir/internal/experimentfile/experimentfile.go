@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -165,15 +166,35 @@ func MakeAbsolute(x *simulate.Experiment) (err error) {
 	return nil
 }
 
-// Rounds is the largest number of rounds that an experiment has.
-func Rounds(x *simulate.Experiment) int { return cmp.Or(x.Rounds, simulate.DefaultRounds) }
-
 // BuiltinNames lists the built-in experiments.
 func BuiltinNames() (names []string) {
 	for _, b := range simulate.Builtins() {
 		names = append(names, b.Name)
 	}
 	return names
+}
+
+// MatchNames replaces patterns by the built-in experiments that match.
+func MatchNames(patterns []string) (names []string, err error) {
+	for _, e := range patterns {
+		if !strings.ContainsAny(e, "*?[") {
+			names = append(names, e)
+			continue
+		}
+		before := len(names)
+		for _, name := range BuiltinNames() {
+			if ok, err := path.Match(e, name); err != nil {
+				return nil, usererr.Usage(fmt.Sprintf("%q: %v", e, err), "")
+			} else if ok {
+				names = append(names, name)
+			}
+		}
+		if len(names) == before {
+			return nil, usererr.Usage(fmt.Sprintf("no experiment is called %q", e),
+				"choir simulate list shows their names")
+		}
+	}
+	return names, nil
 }
 
 // UnknownName is the error for a name that no built-in experiment has.
@@ -209,7 +230,8 @@ func (e *Source) Explain(err error) error {
 	switch c := e.lastOverride(settingErr.Path); {
 	case c != nil && c.omits(settingErr.Path):
 		return usererr.WithHint(fmt.Errorf("%s: %w", c, err),
-			fmt.Sprintf("the experiment sets this value; --set %s=null removes it", settingErr.Path))
+			fmt.Sprintf("the experiment sets this value; --set %s=null removes it",
+				settingErr.Path))
 	case c != nil:
 		return fmt.Errorf("%s: %w", c, err)
 	case builtin && settingErr.Path == "data.path":

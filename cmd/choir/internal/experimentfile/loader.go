@@ -20,8 +20,9 @@ import (
 type Loader struct {
 	dataset.Loader
 
-	mu    sync.Mutex          // guards the fields below, and lets one file at a time show its progress
-	files encoderloader.Files // of all schemas so far; their encoders remember
+	// mu guards the fields below, and lets one file at a time show its progress.
+	mu    sync.Mutex
+	files encoderloader.Files // of all schemas so far; their encoders cache
 	last  *schemas.Schema
 }
 
@@ -56,7 +57,8 @@ func (l *Loader) resolve(ctx context.Context, t *cli.Terminal, path string) (*sc
 	s, files, err := encoderloader.Resolve(ctx, t, s, filepath.Dir(path))
 	for digest, e := range files.Set {
 		if l.files.Set[digest] == nil {
-			l.files.Bytes[digest], l.files.Set[digest] = files.Bytes[digest], &cachingEncoder{encoder: e}
+			l.files.Bytes[digest] = files.Bytes[digest]
+			l.files.Set[digest] = &cachingEncoder{encoder: e}
 		}
 	}
 	l.last = s

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"choir.example/cmd/choir/internal/experimentfile"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/data/filedigest"
 	"choir.example/internal/job/mechanism"
@@ -22,15 +20,15 @@ import (
 	"choir.example/simulate"
 )
 
-// FindRuns compares the cells' inputs with those of their earlier runs, and refuses the sweep if
-// any changed. A cell without a directory takes over a run of the same inputs at other paths.
-func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
-	entries, _ := os.ReadDir(s.Dir) // if it cannot be read, each cell reports that
-	found := map[string][]string{}  // directories by their name without the digest
+// matchEarlierRuns compares the cells' inputs with those of their earlier runs, and refuses the
+// sweep if any changed. A cell without a directory adopts a run of the same inputs at other paths.
+func (s *sweeper) matchEarlierRuns(ctx context.Context, cells []cell) error {
+	entries, _ := os.ReadDir(s.cfg.Dir) // if it cannot be read, each cell reports that
+	found := map[string][]string{}      // directories by their name without the digest
 	for _, e := range entries {
 		found[withoutDigest(e.Name())] = append(found[withoutDigest(e.Name())], e.Name())
 	}
-	bySetup := map[*experimentfile.Source]map[string]string{}
+	bySetup := map[int]map[string]string{}
 	var stale, changes []string
 	for i := range cells {
 		c := &cells[i]
@@ -38,21 +36,22 @@ func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
 		if similar == nil || ctx.Err() != nil {
 			continue
 		}
-		if _, known := bySetup[c.from]; !known {
+		if _, known := bySetup[c.setup]; !known {
 			// After an error the cell has no digests, and its run reports the error.
-			bySetup[c.from], _ = simulate.Inputs(c.Experiment,
-				simulate.RunConfig{Seed: c.Experiment.Seeds[0], Loader: s.Loader})
+			bySetup[c.setup], _ = simulate.Inputs(c.experiment,
+				simulate.RunConfig{Seed: c.seed(), Loader: s.cfg.Loader})
 		}
-		if c.inputs = bySetup[c.from]; c.inputs == nil {
+		if c.inputs = bySetup[c.setup]; c.inputs == nil {
 			continue
 		}
 		if !slices.Contains(similar, c.dir) {
-			s.takeOver(c, similar, cells)
+			s.adoptRelocated(c, similar, cells)
 			continue
 		}
-		earlier := s.directory(c.dir).recordedInputs()
+		earlier := s.runDir(c.dir).recordedInputs()
 		var changed *filedigest.Changed
-		if earlier != nil && errors.As(filedigest.Compare(&c.Experiment, earlier, c.inputs), &changed) {
+		if earlier != nil &&
+			errors.As(filedigest.Compare(&c.experiment, earlier, c.inputs), &changed) {
 			stale, changes = append(stale, c.dir), append(changes, changed.Inputs...)
 		}
 	}
@@ -66,24 +65,24 @@ func (s *Sweep) FindRuns(ctx context.Context, cells []Cell) error {
 		stale = append(stale[:shown], "…")
 	}
 	return usererr.WithHint(fmt.Errorf("%s changed since %s ran in %s: %s",
-		strings.Join(slices.Compact(changes), ", "), count, s.Dir, strings.Join(stale, ", ")),
+		strings.Join(slices.Compact(changes), ", "), count, s.cfg.Dir, strings.Join(stale, ", ")),
 		"choose another --out, or move the directories of these cells away to run them again")
 }
 
-// directory returns the directory of a cell, for reading.
-func (s *Sweep) directory(name string) *runDir {
-	return &runDir{path: filepath.Join(s.Dir, name), system: s.Fidelity == simulate.System}
+// runDir returns the directory of a cell, for reading.
+func (s *sweeper) runDir(name string) *runDir {
+	return &runDir{path: filepath.Join(s.cfg.Dir, name), system: s.cfg.Fidelity == simulate.System}
 }
 
 // withoutDigest cuts the digest from the name of a cell's directory.
 func withoutDigest(name string) string { return name[:strings.LastIndexByte(name, '_')+1] }
 
-// takeOver gives a cell the first of the directories that has its run, with the same inputs at
-// other paths, and that belongs to no other cell.
-func (s *Sweep) takeOver(c *Cell, names []string, cells []Cell) {
+// adoptRelocated gives a cell the first of the directories that has its run, with the same inputs
+// at other paths, and that belongs to no other cell.
+func (s *sweeper) adoptRelocated(c *cell, names []string, cells []cell) {
 	for _, name := range names {
-		if maps.Equal(s.directory(name).relocatedInputs(&c.Experiment, s.Fidelity), c.inputs) &&
-			!slices.ContainsFunc(cells, func(other Cell) bool { return other.dir == name }) {
+		if maps.Equal(s.runDir(name).relocatedInputs(&c.experiment, s.cfg.Fidelity), c.inputs) &&
+			!slices.ContainsFunc(cells, func(other cell) bool { return other.dir == name }) {
 			c.dir = name
 			return
 		}
@@ -131,36 +130,37 @@ func (d *runDir) relocatedInputs(
 }
 
 // checkInputs returns an *filedigest.Changed if a finished run read other inputs than there are now.
-func (o *Run) checkInputs(done *simulate.Result) (err error) {
+func (cfg *RunConfig) checkInputs(done *simulate.Result) (err error) {
 	if done.Inputs == nil {
 		return nil
 	}
-	now := o.inputs
+	now := cfg.inputs
 	if now == nil {
-		now, err = simulate.Inputs(o.Experiment,
-			simulate.RunConfig{Seed: o.Experiment.Seeds[0], Loader: o.Loader, Stage: o.Stage})
+		now, err = simulate.Inputs(cfg.Experiment,
+			simulate.RunConfig{Seed: cfg.Experiment.Seeds[0], Loader: cfg.Loader, Stage: cfg.Stage})
 		if err != nil {
 			return err
 		}
 	}
-	return filedigest.Compare(&o.Experiment, done.Inputs, now)
+	return filedigest.Compare(&cfg.Experiment, done.Inputs, now)
 }
 
 // explainChange adds a hint to the error for changed inputs.
-func (o *Run) explainChange(err error) error {
+func (cfg *RunConfig) explainChange(err error) error {
 	if !errors.As(err, new(*filedigest.Changed)) {
 		return err
 	}
 	return usererr.WithHint(err,
-		fmt.Sprintf("choose another --out, or move %s away to run it again", o.Dir))
+		fmt.Sprintf("choose another --out, or move %s away to run it again", cfg.Dir))
 }
 
-// warnIfUnverified says so if a run reads files, and did not record all their digests.
-func (o *Run) warnIfUnverified(r *simulate.Result, talk io.Writer) {
-	if r.Inputs == nil && len(filedigest.Paths(&o.Experiment, nil)) > 0 {
-		fmt.Fprintf(talk, "%s: the inputs are unverified: the run has no digests of its files, "+
-			"so changes to them go unnoticed\n", o.Experiment.Name)
-	} else if o.Dir != "" && filedigest.LacksSource(o.Experiment.Trainer.Command, r.Inputs) {
-		fmt.Fprintf(talk, "%s: %s\n", o.Experiment.Name, filedigest.NoSourceWarning)
+// warnIfUnverified warns if a run reads files, and did not record all their digests.
+func (cfg *RunConfig) warnIfUnverified(r *simulate.Result) {
+	x := &cfg.Experiment
+	if r.Inputs == nil && len(filedigest.Paths(x, nil)) > 0 {
+		cfg.notef("%s: the inputs are unverified: the run has no digests of its files, "+
+			"so changes to them go unnoticed", x.Name)
+	} else if cfg.Dir != "" && filedigest.LacksSource(x.Trainer.Command, r.Inputs) {
+		cfg.notef("%s: %s", x.Name, filedigest.NoSourceWarning)
 	}
 }

@@ -118,3 +118,19 @@ func WriteReport(dir string, r *report.Report) (f ReportFiles, err error) {
 	}
 	return f, err
 }
+
+// WriteTempPage writes the page of a run without a directory to a temporary file, and puts its
+// path into the result.
+func WriteTempPage(run report.Run) error {
+	f, err := os.CreateTemp("", "choir-simulate-*.html")
+	if err != nil {
+		return fmt.Errorf("make a temporary file for the page: %w", err)
+	}
+	run.Result.Report = f.Name()
+	var page bytes.Buffer
+	err = report.New([]report.Run{run}).WritePage(&page)
+	if err == nil {
+		_, err = f.Write(page.Bytes())
+	}
+	return errors.Join(err, f.Close())
+}

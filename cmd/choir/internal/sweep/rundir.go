@@ -1,7 +1,6 @@
 package sweep
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -12,11 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"choir.example/cmd/choir/internal/cli"
 	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/platform/lockdir"
-	"choir.example/internal/platform/osfile"
+	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 	"choir.example/simulate"
@@ -96,13 +94,6 @@ const (
 	FederationDir  = "federation"
 )
 
-// A snapshot is written at most every minSnapshotInterval, and so rarely that writing takes at most
-// 1/snapshotCostFactor of the time.
-const (
-	minSnapshotInterval = 250 * time.Millisecond
-	snapshotCostFactor  = 50
-)
-
 // errHasRun is the error for a directory that already has a run.
 func (d *runDir) errHasRun() error {
 	return usererr.WithHint(fmt.Errorf("%s already contains a run", d.path),
@@ -111,8 +102,19 @@ func (d *runDir) errHasRun() error {
 
 // Unfinished reports whether a directory has an unfinished run.
 func Unfinished(path string) bool {
-	_, finished := os.Stat(filepath.Join(path, resultFile))
-	return hasRun(path) && finished != nil
+	_, err := os.Stat(filepath.Join(path, resultFile))
+	return hasRun(path) && err != nil
+}
+
+// RunID distinguishes the run in a directory from all others, also from an earlier one in the same
+// place. It is empty if there is no run.
+func RunID(dir string) string {
+	path, _ := filepath.Abs(filepath.Join(dir, experimentFile)) // Stat then fails
+	info, err := os.Stat(path)
+	if dir == "" || err != nil {
+		return ""
+	}
+	return fmt.Sprint(path, " ", info.ModTime().UnixNano())
 }
 
 // hasRun reports whether a directory has a run.
@@ -229,101 +231,6 @@ func (d *runDir) remove(names ...string) error {
 	return nil
 }
 
-// describeResume says from where a run continues.
-func (d *runDir) describeResume(start *simulate.Snapshot, rounds int) string {
-	switch {
-	case start != nil:
-		return fmt.Sprintf("continues after round %d of %d", start.Round, rounds)
-	case d.system && simulate.Founded(d.file(FederationDir)):
-		return "continues with its coordinators and nodes"
-	case d.system:
-		return "there are no coordinators and nodes yet, so it starts again"
-	}
-	return "there is no snapshot yet, so it starts again"
-}
-
-// readSnapshot reads the snapshot; nil if there is none. With fidelity system, a snapshot is
-// useless without the coordinators and nodes.
-func (d *runDir) readSnapshot() (*simulate.Snapshot, error) {
-	if d.system && !simulate.Founded(d.file(FederationDir)) {
-		return nil, nil
-	}
-	f, err := os.Open(d.file(snapshotFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // stopped before the first one
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	s, err := simulate.ReadSnapshot(f)
-	if err != nil {
-		return nil, usererr.WithHint(fmt.Errorf("%s: %w", f.Name(), err), d.restartHint())
-	}
-	return s, nil
-}
-
-func (d *runDir) restartHint() string {
-	return fmt.Sprintf("remove %s and %s; the run then starts again and gives the same result",
-		d.file(snapshotFile), d.file(roundsFile))
-}
-
-// restore reads the snapshot and the rounds before it.
-func (d *runDir) restore() (*simulate.Snapshot, error) {
-	s, err := d.readSnapshot()
-	if s == nil {
-		return nil, err
-	}
-	if d.points, err = readPoints(d.file(roundsFile)); err != nil {
-		return nil, usererr.WithHint(err, d.restartHint())
-	}
-	if len(d.points) < s.Round {
-		return nil, usererr.WithHint(fmt.Errorf("%s ends after round %d, but the snapshot is from round %d",
-			d.file(roundsFile), len(d.points), s.Round), d.restartHint())
-	}
-	d.points = d.points[:s.Round]
-	return s, nil
-}
-
-// add appends a round.
-func (d *runDir) add(p simulate.Point) { d.points = append(d.points, p) }
-
-// saveSnapshotIfDue writes a snapshot if one is due.
-func (d *runDir) saveSnapshotIfDue(s *simulate.Snapshot) error {
-	now := time.Now()
-	if since := now.Sub(d.lastSnapshot); since < max(minSnapshotInterval, snapshotCostFactor*d.snapshotCost) {
-		return nil
-	}
-	if err := d.writeRounds(); err != nil { // first, because a snapshot needs the rounds before it
-		return err
-	}
-	if err := d.writeSnapshot(s); err != nil {
-		return err
-	}
-	d.lastSnapshot = time.Now()
-	d.snapshotCost = d.lastSnapshot.Sub(now)
-	return nil
-}
-
-// writeSnapshot replaces the snapshot when the new one is complete. It does not hold it in memory,
-// because a snapshot may be as large as the memory of all nodes.
-func (d *runDir) writeSnapshot(s *simulate.Snapshot) error {
-	f, err := os.CreateTemp(d.path, "."+snapshotFile+"-*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // nothing to remove once it is renamed
-	w := bufio.NewWriterSize(f, 1<<20)
-	_, err = s.WriteTo(w)
-	if err == nil {
-		err = errors.Join(w.Flush(), f.Sync())
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return osfile.Rename(f.Name(), d.file(snapshotFile))
-}
-
 func (d *runDir) writeRounds() error {
 	var b bytes.Buffer
 	if err := simulate.WriteJSONLines(&b, d.points); err != nil {
@@ -340,8 +247,8 @@ func (d *runDir) finish(run report.Run) error {
 		return err
 	}
 	var table, page, result, picture bytes.Buffer
-	err := errors.Join(simulate.WriteCSV(&table, d.points), cli.PrintJSON(&result, run.Result),
-		cli.PrintJSON(&picture, run.Picture), report.New([]report.Run{run}).WritePage(&page))
+	err := errors.Join(simulate.WriteCSV(&table, d.points), format.WriteJSON(&result, run.Result),
+		format.WriteJSON(&picture, run.Picture), report.New([]report.Run{run}).WritePage(&page))
 	for _, f := range []struct {
 		name string
 		body []byte
@@ -377,7 +284,9 @@ func (d *runDir) resumeCleanUp() error {
 }
 
 // write writes a file that everybody may read.
-func (d *runDir) write(name string, body []byte) error { return writePublicFile(d.file(name), body) }
+func (d *runDir) write(name string, body []byte) error {
+	return writePublicFile(d.file(name), body)
+}
 
 // writePublicFile writes a whole file that everybody may read.
 func writePublicFile(path string, body []byte) error {

@@ -1,18 +1,21 @@
-// Package sweep runs experiments in directories of their own, and resumes those that were stopped.
+// Package sweep runs simulated experiments, keeps each run in a directory of its own, and resumes
+// runs that were stopped.
+//
+// Run runs a sweep: several setups, each with several seeds. One setup with one seed is a cell.
+//
+//	r, err := sweep.Run(ctx, sweep.Config{Setups: setups, Dir: "rates", Loader: loader})
+//
+// RunOne runs a single experiment, and ReadRuns collects finished runs for a report.
 package sweep
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"runtime"
 	"sync"
 
-	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/experimentfile"
-	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/simulate"
 	"choir.example/simulate/dataset"
@@ -20,107 +23,138 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Sweep runs cells.
-type Sweep struct {
-	Dir      string
+// Config describes a sweep.
+type Config struct {
+	Setups   []Setup // in the same order on every machine
+	Shard    Shard   // the cells to run here
+	Dir      string  // gets a directory for each cell, and the report
 	Fidelity simulate.Fidelity
-	Version  cli.Version
-	Meter    *cli.Meter
-	Total    int // cells
-	rounds   int // of all cells
-	parallel int // cells at a time
-	workers  int // of a cell
-	Loader   *dataset.Loader
+	Parallel int             // cells at a time; 0 means one for each core
+	Version  string          // of this program; results record it
+	Loader   *dataset.Loader // required
 
-	mu             sync.Mutex // guards what follows
-	finishedCells  int        // cells that are done or failed
-	finishedRounds int        // finished rounds
+	// The callbacks may be nil. They are called in this order, and never concurrently.
+	Planned  func(cells, total int) // the shard has cells of the sweep's total
+	Checked  func(rejected []Failure)
+	Progress func(Progress)
+}
+
+// Progress is the state of a running sweep.
+type Progress struct {
+	Cells, FinishedCells   int // failed cells count as finished
+	Rounds, FinishedRounds int
 	// finished rounds that took no time: from an earlier sweep, or after a target was reached
-	savedRounds  int
-	Runs         []report.Run
-	Failed       []FailedCell
-	Skipped      int // cells that were finished before
-	OtherVersion int // those of them that another version of choir finished
+	SkippedRounds int
 }
 
-// FailedCell is a cell that did not finish.
-type FailedCell struct {
-	Cell   string `json:"cell"`
-	Reason string `json:"reason"`
-	Hint   string `json:"-"` // may be empty
+// Result is the outcome of a sweep's shard.
+type Result struct {
+	Cells, Total int          // in the shard, and in the whole sweep
+	Runs         []report.Run // finished, including those that diverged
+	Rejected     []Failure    // cells with invalid settings, which did not start
+	Failed       []Failure    // cells that failed or diverged
+	Skipped      int          // cells that were finished before
+	OtherVersion int          // those of them that another version of choir finished
+	Report       *report.Report
+	Page         string // path of the report's page; empty without runs
 }
 
-// newFailedCell makes a FailedCell with the reason.
-func newFailedCell(c *Cell, err error) FailedCell {
-	err = c.from.Explain(err)
-	f := FailedCell{Cell: c.dir, Reason: err.Error()}
-	var known *usererr.Hinted
-	if errors.As(err, &known) {
-		f.Hint = known.Hint
+// Failure says why a cell has no usable result.
+type Failure struct {
+	Cell  string // name of its directory
+	Setup int    // index in Config.Setups
+	Err   error
+}
+
+// Run runs the unfinished cells of the shard and writes the report. A failed cell does not stop the
+// others, and is no error of the sweep. If ctx ends or the report cannot be written, Run returns
+// the error together with the result so far.
+func Run(ctx context.Context, cfg Config) (*Result, error) {
+	all, err := expand(cfg.Setups, cfg.Fidelity)
+	if err != nil {
+		return nil, err
 	}
-	return f
-}
-
-// CheckDirectory refuses a directory that has a run of its own, whose report a sweep would replace.
-func CheckDirectory(path string) error {
-	if !hasRun(path) {
-		return nil
+	if hasRun(cfg.Dir) { // the sweep's report would replace that of the run
+		return nil, usererr.WithHint(fmt.Errorf("%s already contains a run", cfg.Dir),
+			"choose a directory that is empty or does not exist")
 	}
-	return usererr.WithHint(fmt.Errorf("%s already contains a run", path),
-		"choose a directory that is empty or does not exist")
+	cells := cfg.Shard.filter(all)
+	if cfg.Planned != nil {
+		cfg.Planned(len(cells), len(all))
+	}
+	r := &Result{Cells: len(cells), Total: len(all)}
+	s := &sweeper{cfg: cfg, result: r, progress: Progress{Cells: len(cells)}}
+	cells = s.check(ctx, cells)
+	if cfg.Checked != nil {
+		cfg.Checked(r.Rejected)
+	}
+	if err := s.matchEarlierRuns(ctx, cells); err != nil {
+		return nil, err
+	}
+	s.runCells(ctx, cells)
+	if err := ctx.Err(); err != nil {
+		return r, err
+	}
+	r.Report = report.New(r.Runs)
+	if len(r.Runs) == 0 {
+		return r, nil
+	}
+	files, err := WriteReport(cfg.Dir, r.Report)
+	r.Page = files.Page
+	return r, err
 }
 
-// Check removes cells with invalid settings, so that they are reported before the sweep starts, and
+// sweeper is a running sweep.
+type sweeper struct {
+	cfg Config
+
+	mu       sync.Mutex // guards result and progress while cells run
+	result   *Result
+	progress Progress
+}
+
+// check rejects cells with invalid settings, so that they are reported before the sweep starts, and
 // counts the rounds of the rest. It checks the first seed of each setup, and the others only if the
 // first is invalid. Cells that were started before are not checked again.
-func (s *Sweep) Check(ctx context.Context, cells []Cell, early *cli.Stages) (left []Cell) {
-	defer early.End()
-	early.Begin("checking cells")
-	var setup *experimentfile.Source // the last one that was checked
-	fine := false
+func (s *sweeper) check(ctx context.Context, cells []cell) (valid []cell) {
+	validSetup := -1 // the last one that passed
 	for _, c := range cells {
-		if setup == c.from && fine || ctx.Err() != nil || hasRun(filepath.Join(s.Dir, c.dir)) {
-			left = append(left, c)
+		if c.setup == validSetup || ctx.Err() != nil || hasRun(filepath.Join(s.cfg.Dir, c.dir)) {
+			valid = append(valid, c)
 			continue
 		}
-		setup = c.from
-		err := simulate.Check(c.Experiment,
-			simulate.RunConfig{Seed: c.Experiment.Seeds[0], Fidelity: s.Fidelity, Loader: s.Loader})
-		if fine = err == nil; fine {
-			left = append(left, c)
+		err := simulate.Check(c.experiment,
+			simulate.RunConfig{Seed: c.seed(), Fidelity: s.cfg.Fidelity, Loader: s.cfg.Loader})
+		if err != nil {
+			s.result.Rejected = append(s.result.Rejected, Failure{c.dir, c.setup, err})
+			s.progress.FinishedCells++
 			continue
 		}
-		s.Failed = append(s.Failed, newFailedCell(&c, err))
-		s.finishedCells++
+		validSetup, valid = c.setup, append(valid, c)
 	}
-	for i := range left {
-		x := &left[i].Experiment
+	for i := range valid {
+		x := &valid[i].experiment
 		// after an error x stays as it is, and its run reports the error
-		*x, _ = simulate.Resolve(*x, simulate.RunConfig{Seed: x.Seeds[0], Loader: s.Loader})
-		s.rounds += experimentfile.Rounds(x)
+		*x, _ = simulate.Resolve(*x, simulate.RunConfig{Seed: x.Seeds[0], Loader: s.cfg.Loader})
+		s.progress.Rounds += Rounds(x)
 	}
-	return left
+	return valid
 }
 
-// Divide divides the cores. It runs one cell for each core, because one core alone does parts of a
-// small model's round. If there are fewer cells, each gets several cores.
-func (s *Sweep) Divide(parallel, cells int) {
-	cores := runtime.GOMAXPROCS(0)
-	s.parallel = parallel
+// runCells runs the cells until all have finished or ctx ends. By default it runs one cell for each
+// core, because parts of a small model's round use only one core. If there are fewer cells, each
+// gets several cores.
+func (s *sweeper) runCells(ctx context.Context, cells []cell) {
+	cores, parallel := runtime.GOMAXPROCS(0), s.cfg.Parallel
 	if parallel == 0 {
-		s.parallel = max(1, min(cores, cells))
+		parallel = max(1, min(cores, len(cells)))
 	}
-	s.workers = max(1, cores/s.parallel)
-}
-
-// Run runs the cells until all have finished or ctx ends.
-func (s *Sweep) Run(ctx context.Context, cells []Cell) {
 	var g errgroup.Group
-	g.SetLimit(s.parallel)
+	g.SetLimit(parallel)
 	for _, c := range cells {
 		g.Go(func() error {
 			if ctx.Err() == nil {
-				s.runCell(ctx, c)
+				s.runCell(ctx, c, max(1, cores/parallel))
 			}
 			return nil
 		})
@@ -129,51 +163,52 @@ func (s *Sweep) Run(ctx context.Context, cells []Cell) {
 }
 
 // runCell runs a cell, or the rest of it.
-func (s *Sweep) runCell(ctx context.Context, c Cell) {
-	behind := 0 // rounds
-	one := Run{
-		Experiment: c.Experiment, Fidelity: s.Fidelity, workers: s.workers, Loader: s.Loader,
-		Dir: filepath.Join(s.Dir, c.dir), Resume: true, Version: s.Version, inputs: c.inputs,
+func (s *sweeper) runCell(ctx context.Context, c cell, workers int) {
+	dir, lastRound := filepath.Join(s.cfg.Dir, c.dir), 0
+	r, err := RunOne(ctx, RunConfig{
+		Experiment: c.experiment, Fidelity: s.cfg.Fidelity, Workers: workers, Loader: s.cfg.Loader,
+		Dir: dir, Resume: true, Version: s.cfg.Version, inputs: c.inputs,
 		Progress: func(first int, p simulate.Point) {
-			s.addRounds(p.Round-behind, max(first-1-behind, 0))
-			behind = p.Round
+			s.addRounds(p.Round-lastRound, max(first-1-lastRound, 0))
+			lastRound = p.Round
 		},
-	}
-	r, err := one.Do(ctx, io.Discard)
-	diverged := r != nil && r.Diverged != ""
+	})
+	diverged := r != nil && r.Result.Diverged != ""
 	if err != nil && ctx.Err() != nil && !diverged {
 		return
 	}
-	rest := experimentfile.Rounds(&c.Experiment) - behind
+	rest := Rounds(&c.experiment) - lastRound
 	defer s.addRounds(rest, rest)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.finishedCells++
-	if one.skipped {
-		s.Skipped++
-		if r.Version != string(s.Version) {
-			s.OtherVersion++
+	s.progress.FinishedCells++
+	if r != nil && r.Skipped {
+		s.result.Skipped++
+		if r.Result.Version != s.cfg.Version {
+			s.result.OtherVersion++
 		}
 	}
 	if err == nil || diverged {
 		var run *report.Run
-		if run, err = readRun(one.Dir); err == nil {
-			s.Runs = append(s.Runs, *run)
+		if run, err = readRun(dir); err == nil {
+			s.result.Runs = append(s.result.Runs, *run)
 		}
 	}
-	switch {
-	case err != nil:
-		s.Failed = append(s.Failed, newFailedCell(&c, err))
-	case diverged:
-		s.Failed = append(s.Failed, FailedCell{Cell: c.dir, Reason: r.Diverged})
+	if err == nil && diverged {
+		err = errors.New(r.Result.Diverged)
+	}
+	if err != nil {
+		s.result.Failed = append(s.result.Failed, Failure{c.dir, c.setup, err})
 	}
 }
 
-// addRounds adds finished rounds to the progress. saved is how many of them took no time.
-func (s *Sweep) addRounds(rounds, saved int) {
+// addRounds adds finished rounds to the progress. skipped is how many of them took no time.
+func (s *sweeper) addRounds(rounds, skipped int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.finishedRounds, s.savedRounds = s.finishedRounds+rounds, s.savedRounds+saved
-	s.Meter.Rounds(s.savedRounds+1, s.finishedRounds, s.rounds,
-		fmt.Sprintf("%d of %s", s.finishedCells, format.Count(s.Total, "cell")))
+	s.progress.FinishedRounds += rounds
+	s.progress.SkippedRounds += skipped
+	if s.cfg.Progress != nil {
+		s.cfg.Progress(s.progress)
+	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/experimentfile"
-	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/simulate"
 )
 
@@ -131,7 +130,7 @@ func (c *listCommand) selectedNames() ([]string, error) {
 	if len(c.Names) == 0 {
 		return all, nil
 	}
-	names, err := sweep.MatchNames(c.Names)
+	names, err := experimentfile.MatchNames(c.Names)
 	for _, name := range names {
 		if !slices.Contains(all, name) {
 			return nil, experimentfile.UnknownName(name)

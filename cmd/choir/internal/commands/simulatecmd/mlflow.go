@@ -13,9 +13,12 @@ import (
 
 // tracker reports an experiment to MLflow. Without a server it does nothing.
 type tracker struct {
-	server *mlflow.Server
-	log    io.Writer
-	of     *sweep.Run
+	server     *mlflow.Server
+	log        io.Writer
+	rounds     roundFormatter
+	experiment simulate.Experiment
+	fidelity   string
+	dir        string // of the run; may be empty
 
 	run   *mlflow.Run // nil before the first round
 	round int         // the last that was reported
@@ -26,15 +29,23 @@ func (t *tracker) start(begun bool) {
 	if t.run != nil {
 		return
 	}
-	identity := t.of.Identity()
+	identity := sweep.RunID(t.dir)
 	if !begun || identity == "" {
 		identity = rand.Text()
 	}
-	x := t.of.Experiment
+	x := t.experiment
 	t.run = t.server.Start(x.Name, identity, t.log)
 	x.Trainer = simulate.TrainerSettings{} // its arguments and variables may be secrets
 	t.run.Settings(x)
-	t.run.Settings(map[string]any{"fidelity": t.of.Fidelity})
+	t.run.Settings(map[string]any{"fidelity": t.fidelity})
+}
+
+// opened takes the experiment as its directory has it, and reports the restored rounds.
+func (t *tracker) opened(x simulate.Experiment, restored []simulate.Point) {
+	t.experiment = x
+	for _, p := range restored {
+		t.report(p)
+	}
 }
 
 // report reports a round.
@@ -44,19 +55,19 @@ func (t *tracker) report(p simulate.Point) {
 	}
 	t.start(true)
 	t.round = p.Round
-	for name, value := range t.of.PointFigures(p) { // one by one, as JSON has no NaN
+	for name, value := range t.rounds.metrics(p) { // one by one, as JSON has no NaN
 		t.run.Metrics(name, int64(p.Round), time.Now(), value)
 	}
 }
 
 // end reports the result, which may be nil, and how the run ended.
-func (t *tracker) end(ctx context.Context, r *simulate.Result, err error) {
+func (t *tracker) end(ctx context.Context, r *sweep.RunResult, err error) {
 	if t.server == nil {
 		return
 	}
 	t.start(r != nil)
 	if r != nil {
-		t.reportResult(r)
+		t.reportResult(r.Result)
 	}
 	switch {
 	case err == nil:
@@ -81,10 +92,11 @@ func (t *tracker) reportResult(r *simulate.Result) {
 	t.run.Metrics("", last, now, r.Spent)
 	t.run.Metrics("privacy", last, now, r.Privacy)
 	if r.Ended() {
-		final := t.of.PointFigures(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
+		final := t.rounds.metrics(simulate.Point{Accuracy: r.Final.Accuracy, Loss: r.Final.Loss,
 			AUC: r.Final.AUC})
 		delete(final, "updates")
-		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} { // the first counts
+		// If several have the same name, the first counts.
+		for _, metrics := range []map[string]float64{r.Figures, final, r.Metrics} {
 			for name, value := range metrics {
 				t.run.Metrics("final."+name, last, now, value)
 			}

@@ -57,9 +57,9 @@ func (c *reportCommand) Run(t *cli.Terminal) error {
 	}
 	if c.JSON() {
 		return cli.PrintJSON(t.Out, map[string]any{
-			"report": files.Page, "csv": files.Table, "figures": files.Figures, "setups": summarizeSetups(r),
-			"unfinished": append([]string{}, unfinished...),
-			"warnings":   append([]string{}, r.Doubts()...),
+			"report": files.Page, "csv": files.Table, "figures": files.Figures,
+			"setups": summarizeSetups(r), "unfinished": append([]string{}, unfinished...),
+			"warnings": append([]string{}, r.Doubts()...),
 		})
 	}
 	if err := printSetups(t.Out, r); err != nil {
@@ -99,7 +99,8 @@ func setupsTable(r *report.Report) *cli.Table {
 		tab := cli.NewTable("SETUP", "SEEDS", "ACCURACY", "LEAST", "MOST")
 		for _, s := range r.Setups {
 			a := s.Accuracy()
-			tab.Add(s.Label, len(s.Runs), formatMetric(a.Mean), formatMetric(a.Least), formatMetric(a.Most))
+			tab.Add(s.Label, len(s.Runs), formatMetric(a.Mean), formatMetric(a.Least),
+				formatMetric(a.Most))
 		}
 		return tab
 	}

@@ -17,11 +17,12 @@ import (
 	"choir.example/simulate/report"
 )
 
-// printResult prints the result for people.
-func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
+// printRun prints the result of a run as text. dir is the run's directory, or empty.
+func printRun(w io.Writer, run report.Run, dir string) error {
+	r := run.Result
 	fmt.Fprintf(w, "%s: %s in %.1f s, %.4f s a round; seed %d, fidelity %s\n\n", r.Name,
 		format.Count(r.Rounds, "round"), r.Seconds, r.SecondsPerRound, r.Seed, r.Fidelity)
-	all := report.New([]report.Run{o.ReportRun(r)})
+	all := report.New([]report.Run{run})
 	table := roundsTable(r.Series)
 	if all.OnlyLoss() {
 		table = cli.NewTable("ROUND", "LOSS")
@@ -52,7 +53,7 @@ func printResult(w io.Writer, o *sweep.Run, r *simulate.Result) error {
 	}
 	printNotes(w, r)
 	fmt.Fprintf(w, "\nmodel %s\n", r.ModelDigest)
-	if file := filepath.Join(o.Dir, sweep.ModelFile); o.Model && cli.Exists(file) {
+	if file := filepath.Join(dir, sweep.ModelFile); dir != "" && cli.Exists(file) {
 		fmt.Fprintf(w, "written to %s\n", file)
 	}
 	if r.Report == "" {

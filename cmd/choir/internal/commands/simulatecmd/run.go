@@ -81,44 +81,47 @@ func (c *runCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Versi
 	}
 	x.Seeds = []uint64{c.seed(t.Err, &x)}
 	loader := experimentfile.NewLoader(ctx, t)
-	one := sweep.Run{Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Dir: c.Out,
-		Resume: c.Resume, Model: c.Out != "", Attach: loader.Attach, Loader: &loader.Loader,
-		Version: version}
-	stages, m := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
+	stages, meter := cli.NewStages(t.Err, x.Name), cli.NewMeter(t.Err, x.Name)
 	x, err = simulate.Resolve(x,
-		simulate.RunConfig{Seed: x.Seeds[0], Loader: one.Loader, Stage: stages.Begin})
+		simulate.RunConfig{Seed: x.Seeds[0], Loader: &loader.Loader, Stage: stages.Begin})
 	if err != nil {
 		stages.End()
 		return c.Explain(err)
 	}
-	one.Experiment = x
-	one.Stage = func(what string) {
-		stages.Begin(what)
-		m = cli.NewMeter(t.Err, x.Name) // measure the time of rounds alone
-	}
-	track := tracker{server: server, log: t.Err, of: &one}
-	one.Restored = track.report
-	one.Progress = func(first int, p simulate.Point) {
-		stages.End()
-		track.report(p)
-		m.Rounds(first, p.Round, experimentfile.Rounds(&x), one.PointText(p))
-	}
-	r, err := one.Do(ctx, t.Err)
+	rounds := roundFormatter{x, &loader.Loader}
+	track := tracker{server: server, log: t.Err, rounds: rounds, experiment: x,
+		fidelity: c.Fidelity, dir: c.Out}
+	r, err := sweep.RunOne(ctx, sweep.RunConfig{
+		Experiment: x, Fidelity: simulate.Fidelity(c.Fidelity), Loader: &loader.Loader,
+		Version: string(version), Dir: c.Out, Resume: c.Resume, PackModel: loader.Attach,
+		Note: func(text string) { fmt.Fprintln(t.Err, text) },
+		Stage: func(name string) {
+			stages.Begin(name)
+			meter = cli.NewMeter(t.Err, x.Name) // measure the time of rounds alone
+		},
+		Opened: track.opened,
+		Progress: func(first int, p simulate.Point) {
+			stages.End()
+			track.report(p)
+			meter.Rounds(first, p.Round, sweep.Rounds(&x), rounds.text(p))
+		},
+	})
 	stages.End()
-	m.Finish()
+	meter.Finish()
 	defer track.end(ctx, r, err) // after the result is printed
-	if r == nil || err != nil && len(r.Series) == 0 && !c.JSON() {
+	if r == nil || err != nil && len(r.Result.Series) == 0 && !c.JSON() {
 		return c.addHint(ctx, &x, err)
 	}
 	if c.Out == "" {
-		if pageErr := one.KeepPage(r); pageErr != nil { // a missing page is only a warning
-			fmt.Fprintf(t.Err, "cannot write the page: %v; use --out DIR to write it elsewhere\n", pageErr)
+		if err := sweep.WriteTempPage(r.Run); err != nil { // a missing page is only a warning
+			fmt.Fprintf(t.Err, "cannot write the page: %v; use --out DIR to write it elsewhere\n",
+				err)
 		}
 	}
 	if c.JSON() {
-		err = errors.Join(err, cli.PrintJSON(t.Out, r))
+		err = errors.Join(err, cli.PrintJSON(t.Out, r.Result))
 	} else {
-		err = errors.Join(err, printResult(t.Out, &one, r))
+		err = errors.Join(err, printRun(t.Out, r.Run, c.Out))
 	}
 	return c.addHint(ctx, &x, err)
 }
@@ -162,8 +165,8 @@ func (c *runCommand) addHint(ctx context.Context, x *simulate.Experiment, err er
 	return c.Explain(err)
 }
 
-// learningRateFlags names the flags that may lower the learning rate that diverged. If nodes diverge and the
-// server has a rate, too, either may be the cause.
+// learningRateFlags names the flags that may lower the learning rate that diverged. If nodes
+// diverge and the server has a rate, too, either may be the cause.
 func learningRateFlags(x *simulate.Experiment, err error) string {
 	const local, server = "--set local.learning_rate=…", "--set strategy.server_rate=…"
 	switch byServer := errors.Is(err, fedavg.ErrServerDiverged); {

@@ -2,6 +2,7 @@ package simulatecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,12 +13,11 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/simulate"
-	"choir.example/simulate/report"
 )
 
 // sweepCommand is `choir simulate sweep`.
 type sweepCommand struct {
-	sweep.Flags
+	gridFlags
 	cli.OutputFlag
 	Fidelity string `help:"math calls the algorithm directly, system runs real coordinators and nodes: ${enum}." enum:"math,system" default:"math"`
 	Out      string `help:"Directory of the sweep. It gets a directory for each run, and the report." placeholder:"DIR" type:"path" required:""`
@@ -50,98 +50,121 @@ func (c *sweepCommand) Run(ctx context.Context, t *cli.Terminal, version cli.Ver
 	if c.Parallel < 0 || c.Parallel > 1024 {
 		return usererr.Usage(fmt.Sprintf("--parallel is %d, want 1 to 1024", c.Parallel), "")
 	}
-	all, err := c.Cells(simulate.Fidelity(c.Fidelity))
+	setups, sources, err := c.setups()
 	if err != nil {
 		return err
 	}
-	share, err := c.shard()
+	shard, err := c.shard()
 	if err != nil {
 		return err
 	}
-	if err := sweep.CheckDirectory(c.Out); err != nil {
+	stages, meter := cli.NewStages(t.Err, "sweep"), cli.NewMeter(t.Err, "sweep")
+	defer stages.End()
+	var rejected []failedCell
+	r, err := sweep.Run(ctx, sweep.Config{
+		Setups: setups, Shard: shard.Shard, Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity),
+		Parallel: c.Parallel, Version: string(version),
+		Loader: &experimentfile.NewLoader(ctx, t).Loader,
+		Planned: func(cells, total int) {
+			if shard.Count > 1 {
+				fmt.Fprintf(t.Err, "%s: %d of %d cells (%s)\n", shard, cells, total, shard.source)
+			}
+			stages.Begin("checking cells")
+		},
+		Checked: func(failures []sweep.Failure) {
+			stages.End()
+			rejected = explainFailures(failures, sources)
+			printFailed(t.Err, rejected)
+		},
+		Progress: func(p sweep.Progress) {
+			meter.Rounds(p.SkippedRounds+1, p.FinishedRounds, p.Rounds,
+				fmt.Sprintf("%d of %s", p.FinishedCells, format.Count(p.Cells, "cell")))
+		},
+	})
+	meter.Finish()
+	if r == nil {
 		return err
 	}
-	mine := share.Cells(all)
-	if share.Of > 1 {
-		fmt.Fprintf(t.Err, "%s: %d of %d cells (%s)\n", share, len(mine), len(all), share.From)
+	if err != nil && ctx.Err() != nil {
+		return usererr.WithHint(fmt.Errorf("interrupted; %d of %d cells are finished", len(r.Runs),
+			r.Cells), "run the same command again to continue")
 	}
-	s := &sweep.Sweep{Dir: c.Out, Fidelity: simulate.Fidelity(c.Fidelity), Version: version,
-		Meter: cli.NewMeter(t.Err, "sweep"), Total: len(mine),
-		Loader: &experimentfile.NewLoader(ctx, t).Loader}
-	left := s.Check(ctx, mine, cli.NewStages(t.Err, "sweep"))
-	refused := len(s.Failed)
-	printFailed(t.Err, s.Failed)
-	if err := s.FindRuns(ctx, left); err != nil {
+	printSkipped(t.Err, r)
+	if err != nil {
 		return err
 	}
-	s.Divide(c.Parallel, len(left))
-	s.Run(ctx, left)
-	s.Meter.Finish()
-	if ctx.Err() != nil {
-		return usererr.WithHint(fmt.Errorf("interrupted; %d of %d cells are finished", len(s.Runs),
-			len(mine)), "run the same command again to continue")
+	return c.printResult(t, r, rejected, explainFailures(r.Failed, sources))
+}
+
+// shard returns this machine's share.
+func (c *sweepCommand) shard() (shardChoice, error) {
+	if c.Shard != "" {
+		return parseShard(c.Shard, "--shard")
 	}
-	printSkipped(t.Err, s)
-	if err := c.printResult(t.Out, s, len(all), len(mine)); err != nil {
+	return schedulerShard(os.Getenv)
+}
+
+// printResult prints the metrics of the report, and then the failed cells. The rejected ones have
+// been printed before.
+func (c *sweepCommand) printResult(
+	t *cli.Terminal, r *sweep.Result, rejected, failed []failedCell,
+) (err error) {
+	if c.JSON() {
+		err = cli.PrintJSON(t.Out, map[string]any{
+			"cells": r.Total, "share": r.Cells, "done": len(r.Runs), "skipped": r.Skipped,
+			"failed": append(rejected, failed...), "setups": summarizeSetups(r.Report),
+			"report": r.Page, "warnings": append([]string{}, r.Report.Doubts()...),
+		})
+	} else if err = printSetups(t.Out, r.Report); err == nil && r.Page != "" {
+		_, err = fmt.Fprintf(t.Out, "page: %s\n", r.Page)
+	}
+	if err != nil {
 		return err
 	}
-	printFailed(t.Err, s.Failed[refused:])
-	if refused > 0 && len(left) > 0 {
-		fmt.Fprintf(t.Err, "left out because of the errors above: %s\n", format.Count(refused, "cell"))
+	printFailed(t.Err, failed)
+	if n := len(rejected); n > 0 && n < r.Cells {
+		fmt.Fprintf(t.Err, "left out because of the errors above: %s\n", format.Count(n, "cell"))
 	}
-	if len(s.Failed) > 0 {
+	if len(rejected)+len(failed) > 0 {
 		return cli.ErrSilent
 	}
 	return nil
 }
 
-// shard returns this machine's share.
-func (c *sweepCommand) shard() (sweep.Shard, error) {
-	if c.Shard != "" {
-		return sweep.ParseShard(c.Shard, "--shard")
-	}
-	return sweep.ScheduledShard(os.Getenv)
-}
-
-// printResult writes the report and prints its figures.
-func (c *sweepCommand) printResult(out io.Writer, s *sweep.Sweep, cells, share int) error {
-	page := ""
-	r := report.New(s.Runs)
-	if len(s.Runs) > 0 {
-		files, err := sweep.WriteReport(c.Out, r)
-		if err != nil {
-			return err
-		}
-		page = files.Page
-	}
-	if c.JSON() {
-		return cli.PrintJSON(out, map[string]any{
-			"cells": cells, "share": share, "done": len(s.Runs), "skipped": s.Skipped,
-			"failed": append([]sweep.FailedCell{}, s.Failed...), "setups": summarizeSetups(r), "report": page,
-			"warnings": append([]string{}, r.Doubts()...),
-		})
-	}
-	if err := printSetups(out, r); err != nil || page == "" {
-		return err
-	}
-	_, err := fmt.Fprintf(out, "page: %s\n", page)
-	return err
-}
-
 // printSkipped says how many cells were finished before.
-func printSkipped(w io.Writer, s *sweep.Sweep) {
-	if s.Skipped == 0 {
+func printSkipped(w io.Writer, r *sweep.Result) {
+	if r.Skipped == 0 {
 		return
 	}
-	fmt.Fprintf(w, "skipped %d of %s: already finished", s.Skipped, format.Count(s.Total, "cell"))
-	if s.OtherVersion > 0 {
-		fmt.Fprintf(w, ", %d by another version of choir", s.OtherVersion)
+	fmt.Fprintf(w, "skipped %d of %s: already finished", r.Skipped, format.Count(r.Cells, "cell"))
+	if r.OtherVersion > 0 {
+		fmt.Fprintf(w, ", %d by another version of choir", r.OtherVersion)
 	}
 	fmt.Fprintln(w)
 }
 
+// failedCell is a cell without a usable result, in JSON.
+type failedCell struct {
+	Cell   string `json:"cell"`
+	Reason string `json:"reason"`
+	Hint   string `json:"-"` // may be empty
+}
+
+// explainFailures adds to each failure the flag or the line that caused it. It never returns nil.
+func explainFailures(failures []sweep.Failure, sources []*experimentfile.Source) []failedCell {
+	cells := make([]failedCell, len(failures))
+	for i, f := range failures {
+		err := sources[f.Setup].Explain(f.Err)
+		cells[i] = failedCell{Cell: f.Cell, Reason: err.Error()}
+		if hinted, ok := errors.AsType[*usererr.Hinted](err); ok {
+			cells[i].Hint = hinted.Hint
+		}
+	}
+	return cells
+}
+
 // printFailed prints why cells failed, each reason once.
-func printFailed(w io.Writer, failed []sweep.FailedCell) {
+func printFailed(w io.Writer, failed []failedCell) {
 	cells := map[string][]string{} // cells by reason
 	for _, f := range failed {
 		cells[f.Reason] = append(cells[f.Reason], f.Cell)

@@ -1,4 +1,4 @@
-package sweep
+package simulatecmd
 
 import (
 	"testing"
@@ -14,9 +14,9 @@ func TestProgressHasAnAccuracyOnlyForClasses(t *testing.T) {
 		"quick": "accuracy 0.5000, loss 0.2500", "delivery-by-zone": "figures at the end",
 	} {
 		b, _ := simulate.BuiltinNamed(name)
-		o := Run{Experiment: b.Experiment, Loader: &dataset.Loader{}}
-		o.Experiment.Seeds = []uint64{0}
-		if got := o.PointText(simulate.Point{Accuracy: .5, Loss: .25}); got != want {
+		f := roundFormatter{b.Experiment, &dataset.Loader{}}
+		f.experiment.Seeds = []uint64{0}
+		if got := f.text(simulate.Point{Accuracy: .5, Loss: .25}); got != want {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

@@ -1,0 +1,204 @@
+package simulatecmd
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/cmd/choir/internal/experimentfile"
+	"choir.example/cmd/choir/internal/sweep"
+	"choir.example/fedavg"
+	"choir.example/internal/usererr"
+)
+
+// gridFlags name the experiments, values and seeds of a sweep.
+type gridFlags struct {
+	Experiments []string `arg:"" name:"experiment" help:"Names that choir simulate list shows, where * matches any letters, or YAML files." placeholder:"NAME|FILE"`
+	Set         []string `help:"Set a value in all cells, as in choir simulate run." placeholder:"PATH=VALUE" sep:"none"`
+	Grid        []string `help:"Try each of these values, combined with the values of every other --grid." placeholder:"PATH=V1,V2,…" sep:"none"`
+	List        []string `help:"Try these values together. Each --list is one combination, for the whole grid." placeholder:"PATH=V,PATH=V" sep:"none"`
+	Seeds       string   `help:"Seeds for each combination, such as 0-2 or 0,7,9. Default: the experiment's seeds." placeholder:"LIST"`
+}
+
+// setups expands the flags, on every machine in the same order. sources[i] explains errors about
+// setups[i].
+func (f *gridFlags) setups() (setups []sweep.Setup, sources []*experimentfile.Source, _ error) {
+	experiments, err := experimentfile.MatchNames(f.Experiments)
+	if err != nil {
+		return nil, nil, err
+	}
+	combinations, err := f.combinations()
+	if err != nil {
+		return nil, nil, err
+	}
+	seeds, err := parseSeeds(f.Seeds)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range experiments {
+		for _, c := range combinations {
+			source := experimentfile.Flags{Experiment: name, Set: f.Set}.Source()
+			source.Overrides = append(source.Overrides, c.overrides...)
+			x, err := source.Read()
+			if err != nil {
+				return nil, nil, err
+			}
+			if f.triesStrategies() {
+				setStrategyDefaults(&x.Strategy)
+			}
+			if seeds != nil {
+				x.Seeds = seeds
+			}
+			setups = append(setups, sweep.Setup{Experiment: x, Label: c.label})
+			sources = append(sources, source)
+			if len(setups) > sweep.MaxCells {
+				return setups, sources, nil // enough for sweep.Run to refuse them
+			}
+		}
+	}
+	return setups, sources, nil
+}
+
+func (f *gridFlags) triesStrategies() bool {
+	return slices.ContainsFunc(f.Grid,
+		func(g string) bool { return strings.HasPrefix(g, "strategy.name=") })
+}
+
+// setStrategyDefaults sets the parameters that have no default, because a grid of strategies cannot
+// set them for one strategy alone. The report's labels show the values.
+func setStrategyDefaults(s *fedavg.StrategySettings) {
+	switch s.Name {
+	case "fedprox":
+		s.Mu = cmp.Or(s.Mu, .01)
+	case "q-fedavg":
+		s.Q = cmp.Or(s.Q, .1)
+	}
+}
+
+// combination is a set of values that are tried together.
+type combination struct {
+	overrides []experimentfile.Override
+	label     string
+}
+
+// combinations combines each --list with the whole grid. Without either there is one combination
+// without overrides.
+func (f *gridFlags) combinations() ([]combination, error) {
+	all := []combination{{}}
+	if len(f.List) > 0 {
+		all = nil
+	}
+	for _, l := range f.List {
+		var c combination
+		for _, a := range splitValues(l) {
+			if !strings.Contains(a, "=") {
+				return nil, usererr.Usage(fmt.Sprintf("--list %.80q, want PATH=VALUE,PATH=VALUE", l),
+					"put a value with commas into [ ] or quotes")
+			}
+			c = c.with(experimentfile.Override{Flag: "--list", Text: a})
+		}
+		all = append(all, c)
+	}
+	for _, g := range f.Grid {
+		key, values, ok := strings.Cut(g, "=")
+		if !ok || key == "" || values == "" {
+			return nil, usererr.Usage(fmt.Sprintf("--grid %.80q, want PATH=VALUE,VALUE", g),
+				"such as --grid local.learning_rate=0.1,0.05")
+		}
+		var more []combination
+		for _, c := range all {
+			for _, v := range splitValues(values) {
+				o := experimentfile.Override{Flag: "--grid", Text: key + "=" + v}
+				more = append(more, c.with(o))
+			}
+		}
+		if all = more; len(all) > sweep.MaxCells {
+			return nil, usererr.Usage(
+				fmt.Sprintf("the grid has more than %d combinations", sweep.MaxCells),
+				"use fewer values")
+		}
+	}
+	for _, c := range all {
+		if err := c.checkKeys(); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// checkKeys refuses a combination that sets a key twice, because only the last value would count.
+func (c combination) checkKeys() error {
+	flags := map[string]string{} // by key
+	for _, o := range c.overrides {
+		key, _, _ := strings.Cut(o.Text, "=")
+		if key = strings.TrimSpace(key); flags[key] != "" {
+			return usererr.Usage(fmt.Sprintf("%s and %s both set %s", flags[key], o.Flag, key),
+				fmt.Sprintf("give all its values in one flag: --grid %s=V1,V2", key))
+		}
+		flags[key] = o.Flag
+	}
+	return nil
+}
+
+// with returns the combination with one more override.
+func (c combination) with(more experimentfile.Override) combination {
+	key, value, _ := strings.Cut(more.Text, "=")
+	name := key[strings.LastIndexByte(key, '.')+1:]
+	label := strings.TrimSpace(c.label + " " + name + "=" + value)
+	return combination{append(slices.Clone(c.overrides), more), label}
+}
+
+// splitValues splits at commas outside brackets, braces and quotes.
+func splitValues(text string) (out []string) {
+	depth, from := 0, 0
+	var quote rune
+	for i, r := range text {
+		switch {
+		case quote != 0:
+			if r == quote {
+				quote = 0
+			}
+		case r == '"' || r == '\'':
+			quote = r
+		case r == '[' || r == '{':
+			depth++
+		case r == ']' || r == '}':
+			depth--
+		case r == ',' && depth == 0:
+			out, from = append(out, text[from:i]), i+1
+		}
+	}
+	return append(out, text[from:])
+}
+
+// maxSeeds is the largest number of seeds in a sweep.
+const maxSeeds = 10_000
+
+// parseSeeds reads numbers and ranges such as 0-2,7. It returns nil for an empty text.
+func parseSeeds(text string) (seeds []uint64, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	for part := range strings.SplitSeq(text, ",") {
+		low, high, isRange := strings.Cut(strings.TrimSpace(part), "-")
+		from, err1 := strconv.ParseUint(low, 10, 64)
+		to := from
+		var err2 error
+		if isRange {
+			to, err2 = strconv.ParseUint(high, 10, 64)
+		}
+		if err1 != nil || err2 != nil || to < from || to-from >= maxSeeds ||
+			uint64(len(seeds))+to-from >= maxSeeds {
+			return nil, usererr.Usage(fmt.Sprintf("--seeds %.60q, want numbers and ranges, at most %d seeds in all", text, maxSeeds), "such as --seeds 0-2 or --seeds 0,7,9")
+		}
+		for s := from; ; s++ {
+			seeds = append(seeds, s)
+			if s == to {
+				break
+			}
+		}
+	}
+	return seeds, nil
+}

@@ -1,0 +1,64 @@
+package simulatecmd
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/model/task"
+	"choir.example/simulate"
+	"choir.example/simulate/dataset"
+	"choir.example/simulate/report"
+)
+
+// roundFormatter picks the metrics of a round that mean something for an experiment's task.
+type roundFormatter struct {
+	experiment simulate.Experiment
+	loader     *dataset.Loader
+}
+
+// text formats the metrics of a round.
+func (f roundFormatter) text(p simulate.Point) string {
+	if !f.classifies() {
+		return "figures at the end"
+	}
+	if math.IsNaN(p.Accuracy) {
+		return "not measured"
+	}
+	if p.Accuracy == 0 && p.AUC == nil { // a trainer may not count correct predictions
+		return fmt.Sprintf("loss %.4f", p.Loss)
+	}
+	parts, values := report.OfRound(
+		simulate.Measured{Accuracy: p.Accuracy, Loss: p.Loss, AUC: p.AUC})
+	for i, v := range values {
+		parts[i] += fmt.Sprintf(" %.4f", v)
+	}
+	return strings.Join(parts, ", ")
+}
+
+// metrics returns the metrics of a round by name. Those that were not measured are NaN or absent.
+func (f roundFormatter) metrics(p simulate.Point) map[string]float64 {
+	metrics := map[string]float64{"updates": float64(p.Counted)}
+	if !f.classifies() {
+		return metrics
+	}
+	metrics["accuracy"], metrics["loss"] = p.Accuracy, p.Loss
+	if p.AUC != nil {
+		metrics["auc"] = *p.AUC
+	} else if p.Accuracy == 0 && f.experiment.Trainer.IsSet() {
+		delete(metrics, "accuracy")
+	}
+	return metrics
+}
+
+// classifies reports whether the label's task has an accuracy, which is what rounds measure.
+func (f roundFormatter) classifies() bool {
+	// The loader has cached the rows for the run.
+	set, err := f.loader.LoadRows(f.experiment.Data, f.experiment.Seeds[0])
+	if err != nil || set.Schema == nil {
+		return true
+	}
+	return slices.ContainsFunc(task.ByKind(set.Schema.LabelColumn().Kind).Figures(),
+		func(m task.Figure) bool { return m.Key == "accuracy" })
+}

@@ -1,0 +1,113 @@
+package sweep
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/usererr"
+	"choir.example/simulate"
+)
+
+// Setup is an experiment with the values of one point of a grid. Each of its seeds is a cell; an
+// experiment without seeds has seed 0.
+type Setup struct {
+	Experiment simulate.Experiment
+	Label      string // the values that differ between setups, such as epochs=2; may be empty
+}
+
+// cell is one run of a sweep.
+type cell struct {
+	experiment simulate.Experiment // with one seed
+	setup      int                 // index in Config.Setups
+	digest     [sha256.Size]byte   // of the experiment and the fidelity
+	dir        string              // name of its directory in the sweep's
+	inputs     map[string]string   // digests, if matchEarlierRuns has computed them
+}
+
+func (c *cell) seed() uint64 { return c.experiment.Seeds[0] }
+
+// MaxCells is the size of the largest sweep. More cells are probably a mistake.
+const MaxCells = 100_000
+
+// expand lists the cells of the setups.
+func expand(setups []Setup, fidelity simulate.Fidelity) (cells []cell, _ error) {
+	seen := map[[sha256.Size]byte]bool{}
+	for i, s := range setups {
+		seeds := s.Experiment.Seeds
+		if len(seeds) == 0 {
+			seeds = []uint64{0}
+		}
+		for _, seed := range seeds {
+			c, err := newCell(s, seed, fidelity)
+			if err != nil {
+				return nil, err
+			}
+			if seen[c.digest] {
+				return nil, usererr.Usage(fmt.Sprintf("the sweep has %s %s with seed %d twice",
+					s.Experiment.Name, s.Label, seed),
+					"remove the value or the seed that is given twice, or a flag that overrides "+
+						"another")
+			}
+			if len(cells) == MaxCells {
+				return nil, usererr.Usage(fmt.Sprintf("the sweep has more than %d cells", MaxCells),
+					"use fewer values")
+			}
+			seen[c.digest], c.setup = true, i
+			cells = append(cells, c)
+		}
+	}
+	return cells, nil
+}
+
+// newCell makes a cell. The name of its directory has the experiment, the label and the seed, and
+// a digest of all settings.
+func newCell(s Setup, seed uint64, fidelity simulate.Fidelity) (cell, error) {
+	x := s.Experiment
+	x.Seeds = []uint64{seed}
+	text, err := experimentText(withoutPersonal(x), fidelity)
+	if err != nil {
+		return cell{}, err
+	}
+	sum := sha256.Sum256(text)
+	name := sanitizeName(strings.TrimSpace(x.Name + " " + s.Label))
+	if len(name) > 80 {
+		name = name[:80]
+	}
+	return cell{experiment: x, digest: sum,
+		dir: fmt.Sprintf("%s_seed-%d_%s", name, seed, hex.EncodeToString(sum[:4]))}, nil
+}
+
+// sanitizeName replaces characters that are special in file systems and shells.
+func sanitizeName(s string) string {
+	return strings.Map(func(r rune) rune {
+		switch {
+		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '.', r == '-',
+			r == '_':
+			return r
+		case r == '=':
+			return '-'
+		}
+		return '_'
+	}, s)
+}
+
+// Shard is one machine's share of a sweep: every Count-th cell, starting at Index. The zero Shard
+// is the whole sweep.
+type Shard struct{ Index, Count int }
+
+// Contains reports whether the i-th cell belongs to the shard.
+func (s Shard) Contains(i int) bool { return i%max(s.Count, 1) == s.Index }
+
+// String returns I/N.
+func (s Shard) String() string { return fmt.Sprintf("%d/%d", s.Index, s.Count) }
+
+func (s Shard) filter(all []cell) (cells []cell) {
+	for i, c := range all {
+		if s.Contains(i) {
+			cells = append(cells, c)
+		}
+	}
+	return cells
+}
