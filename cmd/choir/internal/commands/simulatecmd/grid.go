@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"choir.example/cmd/choir/internal/experimentfile"
-	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/fedavg"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/sweep"
 )
 
 // gridFlags name the experiments, values and seeds of a sweep.

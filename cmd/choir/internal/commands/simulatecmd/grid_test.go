@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/fedavg"
+	"choir.example/internal/workflow/sweep"
 )
 
 func TestParseSeeds(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"choir.example/cmd/choir/internal/mlflow"
-	"choir.example/cmd/choir/internal/sweep"
+	"choir.example/internal/workflow/sweep"
 	"choir.example/simulate"
 )
 

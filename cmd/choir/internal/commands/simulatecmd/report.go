@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"choir.example/cmd/choir/internal/cli"
-	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/sweep"
 	"choir.example/simulate/report"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"choir.example/cmd/choir/internal/sweep"
 	"choir.example/internal/usererr"
+	"choir.example/internal/workflow/sweep"
 )
 
 // shardChoice is a shard, and the flag or the variables that chose it.
