@@ -1,10 +1,48 @@
 package yamlfile
 
 import (
+	"bytes"
 	"fmt"
+	"maps"
+	"slices"
 
 	"go.yaml.in/yaml/v4"
 )
+
+// SetKeys gives top-level keys new string values, and keeps all other lines as they are. An empty
+// value removes its key, and a new key goes to the end.
+func SetKeys(text []byte, values map[string]string) (_ []byte, err error) {
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		var line []byte
+		if values[key] != "" {
+			line = fmt.Appendf(nil, "%s: %q\n", key, values[key])
+		}
+		if text, err = replaceEntry(text, key, line); err != nil {
+			return nil, err
+		}
+	}
+	return text, nil
+}
+
+// replaceEntry replaces the lines from a top-level key to the start of its value.
+func replaceEntry(text []byte, key string, line []byte) ([]byte, error) {
+	var doc yaml.Node
+	if err := yaml.Unmarshal(text, &doc); err != nil {
+		return nil, err
+	}
+	for _, top := range doc.Content {
+		k, v := childNode(top, key)
+		if k == nil {
+			break
+		}
+		lines := slices.Collect(bytes.Lines(text))
+		if k.Column != 1 || v.Line > len(lines) || !bytes.Contains(lines[k.Line-1], []byte(key)) {
+			return nil, fmt.Errorf("cannot change %s, because it does not begin a line", key)
+		}
+		return bytes.Join(slices.Replace(lines, k.Line-1, v.Line, line), nil), nil
+	}
+	return slices.Concat(bytes.TrimRight(text, "\n"), []byte("\n"), line), nil
+}
 
 // SetInItem sets a key in a file's text, in that item of a top-level list which has this name.
 // Comments stay.

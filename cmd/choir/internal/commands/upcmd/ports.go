@@ -1,15 +1,12 @@
 package upcmd
 
 import (
-	"bytes"
 	"fmt"
-	"maps"
 	"net"
 	"os"
-	"regexp"
-	"slices"
 	"strings"
 
+	"choir.example/internal/config/yamlfile"
 	"choir.example/internal/platform/sockets"
 	"choir.example/privacy/seal"
 )
@@ -55,23 +52,14 @@ func listenFor(address string) string {
 	return ":" + port
 }
 
-// setKeys gives top-level keys of a configuration new values, and keeps all other lines. An empty
-// value removes its key.
+// setKeys applies yamlfile.SetKeys to a file.
 func setKeys(path string, values map[string]string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		var line []byte
-		if values[key] != "" {
-			line = fmt.Appendf(nil, "%s: %q\n", key, values[key])
-		}
-		if old := regexp.MustCompile(`(?m)^` + key + ` *:.*\n?`); old.Match(text) {
-			text = old.ReplaceAllLiteral(text, line)
-		} else {
-			text = slices.Concat(bytes.TrimRight(text, "\n"), []byte("\n"), line)
-		}
+	if text, err = yamlfile.SetKeys(text, values); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	return seal.WriteFile(path, text)
 }
