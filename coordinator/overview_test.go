@@ -150,8 +150,8 @@ func pollWithFigures(models int, random *rand.Rand) *choirv1.PollRequest {
 		Report: &choirv1.NodeReport{Predicts: true}}
 	for i := range models {
 		m := &choirv1.ModelCondition{Model: fmt.Sprintf("m%02d", i), Metric: "auc"}
-		for ago := uint32(livequality.MostFigures); ago > 0; ago-- {
-			livequality.AddFigure(m, livequality.DayOf(time.Now())-ago,
+		for ago := uint32(livequality.MaxPoints); ago > 0; ago-- {
+			livequality.AddPoint(m, livequality.DayOf(time.Now())-ago,
 				livequality.NewScore("auc", .8+.02*random.NormFloat64(), 500, 100))
 		}
 		req.Condition.Models = append(req.Condition.Models, m)

@@ -31,7 +31,7 @@ func (c nodesService) Poll(
 	c.presence.NotePoll(node, req)
 	c.presence.NoteCondition(ctx, node, req)
 	c.presence.NoteReport(ctx, node, req.Report, caller(ctx).Certificate.NotAfter)
-	c.canaries.Note(c.replica.State(), node, req.Serving, c.deps.Now())
+	c.canaries.Record(c.replica.State(), node, req.Serving, c.deps.Now())
 	if len(req.Declined) > 0 {
 		c.presence.NoteTrainerFailures(c.replica.State(), node, req.Declined) // before a round ends
 		c.rounds.NoteDeclines(c.replica.State(), node, req.Declined)

@@ -18,7 +18,7 @@ import (
 
 // reviewOfOne returns the scalars of a node whose twelve validation rows have a loss of half a nat.
 func reviewOfOne(t *testing.T) []int64 {
-	own := review.Own{Ages: make([][review.Bands]eval.Sample, 1),
+	own := review.NodeReview{Ages: make([][review.Bands]eval.Sample, 1),
 		Columns: make([]int64, review.ColumnsLen(testSchema(t)))}
 	for range 12 {
 		own.Ages[0][review.Bands-1].Add(.5)

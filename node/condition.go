@@ -131,7 +131,7 @@ func (n *Node) condition() *choirv1.Condition {
 	}
 	for _, used := range n.server.InUse() {
 		if p.asked[used.Name] > 0 && !slices.Contains(p.protected, used.Name) &&
-			len(c.Models) < livequality.MostModels {
+			len(c.Models) < livequality.MaxModels {
 			c.Models = append(c.Models, n.live.Condition(used.Name))
 		}
 	}

@@ -31,7 +31,7 @@ func withLiveFigure(t *testing.T, change func(*Config), test func(*testing.T, *N
 			t.Fatal(err)
 		}
 		_, id := nodetest.Encode(t, good)
-		n.live.Settle(good)
+		n.live.Flush(good)
 		n.server.Swap(good, 1, id)
 		storetest.Import(t, n.Store(), store.Train, fedtest.Members(90))
 		n.live.Refresh(t.Context())

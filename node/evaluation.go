@@ -30,7 +30,7 @@ type LocalEvaluation struct {
 // "questions: accuracy alone .871, with the others .904 (release 2)".
 func (e LocalEvaluation) String() string {
 	return acceptance.Result{Model: e.Model, Metric: e.Figure, Release: e.Release, Federated: e.Others,
-		Alone: e.Alone, Personal: e.Personal}.String()
+		Local: e.Alone, Personal: e.Personal}.String()
 }
 
 // Worth is the former name of LocalEvaluation.
@@ -47,8 +47,8 @@ type LaterEvaluation = livemetrics.Later
 func (n *Node) localEvaluations() (all []LocalEvaluation) {
 	for _, r := range n.evaluator.Results() {
 		all = append(all, LocalEvaluation{Model: r.Model, Figure: r.Metric, Release: r.Release,
-			Others: r.Federated, Alone: r.Alone, Personal: r.Personal, Refused: r.Refused,
-			Unjudged: r.Unjudged, Later: n.live.Later(r.Model)})
+			Others: r.Federated, Alone: r.Local, Personal: r.Personal, Refused: r.Refused,
+			Unjudged: r.NotEvaluated, Later: n.live.Later(r.Model)})
 	}
 	if n.server == nil {
 		return all

@@ -9,7 +9,7 @@ import (
 )
 
 // liveMetrics collects the newest live quality of the models in use.
-type liveMetrics struct{ watch *livemetrics.Watch }
+type liveMetrics struct{ watch *livemetrics.Monitor }
 
 // Describe names no metrics in advance, which Prometheus allows.
 func (liveMetrics) Describe(chan<- *prometheus.Desc) {}
@@ -25,7 +25,7 @@ func (m liveMetrics) Collect(out chan<- prometheus.Metric) {
 			out <- one
 		}
 	}
-	for _, q := range m.watch.Qualities() {
+	for _, q := range m.watch.Reports() {
 		for _, d := range slices.Backward(q.Days) {
 			if d.Shared == nil {
 				continue

@@ -77,7 +77,7 @@ type Node struct {
 	releases   *releases.Follower
 	adapter    *personalize.Adapter
 	permission atomic.Pointer[permission]
-	live       *livemetrics.Watch
+	live       *livemetrics.Monitor
 
 	metrics *metrics
 	health  *health        // nil without Health

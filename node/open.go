@@ -182,14 +182,14 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 func (n *Node) openReleases() {
 	n.cache = blobs.NewCache(n.cfg.Dir, n.box, n.env.keepTransfers)
 	n.evaluator = &acceptance.Evaluator{
-		ServeWorse: n.cfg.ServeWorse, TrainAlone: n.cfg.Alone && n.server != nil,
+		ServeWorse: n.cfg.ServeWorse, TrainLocal: n.cfg.Alone && n.server != nil,
 		Server: n.server, Tables: n.tables, Examples: n.trainer.Examples, IsBusy: n.trainer.IsBusy,
 		Log: n.deps.Log,
 	}
 	n.evaluator.Open(n.cfg.Dir, n.box)
 	n.live = livemetrics.Open(n.cfg.Dir, n.box, livemetrics.Deps{Server: n.server, Evaluator: n.evaluator,
 		Now: n.deps.Now, Log: n.deps.Log})
-	n.evaluator.BeforeChange = n.live.Settle
+	n.evaluator.BeforeChange = n.live.Flush
 	n.releases = releases.New(
 		releases.Config{Dir: n.cfg.Dir, Variant: n.cfg.Variant, Models: n.cfg.models()},
 		releases.Deps{
@@ -214,7 +214,7 @@ func (n *Node) connectWorker() {
 		ReportUnfit: n.env.reportUnfit,
 		LastLines:   worker.LastLines{Share: n.deps.Trainer.ShareErrors, Allowed: n.mayTellOfRows},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
-			Done: func(job *training.Spec) { n.evaluator.KeepJob(job.JobSpec, job.Declared) }},
+			Done: func(job *training.Spec) { n.evaluator.RememberJob(job.JobSpec, job.Declared) }},
 	}
 	n.sessions = masking.New(masking.Deps{
 		Key: n.id.Key, Rand: n.deps.Rand, Log: n.deps.Log, Records: n.trainer.Records,

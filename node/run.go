@@ -178,7 +178,7 @@ func (n *Node) startBackground(ctx context.Context) (stop func()) {
 		wg.Go(func() { n.adapter.Run(ctx) })
 		wg.Go(func() { n.live.Run(ctx) })
 	}
-	if n.evaluator.TrainAlone {
+	if n.evaluator.TrainLocal {
 		wg.Go(func() { n.evaluator.Run(ctx, n.schedule) })
 	}
 	return func() {

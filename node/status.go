@@ -127,7 +127,7 @@ func (n *Node) Status() (*Status, error) {
 		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
 	s.SharedErrors = n.worker.LastLines.Sent()
-	s.Live, s.Told = n.live.Qualities(), n.told(s.Sent)
+	s.Live, s.Told = n.live.Reports(), n.told(s.Sent)
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
 	}

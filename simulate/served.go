@@ -22,7 +22,7 @@ func (t *trial) addServed(ctx context.Context, r *Result) error {
 	d := t.data
 	m := &model.Model{Network: t.algorithm.Network, Schema: d.Schema, Statistics: d.Statistics,
 		Params: t.lastModel}
-	if on := t.x.Personalise; on == nil || !*on || d.TrainRows == nil || !personal.Covers(m) {
+	if on := t.x.Personalise; on == nil || !*on || d.TrainRows == nil || !personal.SupportsModel(m) {
 		return nil
 	}
 	validation, test := t.rowsOfNodes()
@@ -52,9 +52,9 @@ func (t *trial) addServed(ctx context.Context, r *Result) error {
 			case err != nil:
 				return err
 			case len(d.ValidationRows) > 0 && &d.ValidationRows[0] == &d.TestRows[0]:
-				adjust = own.AdjustUnchosen
+				adjust = own.AdjustCrossValidated
 			}
-			outputs[node], labels[node] = personal.Answer(m, p, test[node], adjust)
+			outputs[node], labels[node] = personal.Predict(m, p, test[node], adjust)
 			return nil
 		})
 	}

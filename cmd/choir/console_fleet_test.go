@@ -164,7 +164,7 @@ func (f *troubledFleet) Condition(
 	own := &choirv1.ModelCondition{Model: f.overview.Models[1].Model, Metric: "auc",
 		Drifted: []*choirv1.DriftedColumn{{Column: longest("amount"), How: "higher", Percent: 90,
 			Day: livequality.DayOf(fleetTime)}}}
-	for i, p := range f.overview.Models[1].Curve[90-livequality.MostFigures:] {
+	for i, p := range f.overview.Models[1].Curve[90-livequality.MaxPoints:] {
 		own.Days, own.Rows = append(own.Days, p.Day), append(own.Rows, 120)
 		own.Values = append(own.Values, float32(p.Value-.04+.03*math.Sin(float64(i*i))))
 	}

@@ -102,7 +102,7 @@ func (t *transition) readEvaluation(
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
 	case !slices.Equal(m.Sums, updatecodec.EvaluationIn(t.Speaks(), judge, m).Sums):
 		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
-	case !gate.Valid(e.Distance) || e.Distance > 0 && e.Examples == 0:
+	case !gate.ValidDistance(e.Distance) || e.Distance > 0 && e.Examples == 0:
 		return e, fmt.Errorf("%w: evaluation: a distance of %d millionths on %d examples", ErrFormat,
 			e.Distance, e.Examples)
 	case s.AucMillionths != 0 || len(s.Figures) > 0:

@@ -230,7 +230,7 @@ func (t *transition) applyGate(
 	judge, reference, variant := j.task(), float.counts(), own.counts()
 	if judge.Within(&reference, &variant, ppm) {
 		if spec.GateAnswers {
-			w.Reason = gate.Miss(judge, v.Name, &reference, &variant, own.Distance, ppm)
+			w.Reason = gate.Violation(judge, v.Name, &reference, &variant, own.Distance, ppm)
 			w.Published = w.Reason == ""
 		}
 		return w, nil

@@ -23,7 +23,7 @@ func (d *Description) personalisesByDefault(b Basis) bool {
 	}
 	brought := d.Start != "" && (b.Start == nil || isImported(b.Start) ||
 		b.Start.Architecture.IsExternal() || b.names("rounds") && d.Rounds == 0)
-	return unnamed.HasDefaultSettings() && personal.Suits(b.Schema) && !brought &&
+	return unnamed.HasDefaultSettings() && personal.SupportsSchema(b.Schema) && !brought &&
 		!b.Earlier && !b.SharedOnly && !d.Privacy.Protects() && d.Publish != jobspec.PublishNone
 }
 
@@ -41,7 +41,7 @@ func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 
 // CheckAdaptable returns an error if the job wants personal models of a kind that does not exist.
 func (d *Description) CheckAdaptable(schema *schemas.Schema) error {
-	if d.Personalises() && (!personal.Suits(schema) || !d.FamilyPart().Has(capability.Native)) {
+	if d.Personalises() && (!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {
 		return setting.Errorf("personalise", " is true, but only networks and trees for tables with a "+
 			"boolean, category or numeric label can be adapted; leave it out")
 	}

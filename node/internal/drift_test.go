@@ -53,7 +53,7 @@ func referenceOf(t *testing.T, s *schemas.Schema, all []schemas.Row, own int) *d
 }
 
 func compare(r *drift.Reference, rows []schemas.Row, odd ...float64) []drift.Column {
-	s := drift.Sample{Odd: append(odd, make([]float64, 5)...), Enough: true}
+	s := drift.Sample{Invalid: append(odd, make([]float64, 5)...), Enough: true}
 	for _, row := range rows {
 		s.Values = append(s.Values, row...)
 	}

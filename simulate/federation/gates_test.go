@@ -32,7 +32,7 @@ func TestGatesCompareAnswersUnderProtection(t *testing.T) {
 				var agreements []int64
 				for _, v := range release.Variants {
 					for _, f := range v.Evaluation.Figures {
-						if f.Key == gate.Key {
+						if f.Key == gate.AgreementKey {
 							agreements = append(agreements, f.Millionths)
 						}
 					}

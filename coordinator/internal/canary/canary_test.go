@@ -36,10 +36,10 @@ func TestReports(t *testing.T) {
 		t.Fatalf("running: %v", refs)
 	}
 	// a has changed coordinators since its first report
-	here.Note(s, "a", []*choirv1.Serving{served(3, 10, 0, 0, 0)}, now.Add(-time.Minute))
-	there.Note(s, "a", []*choirv1.Serving{served(3, 30, 1, 10, 9)}, now)
-	here.Note(s, "b", []*choirv1.Serving{served(3, 5, 0, 10, 1)}, now)
-	here.Note(s, "c", []*choirv1.Serving{served(2, 7, 0, 20, 20)}, now)
+	here.Record(s, "a", []*choirv1.Serving{served(3, 10, 0, 0, 0)}, now.Add(-time.Minute))
+	there.Record(s, "a", []*choirv1.Serving{served(3, 30, 1, 10, 9)}, now)
+	here.Record(s, "b", []*choirv1.Serving{served(3, 5, 0, 10, 1)}, now)
+	here.Record(s, "c", []*choirv1.Serving{served(2, 7, 0, 20, 20)}, now)
 	ref := Running(s)[0]
 	all := append(here.Of(ref, now), there.Of(ref, now)...)
 	own, before := Sum(all, 3), Sum(all, 2)
@@ -70,13 +70,13 @@ func TestReportsThatCannotBeTrue(t *testing.T) {
 	} {
 		var r Reports
 		x := served(3, 10, 0, 10, 10)
-		r.Note(s, "a", []*choirv1.Serving{x}, now)
+		r.Record(s, "a", []*choirv1.Serving{x}, now)
 		if len(r.Of(Running(s)[0], now)) != 1 {
 			t.Fatal("a plausible report was ignored")
 		}
 		r = Reports{}
 		spoil(x)
-		r.Note(s, "a", []*choirv1.Serving{x}, now)
+		r.Record(s, "a", []*choirv1.Serving{x}, now)
 		if got := r.Of(Running(s)[0], now); len(got) > 0 {
 			t.Errorf("%s: %v", name, got)
 		}

@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	leastKnowing  = 2   // fewest nodes over which accuracy is reported
-	leastRequests = 100 // fewest requests for a comparison
-	leastExamples = 50  // fewest known outcomes for a comparison
-	leastEvents   = 5   // fewest failed requests or wrong predictions for a comparison
-	latencyShare  = 95  // latency is the time within which this percentage of the answers came
+	minOutcomeNodes   = 2   // fewest nodes over which accuracy is reported
+	minRequests       = 100 // fewest requests for a comparison
+	minOutcomes       = 50  // fewest known outcomes for a comparison
+	minEvents         = 5   // fewest failed requests or wrong predictions for a comparison
+	latencyPercentile = 95  // latency is the time within which this percentage of the answers came
 	// A canary may take this many times as long, because machines differ, and in any case up to
-	// fastEnough.
-	latencyFactor = 2
-	fastEnough    = 10 * time.Millisecond
+	// latencyAllowance.
+	latencyFactor    = 2
+	latencyAllowance = 10 * time.Millisecond
 	// Shares of requests and predictions differ by chance. A canary is worse if the difference is
 	// above this many standard errors, which chance alone gives once in 44 times.
-	standardErrors = 2
+	minZScore = 2
 )
 
 // Verdict says whether a canary may go to all nodes.
@@ -35,35 +35,35 @@ type Verdict struct {
 // neither has any outcome, it leaves accuracy out: many applications never send feedback.
 func Compare(canary, before *choirv1.ServingSum) Verdict {
 	switch {
-	case canary.Requests < leastRequests:
+	case canary.Requests < minRequests:
 		return unknown("the nodes that have it answered %d requests, and %d are needed to tell",
-			canary.Requests, leastRequests)
-	case before.Requests < leastRequests:
+			canary.Requests, minRequests)
+	case before.Requests < minRequests:
 		return unknown("the nodes that keep the release before answered %d requests, and %d are "+
 			"needed to compare",
-			before.Requests, leastRequests)
+			before.Requests, minRequests)
 	case higher(canary.Failed, canary.Requests, before.Failed, before.Requests):
 		return worse("%s of its requests failed, and %s with the release before",
-			share(canary.Failed, canary.Requests), share(before.Failed, before.Requests))
-	case canary.Examples >= leastExamples && before.Examples >= leastExamples &&
+			percent(canary.Failed, canary.Requests), percent(before.Failed, before.Requests))
+	case canary.Examples >= minOutcomes && before.Examples >= minOutcomes &&
 		higher(canary.Examples-canary.Correct, canary.Examples,
 			before.Examples-before.Correct, before.Examples):
 		return worse("%s of its predictions were right, and %s with the release before",
-			share(canary.Correct, canary.Examples), share(before.Correct, before.Examples))
+			percent(canary.Correct, canary.Examples), percent(before.Correct, before.Examples))
 	case before.LatencyUs > 0 && canary.LatencyUs > latencyFactor*before.LatencyUs &&
-		micros(canary.LatencyUs) > fastEnough:
+		micros(canary.LatencyUs) > latencyAllowance:
 		return worse("%d%% of its answers took up to %v, and %v with the release before",
-			latencyShare, micros(canary.LatencyUs), micros(before.LatencyUs))
+			latencyPercentile, micros(canary.LatencyUs), micros(before.LatencyUs))
 	case canary.Examples == 0 && before.Examples == 0:
 		return Verdict{}
-	case canary.Examples < leastExamples:
+	case canary.Examples < minOutcomes:
 		return unknown("%d outcomes of its predictions are known on %d or more nodes, and %d are "+
 			"needed to tell",
-			canary.Examples, leastKnowing, leastExamples)
-	case before.Examples < leastExamples:
+			canary.Examples, minOutcomeNodes, minOutcomes)
+	case before.Examples < minOutcomes:
 		return unknown("%d outcomes of the release before are known on %d or more nodes, and %d are "+
 			"needed to compare",
-			before.Examples, leastKnowing, leastExamples)
+			before.Examples, minOutcomeNodes, minOutcomes)
 	}
 	return Verdict{}
 }
@@ -78,9 +78,9 @@ func unknown(format string, args ...any) Verdict {
 
 // higher reports whether a events in n trials are significantly more than b in m.
 func higher(a, n, b, m int64) bool {
-	return a >= leastEvents && eval.ProportionHigher(a, n, b, m, standardErrors)
+	return a >= minEvents && eval.ProportionHigher(a, n, b, m, minZScore)
 }
 
-func share(a, n int64) string { return fmt.Sprintf("%.3g%%", 100*float64(a)/float64(n)) }
+func percent(a, n int64) string { return fmt.Sprintf("%.3g%%", 100*float64(a)/float64(n)) }
 
 func micros(us uint64) time.Duration { return time.Duration(us) * time.Microsecond }

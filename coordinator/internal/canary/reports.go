@@ -42,11 +42,11 @@ func Running(s *state.State) (refs []*choirv1.ReleaseRef) {
 	return refs
 }
 
-// Note keeps what a node reports about running canaries. It ignores numbers that cannot be true.
-func (r *Reports) Note(s *state.State, node string, told []*choirv1.Serving, now time.Time) {
+// Record keeps what a node reports about running canaries. It ignores numbers that cannot be true.
+func (r *Reports) Record(s *state.State, node string, received []*choirv1.Serving, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, x := range told {
+	for _, x := range received {
 		newest, ok := s.Newest(x.Model)
 		if !ok || !newest.IsCanary() || newest.Version != x.Canary || !plausible(x) {
 			continue
@@ -78,26 +78,26 @@ func (r *Reports) Of(ref *choirv1.ReleaseRef, now time.Time) (out []*choirv1.Nod
 	return out
 }
 
-// most bounds each number of a report, so that their sums over all nodes cannot overflow.
-const most = 1 << 40
+// maxCount bounds each number of a report, so that their sums over all nodes cannot overflow.
+const maxCount = 1 << 40
 
 // plausible reports whether the numbers of a report fit together.
 func plausible(x *choirv1.Serving) bool {
 	var answers int64
 	for _, n := range x.Latency {
-		if n < 0 || n > most {
+		if n < 0 || n > maxCount {
 			return false
 		}
 		answers += n
 	}
-	return len(x.Latency) <= latency.Buckets && x.Requests >= 0 && x.Requests <= most &&
+	return len(x.Latency) <= latency.Buckets && x.Requests >= 0 && x.Requests <= maxCount &&
 		x.Failed >= 0 && answers == x.Requests-x.Failed &&
-		x.Examples >= 0 && x.Examples <= most>>20 && x.Correct >= 0 && x.Correct <= x.Examples &&
-		x.Loss >= 0 && x.Loss <= most
+		x.Examples >= 0 && x.Examples <= maxCount>>20 && x.Correct >= 0 && x.Correct <= x.Examples &&
+		x.Loss >= 0 && x.Loss <= maxCount
 }
 
-// newest returns the last report of each node.
-func newest(reports []*choirv1.NodeServing) map[string]*choirv1.NodeServing {
+// lastReports returns the last report of each node.
+func lastReports(reports []*choirv1.NodeServing) map[string]*choirv1.NodeServing {
 	last := map[string]*choirv1.NodeServing{}
 	for _, x := range reports {
 		if old := last[x.Node]; old == nil || x.AgoMs < old.AgoMs {
@@ -109,8 +109,8 @@ func newest(reports []*choirv1.NodeServing) map[string]*choirv1.NodeServing {
 
 // Sum adds up the last report of each node that serves a release.
 func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
-	sum, times, knowing := &choirv1.ServingSum{}, make([]int64, latency.Buckets), 0
-	for _, x := range newest(reports) {
+	sum, times, outcomeNodes := &choirv1.ServingSum{}, make([]int64, latency.Buckets), 0
+	for _, x := range lastReports(reports) {
 		own := x.Serving
 		if own.GetVersion() != version {
 			continue
@@ -122,15 +122,15 @@ func Sum(reports []*choirv1.NodeServing, version uint64) *choirv1.ServingSum {
 			times[i] += n
 		}
 		if own.Examples > 0 {
-			knowing++
+			outcomeNodes++
 		}
 		sum.Examples += own.Examples
 		sum.Correct += own.Correct
 		sum.Loss += own.Loss
 	}
-	if knowing < leastKnowing { // the sum would tell what one node's predictions were worth
+	if outcomeNodes < minOutcomeNodes { // the sum would tell what one node's predictions were worth
 		sum.Examples, sum.Correct, sum.Loss = 0, 0, 0
 	}
-	sum.LatencyUs = uint64(latency.Within(times, latencyShare) / time.Microsecond)
+	sum.LatencyUs = uint64(latency.Within(times, latencyPercentile) / time.Microsecond)
 	return sum
 }

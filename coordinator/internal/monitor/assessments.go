@@ -26,22 +26,22 @@ func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed(
 
 // of is livequality.Assess. Callers share the result, and must not change it.
 func (c *Assessments) of(
-	model string, metric *choirv1.Figure, promised bool, today uint32, nodes []livequality.Series,
+	model string, metric *choirv1.Figure, promised bool, today uint32, nodes []livequality.NodeReport,
 ) livequality.Assessment {
 	var h maphash.Hash
 	h.SetSeed(c.seed)
 	maphash.WriteComparable(&h, [...]any{metric.Key, metric.Millionths, promised, today})
 	for _, n := range nodes {
 		var figures struct {
-			days, rows, weights, values [livequality.MostFigures]uint32
+			days, rows, weights, values [livequality.MaxPoints]uint32
 		}
-		copy(figures.days[:], n.Told.Days)
-		copy(figures.rows[:], n.Told.Rows)
-		copy(figures.weights[:], n.Told.Weights)
-		for i, value := range n.Told.Values {
+		copy(figures.days[:], n.Condition.Days)
+		copy(figures.rows[:], n.Condition.Rows)
+		copy(figures.weights[:], n.Condition.Weights)
+		for i, value := range n.Condition.Values {
 			figures.values[i] = math.Float32bits(value)
 		}
-		maphash.WriteComparable(&h, [...]string{n.Node, n.Told.Metric})
+		maphash.WriteComparable(&h, [...]string{n.Node, n.Condition.Metric})
 		maphash.WriteComparable(&h, figures)
 	}
 	last, _ := c.byModel.Load(model)

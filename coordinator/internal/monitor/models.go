@@ -21,9 +21,9 @@ type modelView struct {
 	*choirv1.ModelOverview
 	release state.Release // version 0 if there is none
 	job     *state.Job    // that makes its next release, or else made the last; may be nil
-	series  []livequality.Series
+	series  []livequality.NodeReport
 	untold  tally // nodes that should have it and tell no figures, by reason
-	falls   []livequality.Fall
+	falls   []livequality.Degradation
 }
 
 // isUnmeasured reports whether the live figures are all of earlier releases.
@@ -123,7 +123,7 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 	told := n.Condition.GetModels()
 	for _, m := range told {
 		if v := views[m.Model]; v != nil && len(m.Days) > 0 {
-			v.series = append(v.series, livequality.Series{Node: n.Name, Told: m})
+			v.series = append(v.series, livequality.NodeReport{Node: n.Name, Condition: m})
 			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
 				v.LiveRelease = max(v.LiveRelease, m.Release)
 			}
@@ -147,8 +147,8 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 		case at >= 0 && slices.ContainsFunc(told[at].Days, a.isRecent):
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
 			v.untold["it holds a protected release"]++
-		case at < 0 && len(told) == livequality.MostModels:
-			v.untold[fmt.Sprintf("it tells of %d models at most", livequality.MostModels)]++
+		case at < 0 && len(told) == livequality.MaxModels:
+			v.untold[fmt.Sprintf("it tells of %d models at most", livequality.MaxModels)]++
 		default:
 			v.untold[tooFewOutcomes]++
 		}
@@ -181,7 +181,7 @@ func (a *assessor) measure(v *modelView) {
 	}
 	found := a.Assessments.of(v.Model, metric, metric == promise, livequality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
-	v.Curve, v.falls, v.Blind = found.Curve, found.Falls, v.untold.String()
+	v.Curve, v.falls, v.Blind = found.Curve, found.Degradations, v.untold.String()
 	if v.Live == nil && v.Blind == "" {
 		v.Blind = "no node serves it and tells figures"
 	}
@@ -207,7 +207,7 @@ func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.Rele
 	return points
 }
 
-func (a *assessor) addFall(v *modelView, fall livequality.Fall) {
+func (a *assessor) addFall(v *modelView, fall livequality.Degradation) {
 	c := &choirv1.Concern{Kind: overview.Quality, Critical: fall.Fleet, Model: v.Model,
 		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, fall.Text)}
 	if !fall.Fleet {

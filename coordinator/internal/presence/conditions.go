@@ -52,7 +52,7 @@ func cleaned(encoded []byte) Condition {
 }
 
 func encodeClean(told *choirv1.Condition) []byte {
-	encoded, _ := proto.Marshal(livequality.Clean(told)) // its texts are valid UTF-8
+	encoded, _ := proto.Marshal(livequality.Sanitize(told)) // its texts are valid UTF-8
 	return encoded
 }
 

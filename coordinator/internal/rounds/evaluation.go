@@ -66,7 +66,7 @@ func (rs *Rounds) evaluatePublic(
 		return err
 	}
 	n, distances := len(p.variants()), p.Distances(len(vs))
-	var full *gate.Listener
+	var full *gate.Recorder
 	for i, v := range vs {
 		m, err := rs.LoadModel(ctx, state.Digest(v.Blob))
 		if err != nil {
@@ -75,7 +75,7 @@ func (rs *Rounds) evaluatePublic(
 		if m.Schema == nil {
 			return &abandonError{fmt.Sprintf("variant %s has no schema", v.Name)}
 		}
-		heard := gate.Listen(m, m.Predictor())
+		heard := gate.NewRecorder(m, m.Predictor())
 		e, err := measure(m, heard)
 		if err != nil {
 			return &abandonError{err.Error()}
@@ -84,7 +84,7 @@ func (rs *Rounds) evaluatePublic(
 		if i%n == 0 {
 			full = heard
 		} else if i < distances.Candidates() {
-			v.Evaluation.DistancePpm = gate.Between(full, heard).Millionths()
+			v.Evaluation.DistancePpm = gate.DistanceBetween(full, heard).Millionths()
 		}
 		if v.Evaluation.MeanRatioPpm, err = rs.meanRatio(ctx, p, m); err != nil {
 			return err

@@ -131,8 +131,8 @@ func TestGatesJudgeAnswersIfTheJobSaysSo(t *testing.T) {
 				r := l.trainForRelease(func(spec *choirv1.JobSpec) { spec.GateAnswers = c.judges })
 				m, err := l.LoadModel(t.Context(), l.job().Model)
 				l.must(err)
-				hear := func(logits ...float32) *gate.Listener {
-					heard := gate.Listen(m, answers{})
+				hear := func(logits ...float32) *gate.Recorder {
+					heard := gate.NewRecorder(m, answers{})
 					heard.Predict(slices.Repeat(logits, 5), make([]float32, 10))
 					return heard
 				}
@@ -142,8 +142,8 @@ func TestGatesJudgeAnswersIfTheJobSaysSo(t *testing.T) {
 				}
 				u.Evaluations[2].Loss *= 4
 				if c.judges {
-					same := gate.Between(full, full)
-					own := gate.Scalars([]gate.Distance{gate.Between(full, hear(-4, -2)), same, same})
+					same := gate.DistanceBetween(full, full)
+					own := gate.Scalars([]gate.Distance{gate.DistanceBetween(full, hear(-4, -2)), same, same})
 					copy(u.Scalars[len(u.Scalars)-len(own):], own)
 				}
 				for _, node := range []string{"a", "b"} {

@@ -10,32 +10,32 @@ import (
 	"choir.example/model/task"
 )
 
-// Compares reports whether the answers for a schema have a distance. Those of a recommender do not:
+// HasDistance reports whether the answers for a schema have a distance. Those of a recommender do not:
 // they are an order of a few items among thousands, which its metric judges. s may be nil.
-func Compares(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
+func HasDistance(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
 
 const (
-	// mostAnswers is how many numbers a Listener keeps: 2 MiB.
-	mostAnswers = 1 << 19
-	// farthest is the largest magnitude of an answer, in deviations of the label.
-	farthest = 64
+	// maxRecorded is how many numbers a Listener keeps: 2 MiB.
+	maxRecorded = 1 << 19
+	// maxMagnitude is the largest magnitude of an answer, in deviations of the label.
+	maxMagnitude = 64
 )
 
-// Listener is a predictor that keeps the first answers of another: probabilities, or values and the
+// Recorder is a predictor that keeps the first answers of another: probabilities, or values and the
 // ends of their windows. It keeps none of a recommender. It is not safe for concurrent use.
-type Listener struct {
+type Recorder struct {
 	task.Predictor
-	width   int
-	room    int                 // rows that it still keeps
-	numeric *schemas.Statistics // nil unless the label is a number
-	answers []float32
+	width       int
+	rowsLeft    int                 // rows that it still keeps
+	numeric     *schemas.Statistics // nil unless the label is a number
+	predictions []float32
 }
 
-// Listen returns a listener to a predictor of a model, which has statistics.
-func Listen(m *model.Model, p task.Predictor) *Listener {
-	l, s := &Listener{Predictor: p, width: m.Network.Outputs()}, m.Statistics.Schema()
-	if Compares(s) {
-		l.room = mostAnswers / l.width
+// NewRecorder returns a listener to a predictor of a model, which has statistics.
+func NewRecorder(m *model.Model, p task.Predictor) *Recorder {
+	l, s := &Recorder{Predictor: p, width: m.Network.Outputs()}, m.Statistics.Schema()
+	if HasDistance(s) {
+		l.rowsLeft = maxRecorded / l.width
 	}
 	if s.LabelColumn().Kind == schemas.Numeric {
 		l.numeric = m.Statistics
@@ -44,15 +44,15 @@ func Listen(m *model.Model, p task.Predictor) *Listener {
 }
 
 // Predict implements task.Predictor.
-func (l *Listener) Predict(x, outputs []float32) {
+func (l *Recorder) Predict(x, outputs []float32) {
 	l.Predictor.Predict(x, outputs)
-	rows, from := min(len(outputs)/l.width, l.room), len(l.answers)
-	l.answers, l.room = append(l.answers, outputs[:rows*l.width]...), l.room-rows
+	rows, from := min(len(outputs)/l.width, l.rowsLeft), len(l.predictions)
+	l.predictions, l.rowsLeft = append(l.predictions, outputs[:rows*l.width]...), l.rowsLeft-rows
 	if l.numeric != nil {
-		toValues(l.answers[from:], l.numeric)
+		toValues(l.predictions[from:], l.numeric)
 		return
 	}
-	for row := range slices.Chunk(l.answers[from:], l.width) {
+	for row := range slices.Chunk(l.predictions[from:], l.width) {
 		eval.ToProbabilities(row)
 		for i, p := range row {
 			row[i] = finite(float64(p))
@@ -65,14 +65,14 @@ func toValues(outputs []float32, stats *schemas.Statistics) {
 	mean, deviation := eval.LabelScale(stats)
 	deviation = max(deviation, math.SmallestNonzeroFloat32)
 	for i, z := range outputs {
-		outputs[i] = finite(min(max((stats.Value(z)-mean)/deviation, -farthest), farthest))
+		outputs[i] = finite(min(max((stats.Value(z)-mean)/deviation, -maxMagnitude), maxMagnitude))
 	}
 }
 
 // finite puts an answer that is no number far from all others.
 func finite(x float64) float32 {
 	if math.IsNaN(x) {
-		return farthest
+		return maxMagnitude
 	}
 	return float32(x)
 }
@@ -80,50 +80,50 @@ func finite(x float64) float32 {
 // Distance holds the sums from which it follows how far a variant's answers are from the full
 // model's. The sums of nodes add up.
 type Distance struct {
-	rows    float64
-	sums    []float64 // of the full model's answers, for each output
-	squares float64   // of the full model's answers
-	errors  float64   // squared differences of the two models' answers
+	rows          float64
+	sums          []float64 // of the full model's answers, for each output
+	squares       float64   // of the full model's answers
+	squaredErrors float64   // squared differences of the two models' answers
 }
 
-// Between compares the answers of two models to the same rows, in the same order.
-func Between(full, variant *Listener) Distance {
-	d := Distance{rows: float64(len(full.answers) / full.width), sums: make([]float64, full.width)}
-	for i, answer := range full.answers {
-		a, b := float64(answer), float64(farthest)
-		if i < len(variant.answers) {
-			b = float64(variant.answers[i])
+// DistanceBetween compares the answers of two models to the same rows, in the same order.
+func DistanceBetween(full, variant *Recorder) Distance {
+	d := Distance{rows: float64(len(full.predictions) / full.width), sums: make([]float64, full.width)}
+	for i, prediction := range full.predictions {
+		a, b := float64(prediction), float64(maxMagnitude)
+		if i < len(variant.predictions) {
+			b = float64(variant.predictions[i])
 		}
 		d.sums[i%full.width] += a
 		d.squares += float64(a * a) // a product of its own: a fused operation would round otherwise
-		d.errors += float64((a - b) * (a - b))
+		d.squaredErrors += float64((a - b) * (a - b))
 	}
 	return d
 }
 
-// leastVariance keeps rounding from counting against a model whose answers are all the same.
-const leastVariance = 1e-10
+// minVariance keeps rounding from counting against a model whose answers are all the same.
+const minVariance = 1e-10
 
-// Share returns the squared differences as a share of the variance of the full model's answers, at
+// Unexplained returns the squared differences as a share of the variance of the full model's answers, at
 // most 1. That is 1 − R². It is 1 for any constant variant, however rare the label is.
-func (d Distance) Share() float64 {
-	if d.errors == 0 {
+func (d Distance) Unexplained() float64 {
+	if d.squaredErrors == 0 {
 		return 0
 	}
-	spread := d.squares
+	totalSquares := d.squares
 	for _, sum := range d.sums {
-		spread -= sum * sum / d.rows
+		totalSquares -= sum * sum / d.rows
 	}
-	return min(d.errors/max(spread, leastVariance*d.rows), 1)
+	return min(d.squaredErrors/max(totalSquares, minVariance*d.rows), 1)
 }
 
-// fewestRows is the number of rows from which the variance of answers means something.
-const fewestRows = 10
+// minRows is the number of rows from which the variance of answers means something.
+const minRows = 10
 
 // Millionths returns the share as gates take it: at least 1, or 0 if there are too few rows.
 func (d Distance) Millionths() uint32 {
-	if d.rows < fewestRows {
+	if d.rows < minRows {
 		return 0
 	}
-	return uint32(max(math.Round(d.Share()*whole), 1))
+	return uint32(max(math.Round(d.Unexplained()*million), 1))
 }

@@ -23,64 +23,64 @@ import (
 )
 
 const (
-	whole = 1_000_000 // gates and distances are in millionths
+	million = 1_000_000 // gates and distances are in millionths
 
 	lossFactor = 5
 	// int8 and pruned variants are copies of the model. A student learns by itself, so its errors come
 	// on top of the model's.
 	copyFactor, studentFactor = 5, 10
 
-	// leastLoss is the smallest cross entropy that a rise is a share of, in millionths of a nat. A
+	// minReferenceLoss is the smallest cross entropy that a rise is a share of, in millionths of a nat. A
 	// model that hardly errs can double its own without answering otherwise.
-	leastLoss = 50_000
-	// chance is what the sum over all rows may rise beyond the gate, in nat. If a variant's
+	minReferenceLoss = 50_000
+	// lossAllowance is what the sum over all rows may rise beyond the gate, in nat. If a variant's
 	// probabilities are the true ones, its sum exceeds any other model's by 3 with a chance of at most
 	// e^-3, or 5 %, on any number of rows: Markov's inequality for the likelihood ratio.
-	chance = 3
+	lossAllowance = 3
 )
 
 // The key and title of the figure that is 1 less the distance.
 const (
-	Key   = "agreement"
-	Title = "agreement with float32"
+	AgreementKey   = "agreement"
+	AgreementTitle = "agreement with float32"
 )
 
-// Miss says which limit on its answers the named variant misses, or returns "". It does not judge
+// Violation says which limit on its answers the named variant misses, or returns "". It does not judge
 // the label's metric. distance is that of Distance.Millionths; 0 is not judged.
-func Miss(
-	judge task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
+func Violation(
+	labelTask task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
 ) string {
-	if gate >= whole {
+	if gate >= million {
 		return ""
 	}
 	factor := int64(copyFactor)
 	if name == model.VariantStudent || name == model.VariantStudentInt8 {
 		factor = studentFactor
 	}
-	if most := max(factor*gate, 1); int64(distance) > most {
-		return fmt.Sprintf("agreement %s; the gate wants %s", decimal(whole-int64(distance)),
-			decimal(whole-most))
+	if limit := max(factor*gate, 1); int64(distance) > limit {
+		return fmt.Sprintf("agreement %s; the gate wants %s", decimal(million-int64(distance)),
+			decimal(million-limit))
 	}
-	if !hasCrossEntropy(judge) || full.Examples == 0 || variant.Examples == 0 {
+	if !hasCrossEntropy(labelTask) || full.Examples == 0 || variant.Examples == 0 {
 		return ""
 	}
 	own, before := meanLoss(variant), meanLoss(full)
-	most := big.NewRat(leastLoss, whole)
-	if before.Cmp(most) > 0 {
-		most.Set(before)
+	limit := big.NewRat(minReferenceLoss, million)
+	if before.Cmp(limit) > 0 {
+		limit.Set(before)
 	}
-	most.Mul(most, big.NewRat(lossFactor*gate, whole))
-	most.Add(most.Add(most, before), big.NewRat(chance, variant.Examples))
-	if own.Cmp(most) <= 0 {
+	limit.Mul(limit, big.NewRat(lossFactor*gate, million))
+	limit.Add(limit.Add(limit, before), big.NewRat(lossAllowance, variant.Examples))
+	if own.Cmp(limit) <= 0 {
 		return ""
 	}
 	return fmt.Sprintf("cross entropy %s against %s; the gate allows %s", own.FloatString(4),
-		before.FloatString(4), most.FloatString(4))
+		before.FloatString(4), limit.FloatString(4))
 }
 
 // hasCrossEntropy is false for a numeric label, whose loss is the metric already.
-func hasCrossEntropy(judge task.Task) bool {
-	figures := judge.Figures()
+func hasCrossEntropy(labelTask task.Task) bool {
+	figures := labelTask.Figures()
 	return figures[len(figures)-1].Key == "loss"
 }
 
@@ -91,11 +91,11 @@ func meanLoss(e *model.Evaluation) *big.Rat {
 
 // decimal writes millionths with four digits after the point, cut off.
 func decimal(millionths int64) string {
-	return fmt.Sprintf("%d.%04d", millionths/whole, millionths%whole/100)
+	return fmt.Sprintf("%d.%04d", millionths/million, millionths%million/100)
 }
 
-// Valid reports whether a number can be a distance.
-func Valid(distance uint32) bool { return distance <= whole }
+// ValidDistance reports whether a number can be a distance.
+func ValidDistance(distance uint32) bool { return distance <= million }
 
 // Agreement returns the agreement of a known distance, in millionths.
-func Agreement(distance uint32) int64 { return whole - int64(distance) }
+func Agreement(distance uint32) int64 { return million - int64(distance) }

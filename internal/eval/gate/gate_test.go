@@ -18,8 +18,8 @@ type recorded struct{}
 func (recorded) Predict(x, outputs []float32) { copy(outputs, x) }
 
 // hear returns a listener that has heard rows of so many logits.
-func hear(width int, logits ...float32) *Listener {
-	l := &Listener{Predictor: recorded{}, width: width, room: mostAnswers / width}
+func hear(width int, logits ...float32) *Recorder {
+	l := &Recorder{Predictor: recorded{}, width: width, rowsLeft: maxRecorded / width}
 	l.Predict(logits, make([]float32, len(logits)))
 	return l
 }
@@ -49,7 +49,7 @@ func TestDistanceIsTheUnexplainedShare(t *testing.T) {
 		"too few rows":      {1, logits(.1, .3)[:9], logits(.1, .2)[:9], 0},
 		"one class further": {2, pairs(logits(.6, .8)), pairs(logits(.6, .7)), 500_000},
 	} {
-		got := Between(hear(c.width, c.full...), hear(c.width, c.variant...)).Millionths()
+		got := DistanceBetween(hear(c.width, c.full...), hear(c.width, c.variant...)).Millionths()
 		if math.Abs(float64(got)-float64(c.want)) > float64(c.want)/1e5 {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
@@ -67,8 +67,8 @@ func pairs(logits []float32) (all []float32) {
 func TestAListenerKeepsFewAnswers(t *testing.T) {
 	l := hear(1000, make([]float32, 600*1000)...)
 	l.Predict(make([]float32, 1000), make([]float32, 1000))
-	if len(l.answers) != 524*1000 {
-		t.Errorf("it has %d answers", len(l.answers))
+	if len(l.predictions) != 524*1000 {
+		t.Errorf("it has %d answers", len(l.predictions))
 	}
 }
 
@@ -78,7 +78,7 @@ func TestDistancesOfNodesAddUp(t *testing.T) {
 	sum := make([]int64, l.Len())
 	for _, p := range [][2]float64{{.0001, .0001}, {.0003, .0002}} {
 		full := hear(1, logits(p[0])...)
-		own := Scalars([]Distance{Between(full, full), Between(full, hear(1, logits(p[1])...))})
+		own := Scalars([]Distance{DistanceBetween(full, full), DistanceBetween(full, hear(1, logits(p[1])...))})
 		if err := l.Check(own, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -128,16 +128,16 @@ func TestLimitsAreExact(t *testing.T) {
 		{schemas.Boolean, nat, 9 * nat / 2, 0, 2000, ""},
 		{schemas.Boolean, nat, 9*nat/2 + 1, 0, 2000, "cross entropy"},
 		{schemas.Boolean, nat, nat, 1, 0, ""},
-		{schemas.Boolean, nat, 9000 * nat, whole, whole, ""},
+		{schemas.Boolean, nat, 9000 * nat, million, million, ""},
 	} {
-		got := Miss(task.ByKind(c.kind), model.VariantInt8, sums(c.full), sums(c.variant), c.distance,
+		got := Violation(task.ByKind(c.kind), model.VariantInt8, sums(c.full), sums(c.variant), c.distance,
 			c.gate)
 		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
 	for distance, passes := range map[uint32]bool{100_000: true, 100_001: false} {
-		got := Miss(task.ForClasses(1), model.VariantStudent, sums(0), sums(0), distance, 10_000)
+		got := Violation(task.ForClasses(1), model.VariantStudent, sums(0), sums(0), distance, 10_000)
 		if got == "" != passes {
 			t.Errorf("a student at %d: %q", distance, got)
 		}

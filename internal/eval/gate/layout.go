@@ -13,9 +13,9 @@ import (
 // scalars, which adds neither rows nor errors. docs/internals/wire.md has the format.
 
 const (
-	digits   = 4
-	base     = review.MaxDigit + 1
-	fraction = 50 // bits after the point; the largest sum has 34 before it
+	digits       = 4
+	base         = review.MaxDigit + 1
+	fractionBits = 50 // bits after the point; the largest sum has 34 before it
 )
 
 // Layout describes the distances of an evaluation round. Its candidates begin with the full models,
@@ -29,11 +29,11 @@ type Layout struct {
 // Candidates returns the number of candidates, the first ones, that the distances cover.
 func (l Layout) Candidates() int { return l.Models * l.Variants }
 
-// each is the number of scalars of one full model.
-func (l Layout) each() int { return 2 + digits*(l.Outputs+l.Variants) }
+// scalarsPerModel is the number of scalars of one full model.
+func (l Layout) scalarsPerModel() int { return 2 + digits*(l.Outputs+l.Variants) }
 
 // Len returns the number of scalars.
-func (l Layout) Len() int { return l.Models * l.each() }
+func (l Layout) Len() int { return l.Models * l.scalarsPerModel() }
 
 // Scalars returns what a node sends for the distances of all variants from one full model.
 func Scalars(variants []Distance) []int64 {
@@ -43,14 +43,14 @@ func Scalars(variants []Distance) []int64 {
 		all = appendNumber(all, sum)
 	}
 	for _, d := range variants {
-		all = appendNumber(all, d.errors)
+		all = appendNumber(all, d.squaredErrors)
 	}
 	return all
 }
 
 // appendNumber appends the digits of a number, the lowest first, all with its sign.
 func appendNumber(to []int64, x float64) []int64 {
-	x = math.Round(math.Ldexp(x, fraction))
+	x = math.Round(math.Ldexp(x, fractionBits))
 	for range digits {
 		to = append(to, int64(math.Mod(x, base)))
 		x = math.Trunc(x / base)
@@ -58,12 +58,12 @@ func appendNumber(to []int64, x float64) []int64 {
 	return to
 }
 
-// number returns the i-th number of a full model's scalars.
-func number(scalars []int64, i int) (x float64) {
+// readNumber returns the i-th number of a full model's scalars.
+func readNumber(scalars []int64, i int) (x float64) {
 	for k := digits - 1; k >= 0; k-- {
 		x = x*base + float64(scalars[2+i*digits+k])
 	}
-	return math.Ldexp(x, -fraction)
+	return math.Ldexp(x, -fractionBits)
 }
 
 // Check returns an error for scalars that the distances of so many nodes do not add up to.
@@ -72,14 +72,14 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 		return fmt.Errorf("distances of %d scalars, want %d", len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
-		at, least := i%l.each(), int64(0)
+		at, least := i%l.scalarsPerModel(), int64(0)
 		if at >= 2+digits && at < 2+digits*(1+l.Outputs) { // sums of values have a sign
 			least = -nodes * review.MaxDigit
 		}
 		if digit < least || digit > nodes*review.MaxDigit {
 			return fmt.Errorf("distances: scalar %d is out of bounds", i)
 		}
-		if at == 0 && (digit > nodes || scalars[i+1] < digit || scalars[i+1] > digit*mostAnswers) {
+		if at == 0 && (digit > nodes || scalars[i+1] < digit || scalars[i+1] > digit*maxRecorded) {
 			return errors.New("distances: the rows do not fit their nodes")
 		}
 	}
@@ -92,16 +92,16 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 func (l Layout) Read(scalars []int64, least int64) []uint32 {
 	all := make([]uint32, l.Candidates())
 	for m := range l.Models {
-		own := scalars[m*l.each():]
+		own := scalars[m*l.scalarsPerModel():]
 		if own[0] < least {
 			continue
 		}
-		d := Distance{rows: float64(own[1]), squares: number(own, 0)}
+		d := Distance{rows: float64(own[1]), squares: readNumber(own, 0)}
 		for k := range l.Outputs {
-			d.sums = append(d.sums, number(own, 1+k))
+			d.sums = append(d.sums, readNumber(own, 1+k))
 		}
 		for v := 1; v < l.Variants; v++ {
-			d.errors = number(own, l.Outputs+v)
+			d.squaredErrors = readNumber(own, l.Outputs+v)
 			all[m*l.Variants+v] = d.Millionths()
 		}
 	}

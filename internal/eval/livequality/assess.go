@@ -13,23 +13,23 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// Series is what one node has told of a model. Told must be clean.
-type Series struct {
-	Node string
-	Told *choirv1.ModelCondition
+// NodeReport is what one node has told of a model. Told must be clean.
+type NodeReport struct {
+	Node      string
+	Condition *choirv1.ModelCondition
 }
 
 // Assessment is how a model does on the fleet.
 type Assessment struct {
-	Curve []*choirv1.LivePoint // by day, ascending
-	Live  *choirv1.Figure      // of the newest three days with figures; nil without recent ones
-	Rows  uint64               // behind Live
-	Nodes uint32
-	Falls []Fall
+	Curve        []*choirv1.LivePoint // by day, ascending
+	Live         *choirv1.Figure      // of the newest three days with figures; nil without recent ones
+	Rows         uint64               // behind Live
+	Nodes        uint32
+	Degradations []Degradation
 }
 
-// Fall is a fall in quality that needs a person.
-type Fall struct {
+// Degradation is a fall in quality that needs a person.
+type Degradation struct {
 	Nodes []string // the affected ones, sorted; never empty
 	Fleet bool     // it shows in the figures of all reporting nodes together
 	Text  string   // such as "AUC has fallen from .81 to .55"
@@ -44,10 +44,10 @@ const (
 
 // Assess sums up the nodes' figures of a metric. If promised is set, the metric has the release's
 // own value.
-func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series) (a Assessment) {
+func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []NodeReport) (a Assessment) {
 	var all, recent []series
 	for _, n := range nodes {
-		if s := read(n, metric.GetKey(), today); len(s.figures) > 0 {
+		if s := newSeries(n, metric.GetKey(), today); len(s.points) > 0 {
 			all = append(all, s)
 			if s.last().day+RecentDays > today {
 				recent = append(recent, s)
@@ -73,10 +73,10 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 	}
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
 		Millionths: int64(math.Round(min(*live.Value(metric.Key), 1e12) * 1e6))}
-	a.Rows, a.Falls = uint64(live.Rows), falls(metric, recent, *live.Value(metric.Key))
-	if promised && (len(a.Falls) == 0 || !a.Falls[0].Fleet) {
-		if fall, found := belowPromise(metric, recent, *live.Value(metric.Key)); found {
-			a.Falls = []Fall{fall}
+	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, *live.Value(metric.Key))
+	if promised && (len(a.Degradations) == 0 || !a.Degradations[0].Fleet) {
+		if degradation, found := belowReleaseMetric(metric, recent, *live.Value(metric.Key)); found {
+			a.Degradations = []Degradation{degradation}
 		}
 	}
 	return a
@@ -84,36 +84,36 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []Series)
 
 // series has a node's figures, oldest first.
 type series struct {
-	node    string
-	figures []figure
-	usual   [len(spans)]float64 // see medians
+	node      string
+	points    []point
+	baselines [len(spans)]float64 // see medians
 }
 
-type figure struct {
+type point struct {
 	Score
-	day uint32
-	bad float64 // see badness
+	day     uint32
+	badness float64 // see badness
 }
 
-func (s series) last() figure { return s.figures[len(s.figures)-1] }
+func (s series) last() point { return s.points[len(s.points)-1] }
 
-func (s series) newest(n int) []figure { return s.figures[max(len(s.figures)-n, 0):] }
+func (s series) newest(n int) []point { return s.points[max(len(s.points)-n, 0):] }
 
-// read leaves out the figures of another metric, and those of a clock that is ahead.
-func read(n Series, key string, today uint32) series {
-	m := n.Told
+// newSeries leaves out the figures of another metric, and those of a clock that is ahead.
+func newSeries(n NodeReport, key string, today uint32) series {
+	m := n.Condition
 	if m.GetMetric() != key {
 		return series{}
 	}
-	s := series{node: n.Node, figures: make([]figure, 0, len(m.GetDays()))}
+	s := series{node: n.Node, points: make([]point, 0, len(m.GetDays()))}
 	for i, day := range m.GetDays() {
 		value := float64(m.Values[i])
 		if day <= today+1 {
-			s.figures = append(s.figures, figure{
+			s.points = append(s.points, point{
 				NewScore(key, value, int64(m.Rows[i]), float64(m.Weights[i])), day, badness(key, value)})
 		}
 	}
-	s.usual = s.medians()
+	s.baselines = s.baselineMedians()
 	return s
 }
 
@@ -124,7 +124,7 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	}
 	var byDay [curveDays + 2]sum // from tomorrow backwards
 	for _, s := range all {
-		for _, f := range s.figures {
+		for _, f := range s.points {
 			if ago := today + 1 - f.day; ago < uint32(len(byDay)) {
 				byDay[ago] = sum{byDay[ago].Plus(f.Score), byDay[ago].nodes + 1}
 			}
@@ -139,20 +139,20 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	return points
 }
 
-// belowPromise finds a fall if most nodes' newest figures are far from the release's own. That
+// belowReleaseMetric finds a fall if most nodes' newest figures are far from the release's own. That
 // also finds a model that was never good. The margin is wide, since an AUC over all nodes gains
 // from their different base rates, and one within each node does not.
-func belowPromise(metric *choirv1.Figure, recent []series, live float64) (_ Fall, found bool) {
-	key, promise := metric.Key, float64(metric.Millionths)/1e6
-	limit := .7 * promise
+func belowReleaseMetric(metric *choirv1.Figure, recent []series, live float64) (_ Degradation, found bool) {
+	key, atRelease := metric.Key, float64(metric.Millionths)/1e6
+	limit := .7 * atRelease
 	switch {
-	case isError(key):
-		limit = 1.5 * promise
+	case isErrorMetric(key):
+		limit = 1.5 * atRelease
 	case key == "auc":
-		limit = .5 + (promise-.5)/3
+		limit = .5 + (atRelease-.5)/3
 	}
 	least := 1 // figures; one stray row can spoil an error, but no share
-	if isError(key) {
+	if isErrorMetric(key) {
 		least = 3
 	}
 	var values, last []float64
@@ -160,27 +160,27 @@ func belowPromise(metric *choirv1.Figure, recent []series, live float64) (_ Fall
 	var nodes []string
 	for _, s := range recent {
 		for _, f := range s.newest(3) {
-			values, weight = append(values, f.bad), weight+f.Weight
+			values, weight = append(values, f.badness), weight+f.Weight
 		}
-		last = append(last, s.last().bad)
-		if s.last().bad > badness(key, limit) {
+		last = append(last, s.last().badness)
+		if s.last().badness > badness(key, limit) {
 			nodes = append(nodes, s.node)
 		}
 	}
-	middle, promised := eval.Quantile(values, .5), badness(key, promise)
-	chance := fleetErrors * spread(key, promised) / math.Sqrt(weight)
+	middle, promised := eval.Quantile(values, .5), badness(key, atRelease)
+	chance := fleetZScore * unitStdErr(key, promised) / math.Sqrt(weight)
 	far := min(middle, eval.Quantile(last, .5)) > badness(key, limit)
-	if len(values) < least || promise <= 0 || !far ||
-		middle-promised < max(leastFall(key, promised), chance) {
-		return Fall{}, false
+	if len(values) < least || atRelease <= 0 || !far ||
+		middle-promised < max(minDegradation(key, promised), chance) {
+		return Degradation{}, false
 	}
 	if badness(key, live) <= badness(key, limit) { // a few large nodes do well
 		live = valueOf(key, eval.Quantile(last, .5))
 	}
 	slices.Sort(nodes)
 	text := fmt.Sprintf("%s is %s on new rows, and the release promised %s", metric.Title,
-		Format(live), Format(promise))
-	return Fall{Nodes: nodes, Fleet: true, Text: text}, true
+		Format(live), Format(atRelease))
+	return Degradation{Nodes: nodes, Fleet: true, Text: text}, true
 }
 
 // Format returns a metric with three digits, such as .812 or 14.1.
@@ -194,8 +194,8 @@ func Format(value float64) string {
 	return strings.TrimPrefix(strconv.FormatFloat(value, 'f', digits, 64), "0")
 }
 
-// falls tests the whole fleet, and if that has not fallen, each node.
-func falls(metric *choirv1.Figure, recent []series, live float64) []Fall {
+// detectDegradations tests the whole fleet, and if that has not fallen, each node.
+func detectDegradations(metric *choirv1.Figure, recent []series, live float64) []Degradation {
 	text := func(before, now float64) string {
 		verb := "fallen"
 		if metric.Lower {
@@ -204,26 +204,26 @@ func falls(metric *choirv1.Figure, recent []series, live float64) []Fall {
 		return fmt.Sprintf("%s has %s from %s to %s", metric.Title, verb,
 			Format(valueOf(metric.Key, before)), Format(now))
 	}
-	fallen := map[string]change{}
+	degraded := map[string]change{}
 	for i := range spans {
-		t := newTest(metric.Key, recent, i)
-		if c, fell := t.ofFleet(); fell {
-			now := valueOf(metric.Key, c.before+c.last)
-			if badness(metric.Key, live) > c.before+c.last { // people see that one beside it
+		t := newSpanTest(metric.Key, recent, i)
+		if c, degraded := t.testFleet(); degraded {
+			now := valueOf(metric.Key, c.baseline+c.last)
+			if badness(metric.Key, live) > c.baseline+c.last { // people see that one beside it
 				now = live
 			}
-			return []Fall{{Nodes: t.affected(c), Fleet: true, Text: text(c.before, now)}}
+			return []Degradation{{Nodes: t.affected(c), Fleet: true, Text: text(c.baseline, now)}}
 		}
-		t.ofNodes(fallen)
+		t.testNodes(degraded)
 	}
-	if len(fallen) == 0 {
+	if len(degraded) == 0 {
 		return nil
 	}
-	names := slices.Sorted(maps.Keys(fallen))
+	names := slices.Sorted(maps.Keys(degraded))
 	var mean change
 	for _, name := range names {
-		mean.before += fallen[name].before / float64(len(names))
-		mean.last += fallen[name].last / float64(len(names))
+		mean.baseline += degraded[name].baseline / float64(len(names))
+		mean.last += degraded[name].last / float64(len(names))
 	}
-	return []Fall{{Nodes: names, Text: text(mean.before, valueOf(metric.Key, mean.before+mean.last))}}
+	return []Degradation{{Nodes: names, Text: text(mean.baseline, valueOf(metric.Key, mean.baseline+mean.last))}}
 }

@@ -76,23 +76,23 @@ var worlds = map[string]world{
 
 // play calls see with each day's falls. Nodes have from 20 to 200 rows a day.
 func (w world) play(
-	seed uint64, nodes, days int, broken func(node, day int) bool, see func(int, []Fall),
+	seed uint64, nodes, days int, broken func(node, day int) bool, see func(int, []Degradation),
 ) {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	told, pending := make([]Series, nodes), make([]Score, nodes)
+	told, pending := make([]NodeReport, nodes), make([]Score, nodes)
 	for i := range told {
-		told[i] = Series{fmt.Sprint(i), &choirv1.ModelCondition{Metric: w.metric.Key}}
+		told[i] = NodeReport{fmt.Sprint(i), &choirv1.ModelCondition{Metric: w.metric.Key}}
 	}
 	for day := range days {
 		for i := range told {
 			rows := []int{200, 100, 60, 20}[i%7%4]
 			pending[i] = pending[i].Plus(w.draw(rng, i, day, rows, broken(i, day)))
-			if pending[i].Tells() {
-				AddFigure(told[i].Told, uint32(day), pending[i])
-				told[i].Told, pending[i] = cleanModel(told[i].Told), Score{}
+			if pending[i].Sufficient() {
+				AddPoint(told[i].Condition, uint32(day), pending[i])
+				told[i].Condition, pending[i] = sanitizeModel(told[i].Condition), Score{}
 			}
 		}
-		see(day, Assess(w.metric, false, uint32(day+1), told).Falls)
+		see(day, Assess(w.metric, false, uint32(day+1), told).Degradations)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestASteadyYearRaisesFewAlarms(t *testing.T) {
 			var counts []int
 			for seed := range uint64(tier.Soak.Size(1, 3)) {
 				alarms, before := 0, false
-				w.play(seed, nodes, 365, func(int, int) bool { return false }, func(_ int, falls []Fall) {
+				w.play(seed, nodes, 365, func(int, int) bool { return false }, func(_ int, falls []Degradation) {
 					if len(falls) > 0 && !before {
 						alarms++
 					}
@@ -130,7 +130,7 @@ func TestAFallIsNamedWhileItLasts(t *testing.T) {
 			broken := func(node, day int) bool {
 				return day >= from && day < to && (c.only == nil || node == 0)
 			}
-			w.play(1, c.nodes, to+5, broken, func(day int, falls []Fall) {
+			w.play(1, c.nodes, to+5, broken, func(day int, falls []Degradation) {
 				switch {
 				case day >= from+2 && day < to &&
 					(len(falls) != 1 || falls[0].Fleet != (c.only == nil) ||
@@ -148,28 +148,28 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 	assess := func(value float64, today uint32) Assessment {
 		m := &choirv1.ModelCondition{Metric: "auc"}
 		for day := range uint32(3) {
-			AddFigure(m, 100+day, NewScore("auc", value, 1234, 199))
+			AddPoint(m, 100+day, NewScore("auc", value, 1234, 199))
 		}
 		return Assess(&choirv1.Figure{Key: "auc", Title: "AUC", Millionths: 850_000}, true, today,
-			[]Series{{"a", m}, {"old", nil}})
+			[]NodeReport{{"a", m}, {"old", nil}})
 	}
 	a := assess(.5512, 103)
 	const want = "AUC is .550 on new rows, and the release promised .850"
-	if len(a.Falls) != 1 || a.Falls[0].Text != want ||
-		!slices.Equal(a.Falls[0].Nodes, []string{"a"}) ||
+	if len(a.Degradations) != 1 || a.Degradations[0].Text != want ||
+		!slices.Equal(a.Degradations[0].Nodes, []string{"a"}) ||
 		a.Rows != 3600 || a.Nodes != 1 || a.Live.Millionths != 550_000 || len(a.Curve) != 3 {
 		t.Errorf("%+v", a)
 	}
 	one := &choirv1.ModelCondition{Metric: "accuracy"}
-	AddFigure(one, 100, NewScore("accuracy", .09, 300, 300))
-	a = Assess(&choirv1.Figure{Key: "accuracy", Millionths: 635_000}, true, 100, []Series{{"a", one}})
-	if len(a.Falls) != 1 {
+	AddPoint(one, 100, NewScore("accuracy", .09, 300, 300))
+	a = Assess(&choirv1.Figure{Key: "accuracy", Millionths: 635_000}, true, 100, []NodeReport{{"a", one}})
+	if len(a.Degradations) != 1 {
 		t.Errorf("one figure that is beyond doubt: %+v", a)
 	}
-	if a := assess(.75, 103); a.Falls != nil {
-		t.Errorf("AUC .75 within nodes: %v", a.Falls)
+	if a := assess(.75, 103); a.Degradations != nil {
+		t.Errorf("AUC .75 within nodes: %v", a.Degradations)
 	}
-	if a := assess(.55, 120); a.Falls != nil || a.Live != nil || len(a.Curve) != 3 {
+	if a := assess(.55, 120); a.Degradations != nil || a.Live != nil || len(a.Curve) != 3 {
 		t.Errorf("old figures: %+v", a)
 	}
 }
@@ -179,11 +179,11 @@ func TestCleanDropsWhatCannotBe(t *testing.T) {
 	c := &choirv1.Condition{Models: []*choirv1.ModelCondition{nil, {Model: "m\x1b", Metric: "auc",
 		Days: []uint32{5, 5, 6, 7, 8, 9, 10}, Rows: []uint32{50, 50, 49, 50, 50, 50},
 		Weights: []uint32{9, 9, 9, 0, 9, 9}, Values: []float32{.5, .5, .5, .5, nan, 2}}}}
-	if m := Clean(c).Models[1]; m.Model != "m" || !slices.Equal(m.Days, []uint32{5}) {
+	if m := Sanitize(c).Models[1]; m.Model != "m" || !slices.Equal(m.Days, []uint32{5}) {
 		t.Errorf("%v", m)
 	}
 	c.Withheld = "its rows are protected"
-	if got := Clean(c); got.Models != nil {
+	if got := Sanitize(c); got.Models != nil {
 		t.Errorf("%v", got)
 	}
 }

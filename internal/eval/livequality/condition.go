@@ -11,53 +11,53 @@ import (
 
 // The most that a condition lists.
 const (
-	MostTables  = 16
-	MostModels  = 16
-	MostFigures = 56 // of a model
-	MostDrifted = 8  // columns of a model
+	MaxTables  = 16
+	MaxModels  = 16
+	MaxPoints  = 56 // of a model
+	MaxDrifted = 8  // columns of a model
 )
 
 // DayOf returns the number of a time's day, from 1970 in UTC.
 func DayOf(t time.Time) uint32 { return uint32(max(t.Unix(), 0) / (24 * 60 * 60)) }
 
-// Clean returns a copy of a node's condition that is bounded, consistent and safe to print.
-func Clean(c *choirv1.Condition) *choirv1.Condition {
+// Sanitize returns a copy of a node's condition that is bounded, consistent and safe to print.
+func Sanitize(c *choirv1.Condition) *choirv1.Condition {
 	out := &choirv1.Condition{Withheld: printable(c.GetWithheld()), DiskLow: c.GetDiskLow(),
 		RestsUntilMs: max(c.GetRestsUntilMs(), 0)}
 	if c == nil || out.Withheld != "" {
 		return out
 	}
 	out.DiskFreePercent = min(c.DiskFreePercent, 100)
-	for _, t := range first(c.Tables, MostTables) {
+	for _, t := range truncate(c.Tables, MaxTables) {
 		out.Tables = append(out.Tables, &choirv1.TableCondition{Table: printable(t.GetTable()),
 			ImportedMs: max(t.GetImportedMs(), 0), ArrivedMs: max(t.GetArrivedMs(), 0),
 			UsualGapHours: min(t.GetUsualGapHours(), 366*24), RefusedMs: max(t.GetRefusedMs(), 0),
 			Refusal: printable(t.GetRefusal()), StillRefused: t.GetStillRefused()})
 	}
 	seen := map[string]bool{}
-	for _, m := range first(c.Models, MostModels) {
+	for _, m := range truncate(c.Models, MaxModels) {
 		if name := printable(m.GetModel()); !seen[name] {
-			seen[name], out.Models = true, append(out.Models, cleanModel(m))
+			seen[name], out.Models = true, append(out.Models, sanitizeModel(m))
 		}
 	}
 	return out
 }
 
-func cleanModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
+func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 	out := &choirv1.ModelCondition{Model: printable(m.GetModel()), Metric: printable(m.GetMetric()),
 		Release: m.GetRelease()}
 	n := min(len(m.GetDays()), len(m.GetRows()), len(m.GetWeights()), len(m.GetValues()))
-	for i := max(n-MostFigures, 0); i < n; i++ {
+	for i := max(n-MaxPoints, 0); i < n; i++ {
 		value, kept := float64(m.Values[i]), len(out.Days)
-		if !(value >= 0) || math.IsInf(value, 0) || value > 1 && !isError(out.Metric) ||
-			m.Rows[i] < LeastRows || m.Weights[i] == 0 || m.Weights[i] > m.Rows[i] ||
+		if !(value >= 0) || math.IsInf(value, 0) || value > 1 && !isErrorMetric(out.Metric) ||
+			m.Rows[i] < MinRows || m.Weights[i] == 0 || m.Weights[i] > m.Rows[i] ||
 			kept > 0 && m.Days[i] <= out.Days[kept-1] {
 			continue
 		}
 		out.Days, out.Rows = append(out.Days, m.Days[i]), append(out.Rows, m.Rows[i])
 		out.Weights, out.Values = append(out.Weights, m.Weights[i]), append(out.Values, m.Values[i])
 	}
-	for _, d := range first(m.GetDrifted(), MostDrifted) {
+	for _, d := range truncate(m.GetDrifted(), MaxDrifted) {
 		out.Drifted = append(out.Drifted, &choirv1.DriftedColumn{Column: printable(d.GetColumn()),
 			Requests: d.GetRequests(), How: printable(d.GetHow()), Percent: min(d.GetPercent(), 100),
 			Day: d.GetDay()})
@@ -65,7 +65,7 @@ func cleanModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 	return out
 }
 
-func first[T any](all []T, n int) []T { return all[:min(len(all), n)] }
+func truncate[T any](all []T, n int) []T { return all[:min(len(all), n)] }
 
 func printable(text string) string {
 	const most = 128 // bytes
@@ -87,11 +87,11 @@ func IsOverdue(t *choirv1.TableCondition, now time.Time) bool {
 	return usual > 0 && late > 0 && late < 30*24*time.Hour
 }
 
-// AddFigure adds a score to what a node tells of a model, rounded: counts down to two digits, an
+// AddPoint adds a score to what a node tells of a model, rounded: counts down to two digits, an
 // error to three digits, and a share or an AUC to hundredths.
-func AddFigure(m *choirv1.ModelCondition, day uint32, s Score) {
+func AddPoint(m *choirv1.ModelCondition, day uint32, s Score) {
 	value, step := *s.Value(m.Metric), .01
-	if isError(m.Metric) && value > 0 {
+	if isErrorMetric(m.Metric) && value > 0 {
 		step = math.Pow(10, math.Floor(math.Log10(value))-2)
 	}
 	m.Days, m.Values = append(m.Days, day), append(m.Values, float32(math.Round(value/step)*step))

@@ -52,11 +52,11 @@ func (s Score) Plus(o Score) Score {
 	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}
 }
 
-// LeastRows is the number of outcomes from which a figure is shown, or leaves its node.
-const LeastRows = 50
+// MinRows is the number of outcomes from which a figure is shown, or leaves its node.
+const MinRows = 50
 
-// Tells reports whether the score has enough rows. An AUC needs about ten of the rarer label.
-func (s Score) Tells() bool { return s.Rows >= LeastRows && s.Weight >= 8 }
+// Sufficient reports whether the score has enough rows. An AUC needs about ten of the rarer label.
+func (s Score) Sufficient() bool { return s.Rows >= MinRows && s.Weight >= 8 }
 
 // Value returns the metric, whose key the caller names; nil if the rows do not tell.
 func (s Score) Value(key string) *float64 {

@@ -23,10 +23,10 @@ type ColumnCount struct {
 
 // The section begins with the fields of ColumnCounts, and with a 1 if it has PastRows. The counts
 // of the past are the same on all nodes, so their sums are divided by the sum of those ones.
-const columnsHead, perColumn = 4, 4
+const columnsHeaderLen, countsPerColumn = 4, 4
 
 // ColumnsLen is the number of integers in the section about columns.
-func ColumnsLen(s *schemas.Schema) int { return columnsHead + perColumn*len(s.Columns) }
+func ColumnsLen(s *schemas.Schema) int { return columnsHeaderLen + countsPerColumn*len(s.Columns) }
 
 // Integers returns the section.
 func (c *ColumnCounts) Integers() []int64 {
@@ -43,7 +43,7 @@ func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	r.LeftOutRows, r.CheckedRows = sums[0], sums[1]
 	nodes := max(sums[3], 1)
 	for i := range s.Columns {
-		of := sums[columnsHead+perColumn*i:]
+		of := sums[columnsHeaderLen+countsPerColumn*i:]
 		c := Column{Name: s.Columns[i].Name, LeftOutRows: of[0], LeftOutValues: of[1]}
 		if validate.Outgrown(of[2], r.CheckedRows, of[3]/nodes, sums[2]/nodes) {
 			c.Beyond = of[2]
@@ -57,15 +57,15 @@ func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 			cmp.Compare(b.LeftOutValues+b.Beyond, a.LeftOutValues+a.Beyond))
 	})
 	if len(r.Columns) > MaxColumns {
-		if at := r.farthest(); at >= MaxColumns {
+		if at := r.worstOutOfRange(); at >= MaxColumns {
 			r.Columns[MaxColumns-1] = r.Columns[at]
 		}
 		r.Columns = slices.Clone(r.Columns[:MaxColumns])
 	}
 }
 
-// farthest returns the index of the column with the most values beyond the statistics, or -1.
-func (r *Review) farthest() int {
+// worstOutOfRange returns the index of the column with the most values beyond the statistics, or -1.
+func (r *Review) worstOutOfRange() int {
 	at, most := -1, int64(0)
 	for i, c := range r.Columns {
 		if c.Beyond > most {
@@ -76,7 +76,7 @@ func (r *Review) farthest() int {
 }
 
 // A misfit takes one in so many of the newest rows, and at least so many rows.
-const misfitOneIn, misfitRows = 50, 10
+const misfitOneIn, minMisfitRows = 50, 10
 
 // Misfit returns the column whose newest values the statistics fit least, if that is worth new
 // statistics. r may be nil.
@@ -84,8 +84,8 @@ func (r *Review) Misfit() (column string, ok bool) {
 	if r == nil {
 		return "", false
 	}
-	at := r.farthest()
-	if at < 0 || r.Columns[at].Beyond < max(misfitRows, r.CheckedRows/misfitOneIn) {
+	at := r.worstOutOfRange()
+	if at < 0 || r.Columns[at].Beyond < max(minMisfitRows, r.CheckedRows/misfitOneIn) {
 		return "", false
 	}
 	return r.Columns[at].Name, true

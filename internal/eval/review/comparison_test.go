@@ -21,7 +21,7 @@ func fires(
 			before, now := losses(rng)
 			c.Add(float32(before), float32(now))
 		}
-		if c.Worse(voteErrors, eval.MinEffect{Relative: minRelativeRise, Absolute: least}) {
+		if c.Worse(voteZScore, eval.MinEffect{Relative: minRelativeRise, Absolute: least}) {
 			share++
 		}
 	}

@@ -25,9 +25,9 @@ const (
 	// maxRows is the most validation rows of one node, as in an evaluation.
 	maxRows = 1 << 20
 
-	// fraction is the bits after the point in a node's sum of losses; their squares have twice as
+	// fractionBits is the bits after the point in a node's sum of losses; their squares have twice as
 	// many. So an error of a millionth of the label's deviation still shows.
-	fraction = 46
+	fractionBits = 46
 )
 
 // The digits of each kind of number.
@@ -71,27 +71,27 @@ type totals struct {
 	rows    [Bands]big.Int
 	window  big.Int
 	recent  big.Int // see Review.NewRows
-	ages    [][Bands]exact
-	gains   []gain
+	ages    [][Bands]bigMoments
+	gains   []gainTotals
 	columns []big.Int
 }
 
-// exact is Moments in fixed point.
-type exact struct{ count, sum, squares big.Int }
+// bigMoments is Moments in fixed point.
+type bigMoments struct{ count, sum, squares big.Int }
 
-type gain struct {
-	exact
+type gainTotals struct {
+	bigMoments
 	nodes, worse, worseRows big.Int
 }
 
 func (l Layout) newTotals() *totals {
-	return &totals{ages: make([][Bands]exact, l.Models), gains: make([]gain, l.Compared()),
+	return &totals{ages: make([][Bands]bigMoments, l.Models), gains: make([]gainTotals, l.Compared()),
 		columns: make([]big.Int, ColumnsLen(l.Schema))}
 }
 
 // each visits the numbers in the order in which they travel.
 func (t *totals) each(visit func(number *big.Int, digits int)) {
-	moments := func(e *exact) {
+	moments := func(e *bigMoments) {
 		visit(&e.count, smallDigits)
 		visit(&e.sum, sumDigits)
 		visit(&e.squares, squareDigits)
@@ -108,7 +108,7 @@ func (t *totals) each(visit func(number *big.Int, digits int)) {
 		}
 	}
 	for i := range t.gains {
-		moments(&t.gains[i].exact)
+		moments(&t.gains[i].bigMoments)
 		visit(&t.gains[i].nodes, smallDigits)
 		visit(&t.gains[i].worse, smallDigits)
 		visit(&t.gains[i].worseRows, smallDigits)
@@ -171,7 +171,7 @@ func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 func (t *totals) check(nodes int64) error {
 	counts := slices.Concat([]big.Int{t.window, t.recent}, t.rows[:], t.columns)
 	for i := range counts {
-		if !between(&counts[i], 0, nodes*MaxCount) {
+		if !inRange(&counts[i], 0, nodes*MaxCount) {
 			return errors.New("a count of rows or values is out of bounds")
 		}
 	}
@@ -180,41 +180,41 @@ func (t *totals) check(nodes int64) error {
 	for band := range Bands {
 		for i := range t.ages {
 			e := &t.ages[i][band]
-			if !e.possible(nodes*maxRows-rows[i]) || e.sum.Sign() < 0 {
+			if !e.valid(nodes*maxRows-rows[i]) || e.sum.Sign() < 0 {
 				return fmt.Errorf("no rows have the losses of model %d in band %d", i+1, band+1)
 			}
 			rows[i] += e.count.Int64()
 		}
-		if !between(&t.reached[band], max(reached, min(rows[0], 1)), min(nodes, rows[0])) {
+		if !inRange(&t.reached[band], max(reached, min(rows[0], 1)), min(nodes, rows[0])) {
 			return fmt.Errorf("the nodes of band %d do not fit its rows", band+1)
 		}
 		reached = t.reached[band].Int64()
 	}
 	for i := range t.gains {
 		g := &t.gains[i]
-		if !g.possible(min(rows[i], rows[len(t.gains)])) {
+		if !g.valid(min(rows[i], rows[len(t.gains)])) {
 			return fmt.Errorf("no rows have the gains of model %d", i+1)
 		}
-		if n := g.count.Int64(); !between(&g.nodes, min(n, 1), min(n, reached)) ||
-			!between(&g.worse, 0, g.nodes.Int64()) ||
-			!between(&g.worseRows, 0, n*min(g.worse.Int64(), 1)) {
+		if n := g.count.Int64(); !inRange(&g.nodes, min(n, 1), min(n, reached)) ||
+			!inRange(&g.worse, 0, g.nodes.Int64()) ||
+			!inRange(&g.worseRows, 0, n*min(g.worse.Int64(), 1)) {
 			return fmt.Errorf("the votes on model %d do not fit its rows", i+1)
 		}
 	}
 	return nil
 }
 
-func between(x *big.Int, least, most int64) bool {
+func inRange(x *big.Int, least, most int64) bool {
 	return x.IsInt64() && x.Int64() >= least && x.Int64() <= most
 }
 
-// possible reports whether up to so many numbers of at most maxLoss have these sums.
-func (e *exact) possible(rows int64) bool {
-	if !between(&e.count, 0, rows) || e.squares.Sign() < 0 {
+// valid reports whether up to so many numbers of at most maxLoss have these sums.
+func (e *bigMoments) valid(rows int64) bool {
+	if !inRange(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false
 	}
 	most := new(big.Int).Mul(&e.count, big.NewInt(maxLoss*maxLoss))
-	most.Lsh(most, 2*fraction)
+	most.Lsh(most, 2*fractionBits)
 	square, bound := new(big.Int).Mul(&e.sum, &e.sum), new(big.Int).Mul(&e.count, &e.squares)
 	return e.squares.Cmp(most) <= 0 && square.Cmp(bound) <= 0
 }

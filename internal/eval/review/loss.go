@@ -25,25 +25,25 @@ const (
 // Loss computes a model's loss row by row: the squared error for a numeric label, the logarithm
 // of the item's rank for a recommender, and otherwise the cross entropy. It is not for concurrent use.
 type Loss struct {
-	judge     task.Task
+	labelTask task.Task
 	predictor task.Predictor
 	stats     *schemas.Statistics
 	outputs   int
-	unit      float64 // of a numeric label's errors; 0 for other labels
-	older     *older  // the predictor, if the model's schema is not that of the rows
+	unit      float64        // of a numeric label's errors; 0 for other labels
+	adapter   *schemaAdapter // the predictor, if the model's schema is not that of the rows
 
-	x, y, out, shares []float32
+	x, y, out, probabilities []float32
 }
 
 // NewLoss returns the loss of a model that has a task, and whose outputs p gives. Errors of a
 // numeric label count in its deviations according to unit. So models that are compared need the
 // same unit, whatever their own statistics are.
 func NewLoss(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Loss, error) {
-	judge, err := task.OfModel(m)
+	labelTask, err := task.OfModel(m)
 	if err != nil {
 		return nil, err
 	}
-	l := &Loss{judge: judge, predictor: task.Outputs(judge, p), stats: m.Statistics,
+	l := &Loss{labelTask: labelTask, predictor: task.Outputs(labelTask, p), stats: m.Statistics,
 		outputs: m.Network.Outputs()}
 	if m.Schema.LabelColumn().Kind == schemas.Numeric {
 		l.unit = 1
@@ -65,23 +65,23 @@ func (l *Loss) Evaluate(
 	losses []float32, rows []schemas.Row, has [][]int32, sum *model.Evaluation,
 ) []float32 {
 	width := l.stats.Schema().Features()
-	has = task.RuledOut(l.judge, has)
+	has = task.RuledOut(l.labelTask, has)
 	for batch := range slices.Chunk(rows, family.ChunkRows(max(width, l.outputs))) {
 		n, owned := len(batch), min(len(batch), len(has))
 		l.x, l.y, l.out = resize(l.x, n*width), resize(l.y, n), resize(l.out, n*l.outputs)
 		l.stats.RowFeatures(batch, l.x)
 		l.stats.RowLabels(batch, l.y)
-		if l.older != nil {
-			l.older.read(batch)
+		if l.adapter != nil {
+			l.adapter.read(batch)
 		}
 		l.predictor.Predict(l.x, l.out)
 		task.LeaveOut(l.out, has[:owned])
 		has = has[owned:]
 		if sum != nil {
-			sum.Add(l.judge.Measure(l.out, l.y))
+			sum.Add(l.labelTask.Measure(l.out, l.y))
 		}
 		for i, label := range l.y {
-			losses = append(losses, float32(l.of(l.out[i*l.outputs:][:l.outputs], label)))
+			losses = append(losses, float32(l.rowLoss(l.out[i*l.outputs:][:l.outputs], label)))
 		}
 	}
 	return losses
@@ -89,8 +89,8 @@ func (l *Loss) Evaluate(
 
 func resize(v []float32, n int) []float32 { return slices.Grow(v[:0], n)[:n] }
 
-// of returns the loss of one row. Outputs that are no numbers have the largest.
-func (l *Loss) of(outputs []float32, label float32) float64 {
+// rowLoss returns the loss of one row. Outputs that are no numbers have the largest.
+func (l *Loss) rowLoss(outputs []float32, label float32) float64 {
 	switch {
 	case l.unit > 0:
 		off := (l.stats.Value(outputs[0]) - l.stats.Value(label)) / l.unit
@@ -102,8 +102,8 @@ func (l *Loss) of(outputs []float32, label float32) float64 {
 	if l.stats.Schema().LabelColumn().Kind == schemas.ID {
 		return logRank(outputs, right)
 	}
-	l.shares = resize(l.shares, len(outputs))
-	entropy := max(float64(kernel.Softmax(l.shares, outputs)-right), 0)
+	l.probabilities = resize(l.probabilities, len(outputs))
+	entropy := max(float64(kernel.Softmax(l.probabilities, outputs)-right), 0)
 	return eval.CapLoss(entropy, eval.MaxCrossEntropy)
 }
 
@@ -114,7 +114,7 @@ func logRank(scores []float32, right float32) float64 {
 	switch {
 	case math.IsInf(float64(right), -1):
 		return math.NaN()
-	case right <= never || math.IsNaN(float64(right)):
+	case right <= unknownLogit || math.IsNaN(float64(right)):
 		return eval.MaxCrossEntropy
 	}
 	rank := 0

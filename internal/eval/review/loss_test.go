@@ -130,7 +130,7 @@ func TestItemsThatAnOwnerHasDoNotCount(t *testing.T) {
 }
 
 func TestAnItemCostsTheLogarithmOfItsRank(t *testing.T) {
-	scores := []float32{float32(math.Inf(-1)), 9, 2, 2, 1, never}
+	scores := []float32{float32(math.Inf(-1)), 9, 2, 2, 1, unknownLogit}
 	var got []float32
 	for _, score := range scores[1:] {
 		got = append(got, float32(logRank(scores, score)))

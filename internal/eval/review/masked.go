@@ -31,7 +31,7 @@ func (r *Review) HideNodes() {
 		return cmp.Or(cmp.Compare(b.LeftOutRows, a.LeftOutRows),
 			cmp.Compare(b.LeftOutValues, a.LeftOutValues), cmp.Compare(a.Name, b.Name))
 	})
-	if at := r.farthest(); at >= 0 {
+	if at := r.worstOutOfRange(); at >= 0 {
 		named = append(named[:min(len(named), MaxColumns-1)], Column{Beyond: r.Columns[at].Beyond})
 	}
 	r.Columns = named

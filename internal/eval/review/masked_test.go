@@ -21,7 +21,7 @@ func TestHideNodes(t *testing.T) {
 	}
 	var p Past
 	p.Review = r
-	plan, ok := p.renewal(1)
+	plan, ok := p.statisticsTrial(1)
 	if !ok || plan.Why != "the statistics no longer fit the rows" {
 		t.Errorf("the renewal is %+v", plan)
 	}

@@ -33,9 +33,9 @@ func (m *Memory) Begin(p Plan) {
 	if !p.Trial {
 		return
 	}
-	*m.tried(p) = Tried{Lost: true}
+	*m.lastTrial(p) = Tried{Lost: true}
 	if m.Review != nil {
-		m.tried(p).Rows = m.Review.rowsTo(Bands - 1)
+		m.lastTrial(p).Rows = m.Review.rowsUpTo(Bands - 1)
 	}
 }
 
@@ -43,7 +43,7 @@ func (m *Memory) Begin(p Plan) {
 func (m *Memory) End(p Plan, r Run) {
 	m.Run = r
 	if p.Trial {
-		m.tried(p).Lost = !r.Released
+		m.lastTrial(p).Lost = !r.Released
 	} else {
 		m.Renewal.Since++
 		m.Window.Since++
@@ -57,8 +57,8 @@ func (m *Memory) End(p Plan, r Run) {
 	}
 }
 
-func (m *Memory) tried(p Plan) *Tried {
-	if p.renews() {
+func (m *Memory) lastTrial(p Plan) *Tried {
+	if p.isStatisticsTrial() {
 		return &m.Renewal
 	}
 	return &m.Window

@@ -37,9 +37,9 @@ type Config struct {
 	Pass    model.TrainConfig // of the first pass; each further pass adds 1 to the seed
 	Passes  int               // at most
 	Stop    stopping.Rule
-	// More is asked after each pass, with the number of finished passes. False ends
+	// Continue is asked after each pass, with the number of finished passes. False ends
 	// the training, for example when time is up. It may be nil.
-	More func(finished int) bool
+	Continue func(finished int) bool
 }
 
 // ForJob returns the configuration for a job with the given algorithm, rounds and rule for stopping.
@@ -81,7 +81,7 @@ type Examples struct {
 // Result describes a training.
 type Result struct {
 	model.Training                  // of the kept pass
-	Kept           int              // number of the kept pass, from 1; 0 if none was finished
+	BestPass       int              // number of the kept pass, from 1; 0 if none was finished
 	Best           stopping.Point   // of the kept pass; it has no examples if nothing was measured
 	Curve          []stopping.Point // a point for each measured pass
 }
@@ -108,16 +108,16 @@ func Train(ctx context.Context, cfg Config, params []float32, from Examples) (Re
 			return done, err
 		}
 		if done.Best.Examples == 0 || cfg.Stop.Better(from.Task, point, done.Best) {
-			done.Training, done.Kept, done.Best = trained, pass, point
+			done.Training, done.BestPass, done.Best = trained, pass, point
 			copy(params, current)
 		}
 		if point.Examples > 0 {
 			done.Curve = append(done.Curve, point)
-			if cfg.Stop.Ends(from.Task, done.Curve, uint32(pass-done.Kept)) {
+			if cfg.Stop.Ends(from.Task, done.Curve, uint32(pass-done.BestPass)) {
 				break
 			}
 		}
-		if cfg.More != nil && !cfg.More(pass) {
+		if cfg.Continue != nil && !cfg.Continue(pass) {
 			break
 		}
 	}

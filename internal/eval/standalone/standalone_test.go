@@ -62,10 +62,10 @@ func TestKeepsTheBestPassAndStopsEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if passes := len(done.Curve); passes <= done.Kept || passes >= defaultPasses {
-		t.Errorf("kept pass %d of %d", done.Kept, passes)
+	if passes := len(done.Curve); passes <= done.BestPass || passes >= defaultPasses {
+		t.Errorf("kept pass %d of %d", done.BestPass, passes)
 	}
-	kept, err := rows.measure(a.Network, params, done.Kept)
+	kept, err := rows.measure(a.Network, params, done.BestPass)
 	if err != nil || !slices.Equal(kept.Values, done.Best.Values) {
 		t.Errorf("the parameters give %v, the kept pass gave %v: %v", kept, done.Best, err)
 	}
@@ -78,8 +78,8 @@ func TestFollowsTheJobsRule(t *testing.T) {
 	a := network(t)
 	done, err := Train(t.Context(), ForJob(a, 50, stopping.Rule{Patience: 2}),
 		a.Network.Initial(1), noisy(1))
-	if err != nil || len(done.Curve) != done.Kept+2 {
-		t.Errorf("patience 2: kept pass %d of %d: %v", done.Kept, len(done.Curve), err)
+	if err != nil || len(done.Curve) != done.BestPass+2 {
+		t.Errorf("patience 2: kept pass %d of %d: %v", done.BestPass, len(done.Curve), err)
 	}
 	done, err = Train(t.Context(), ForJob(a, 3, stopping.Rule{Patience: 10}),
 		a.Network.Initial(1), noisy(1))
@@ -91,14 +91,14 @@ func TestFollowsTheJobsRule(t *testing.T) {
 func TestWithoutValidationRowsTheLastPassIsKept(t *testing.T) {
 	a := network(t)
 	cfg := ForJob(a, 4, stopping.Rule{})
-	cfg.More = func(finished int) bool { return finished < 30 }
+	cfg.Continue = func(finished int) bool { return finished < 30 }
 	none := func(*model.Predictor) (model.Evaluation, error) { return model.Evaluation{}, nil }
 	var trained [][]float32
 	for _, validate := range []func(*model.Predictor) (model.Evaluation, error){nil, none} {
 		rows, params := noisy(2), a.Network.Initial(1)
 		rows.Validate = validate
 		done, err := Train(t.Context(), cfg, params, rows)
-		if err != nil || done.Kept != 30 || done.Curve != nil {
+		if err != nil || done.BestPass != 30 || done.Curve != nil {
 			t.Errorf("%+v, %v", done, err)
 		}
 		trained = append(trained, params)
@@ -111,14 +111,14 @@ func TestWithoutValidationRowsTheLastPassIsKept(t *testing.T) {
 func TestAnErrorLeavesTheKeptPass(t *testing.T) {
 	a, rows := network(t), noisy(3)
 	cfg := ForJob(a, 20, stopping.Rule{})
-	cfg.More = func(finished int) bool { return finished < 2 }
+	cfg.Continue = func(finished int) bool { return finished < 2 }
 	want := a.Network.Initial(1)
 	if _, err := Train(t.Context(), cfg, want, rows); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cfg.More = func(finished int) bool {
+	cfg.Continue = func(finished int) bool {
 		if finished == 2 {
 			cancel()
 		}
@@ -126,8 +126,8 @@ func TestAnErrorLeavesTheKeptPass(t *testing.T) {
 	}
 	got := a.Network.Initial(1)
 	done, err := Train(ctx, cfg, got, rows)
-	if !errors.Is(err, context.Canceled) || done.Kept == 0 || !slices.Equal(got, want) {
-		t.Errorf("kept pass %d: %v", done.Kept, err)
+	if !errors.Is(err, context.Canceled) || done.BestPass == 0 || !slices.Equal(got, want) {
+		t.Errorf("kept pass %d: %v", done.BestPass, err)
 	}
 }
 

@@ -12,7 +12,7 @@ type SetLoss struct{ Examples, Loss int64 }
 // Compare is Better for points of different rounds, which other sets may have evaluated. The loss
 // on the sets that evaluated both then decides; without any, the models are not comparable. A best
 // point from before the present sets gives way, unless it has as many examples.
-func (r Rule) Compare(judge task.Task, latest, best Point) (better, comparable bool) {
+func (r Rule) Compare(labelTask task.Task, latest, best Point) (better, comparable bool) {
 	var gain big.Int
 	common := 0
 	for first, now := range latest.Sets {
@@ -24,9 +24,9 @@ func (r Rule) Compare(judge task.Task, latest, best Point) (better, comparable b
 	}
 	switch {
 	case common == len(latest.Sets) && common == len(best.Sets):
-		return r.Better(judge, latest, best), true
+		return r.Better(labelTask, latest, best), true
 	case len(best.Sets) == 0:
-		return latest.Examples != best.Examples || r.Better(judge, latest, best), true
+		return latest.Examples != best.Examples || r.Better(labelTask, latest, best), true
 	}
 	return gain.Sign() > 0, common > 0
 }

@@ -51,9 +51,9 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 // Better reports whether a's model is better than b's. With MinGain the loss decides if the first
 // figures differ by no more than one example can cause, and an evaluation of more than twice the
 // examples outweighs the other.
-func (r Rule) Better(judge task.Task, a, b Point) bool {
+func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
-		return task.Better(judge, a.Values, b.Values)
+		return task.Better(labelTask, a.Values, b.Values)
 	}
 	if a.Examples > 2*b.Examples || b.Examples > 2*a.Examples {
 		return a.Examples > b.Examples
@@ -62,68 +62,68 @@ func (r Rule) Better(judge task.Task, a, b Point) bool {
 	if a.Rarest > 0 {
 		n = a.Rarest
 	}
-	first, loss := figuresOf(judge)
+	first, loss := metricsOf(labelTask)
 	if first.known(a) && first.known(b) {
-		x, y := first.of(a), first.of(b)
+		x, y := first.signed(a), first.signed(b)
 		if abs(x-y) > max(abs(x), abs(y))/n {
 			return x > y
 		}
 	}
-	return loss.of(a) > loss.of(b)
+	return loss.signed(a) > loss.signed(b)
 }
 
 // Ends reports whether a training should end. curve has a point for each round so far, and worse
 // counts the evaluated rounds since the best one.
-func (r Rule) Ends(judge task.Task, curve []Point, worse uint32) bool {
+func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 	return r.Patience > 0 &&
-		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(judge, curve))
+		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }
 
 // stalled is false while the first figure or the loss gains MinGain in Patience rounds, by either
 // of two estimates. The means of two windows average out which nodes took part. The steps between
 // rounds with the same examples leave out the jump when a node comes or goes.
-func (r Rule) stalled(judge task.Task, curve []Point) bool {
+func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	n, window := len(curve), int(r.Patience)
 	if n < 2*window {
 		return false
 	}
-	first, loss := figuresOf(judge)
-	for _, f := range []figure{first, loss} {
+	first, loss := metricsOf(labelTask)
+	for _, f := range []metric{first, loss} {
 		late, measured := f.mean(curve[n-window:])
 		early, before := f.mean(curve[n-2*window : n-window])
 		if !measured {
 			continue
 		}
-		least := share(max(abs(f.start(curve)), abs(late)), r.MinGain)
-		if !before || late-early > least || f.steps(curve[n-window-1:]) > least {
+		minGain := share(max(abs(f.start(curve)), abs(late)), r.MinGain)
+		if !before || late-early > minGain || f.stepGain(curve[n-window-1:]) > minGain {
 			return false
 		}
 	}
 	return true
 }
 
-// figure reads one figure of points, with the sign by which more is better.
-type figure struct {
+// metric reads one figure of points, with the sign by which more is better.
+type metric struct {
 	title string
 	lower bool // less is better
 	value func(Point) int64
 }
 
-func figuresOf(judge task.Task) (first, loss figure) {
-	f := judge.Figures()[0]
-	return figure{f.Title, f.Lower, func(p Point) int64 { return p.Values[0] }},
-		figure{"the loss", true, func(p Point) int64 { return p.Loss }}
+func metricsOf(labelTask task.Task) (first, loss metric) {
+	f := labelTask.Figures()[0]
+	return metric{f.Title, f.Lower, func(p Point) int64 { return p.Values[0] }},
+		metric{"the loss", true, func(p Point) int64 { return p.Loss }}
 }
 
-func (f figure) known(p Point) bool {
+func (f metric) known(p Point) bool {
 	return len(p.Values) > 0 && f.value(p) != task.Unknown
 }
 
-// largest bounds figures, so that sums of their differences cannot overflow.
-const largest = 1 << 60
+// maxMagnitude bounds figures, so that sums of their differences cannot overflow.
+const maxMagnitude = 1 << 60
 
-func (f figure) of(p Point) int64 {
-	v := min(max(f.value(p), -largest), largest)
+func (f metric) signed(p Point) int64 {
+	v := min(max(f.value(p), -maxMagnitude), maxMagnitude)
 	if f.lower {
 		return -v
 	}
@@ -132,21 +132,21 @@ func (f figure) of(p Point) int64 {
 
 // start returns the first known value. Gains are shares of it, or a loss that halves for ever
 // would never stall.
-func (f figure) start(curve []Point) int64 {
+func (f metric) start(curve []Point) int64 {
 	for _, p := range curve {
 		if f.known(p) {
-			return f.of(p)
+			return f.signed(p)
 		}
 	}
 	return 0
 }
 
 // mean weighs the points by their examples. ok is false if none has the figure.
-func (f figure) mean(points []Point) (mean int64, ok bool) {
+func (f metric) mean(points []Point) (mean int64, ok bool) {
 	var sum, weight, term big.Int
 	for _, p := range points {
 		if f.known(p) {
-			sum.Add(&sum, term.Mul(big.NewInt(f.of(p)), big.NewInt(p.Examples)))
+			sum.Add(&sum, term.Mul(big.NewInt(f.signed(p)), big.NewInt(p.Examples)))
 			weight.Add(&weight, big.NewInt(p.Examples))
 		}
 	}
@@ -156,12 +156,12 @@ func (f figure) mean(points []Point) (mean int64, ok bool) {
 	return sum.Quo(&sum, &weight).Int64(), true
 }
 
-// steps adds up the gains between successive points that have as many nodes and examples.
-func (f figure) steps(points []Point) (gain int64) {
+// stepGain adds up the gains between successive points that have as many nodes and examples.
+func (f metric) stepGain(points []Point) (gain int64) {
 	for i, p := range points[1:] {
 		q := points[i]
 		if f.known(p) && f.known(q) && p.Nodes == q.Nodes && p.Examples == q.Examples {
-			gain = min(max(gain+f.of(p)-f.of(q), -2*largest), 2*largest)
+			gain = min(max(gain+f.signed(p)-f.signed(q), -2*maxMagnitude), 2*maxMagnitude)
 		}
 	}
 	return gain

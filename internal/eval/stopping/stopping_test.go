@@ -10,9 +10,9 @@ import (
 )
 
 var (
-	judge = task.ForClasses(1)
-	usual = Rule{Patience: 10, MinGain: 1000}
-	exact = Rule{Patience: 10}
+	labelTask = task.ForClasses(1)
+	usual     = Rule{Patience: 10, MinGain: 1000}
+	exact     = Rule{Patience: 10}
 )
 
 func point(round int, examples int64, auc, loss float64) Point {
@@ -29,10 +29,10 @@ func learning(round int, rounds float64) Point {
 // train returns the curve up to the round that ends the training, at most 200.
 func train(r Rule, measure func(round int) Point) (curve []Point) {
 	best, worse := Point{}, uint32(0)
-	for round := 1; round <= 200 && !r.Ends(judge, curve, worse); round++ {
+	for round := 1; round <= 200 && !r.Ends(labelTask, curve, worse); round++ {
 		p := measure(round)
 		curve, worse = append(curve, p), worse+1
-		if r.Better(judge, p, best) {
+		if r.Better(labelTask, p, best) {
 			best, worse = p, 0
 		}
 	}
@@ -73,7 +73,7 @@ func TestWhenTrainingEnds(t *testing.T) {
 		}, 20, 20, Diverging},
 	} {
 		curve := train(usual, c.measure)
-		trend, evidence := TrendOf(judge, curve)
+		trend, evidence := TrendOf(labelTask, curve)
 		if n := len(curve); n < c.low || n > c.high || trend != c.trend {
 			t.Errorf("%s: %d rounds and trend %d (%s), want %d to %d and %d", c.name, n, trend, evidence,
 				c.low, c.high, c.trend)
@@ -117,7 +117,7 @@ func TestBetter(t *testing.T) {
 		{"most nodes against few", point(0, 1000, .8, .5), point(0, 300, .9, .4)},
 		{"than nothing", point(0, 1, .5, 9), Point{}},
 	} {
-		if !usual.Better(judge, c.better, c.worse) || usual.Better(judge, c.worse, c.better) {
+		if !usual.Better(labelTask, c.better, c.worse) || usual.Better(labelTask, c.worse, c.better) {
 			t.Error(c.name)
 		}
 	}
@@ -128,7 +128,7 @@ func TestNoteNamesFiguresAndCure(t *testing.T) {
 	for r := 1; r <= 8; r++ {
 		curve = append(curve, point(r, 100, .5+float64(r)/32, 1-float64(r)/32))
 	}
-	trend, evidence := TrendOf(judge, curve)
+	trend, evidence := TrendOf(labelTask, curve)
 	const want = "still improving: AUC went from 0.6875 in round 6 to 0.7500 in round 8; go on"
 	if note := trend.Note(evidence, "go on"); !strings.HasSuffix(note, want) {
 		t.Errorf("%q, want %q", note, want)

@@ -18,8 +18,8 @@ const (
 	Unmeasured              // no round was evaluated
 )
 
-// DivergenceCure names the keys that keep a training stable.
-const DivergenceCure = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
+// DivergenceHint names the keys that keep a training stable.
+const DivergenceHint = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
 
 // Note words a trend with its cure, or returns "" for Settled. longer says how to train on.
 func (t Trend) Note(evidence, longer string) string {
@@ -27,7 +27,7 @@ func (t Trend) Note(evidence, longer string) string {
 	case Improving:
 		return "training ended while the model was still improving: " + evidence + "; " + longer
 	case Diverging:
-		return "training diverged or overfitted: " + evidence + "; " + DivergenceCure
+		return "training diverged or overfitted: " + evidence + "; " + DivergenceHint
 	case Unmeasured:
 		return "no round was evaluated, so none could be chosen as the best; " +
 			"give more nodes validation rows"
@@ -35,12 +35,12 @@ func (t Trend) Note(evidence, longer string) string {
 	return ""
 }
 
-// improvingGain is the gain, in millionths of the first figure, that is worth more rounds.
-const improvingGain = 2000
+// minImprovingGain is the gain, in millionths of the first figure, that is worth more rounds.
+const minImprovingGain = 2000
 
 // TrendOf judges the end of a curve, and gives the figures that show it. It compares the means of
 // windows, which are a quarter of the curve and at most ten rounds.
-func TrendOf(judge task.Task, curve []Point) (trend Trend, evidence string) {
+func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) {
 	rounds := len(curve)
 	curve = slices.DeleteFunc(slices.Clone(curve), func(p Point) bool { return p.Examples == 0 })
 	n := len(curve)
@@ -51,7 +51,7 @@ func TrendOf(judge task.Task, curve []Point) (trend Trend, evidence string) {
 		return Settled, ""
 	}
 	window := min(n/4, 10)
-	first, loss := figuresOf(judge)
+	first, loss := metricsOf(labelTask)
 	if !first.known(curve[n-1]) {
 		first = loss
 	}
@@ -63,16 +63,16 @@ func TrendOf(judge task.Task, curve []Point) (trend Trend, evidence string) {
 	switch {
 	case at < 0:
 	case abs(lateLoss)/2 > abs(topLoss) && top-late > abs(top)/20:
-		return Diverging, loss.change(curve[at], curve[n-1])
-	case late-top > share(abs(top), improvingGain) && record >= n-window && lateLoss > topLoss:
-		return Improving, first.change(curve[at], curve[record])
+		return Diverging, loss.describeChange(curve[at], curve[n-1])
+	case late-top > share(abs(top), minImprovingGain) && record >= n-window && lateLoss > topLoss:
+		return Improving, first.describeChange(curve[at], curve[record])
 	}
 	return Settled, ""
 }
 
 // best returns the best mean of a window of points, and the index of a point in that window which
 // has the figure; -1 if there is none.
-func (f figure) best(curve []Point, window int) (top int64, at int) {
+func (f metric) best(curve []Point, window int) (top int64, at int) {
 	at = -1
 	for end := window; end <= len(curve); end++ {
 		mean, _ := f.mean(curve[end-window : end])
@@ -83,7 +83,7 @@ func (f figure) best(curve []Point, window int) (top int64, at int) {
 	return top, at
 }
 
-func (f figure) change(from, to Point) string {
+func (f metric) describeChange(from, to Point) string {
 	return fmt.Sprintf("%s went from %.4f in round %d to %.4f in round %d", f.title,
 		float64(f.value(from))/1e6, from.Round, float64(f.value(to))/1e6, to.Round)
 }

@@ -67,7 +67,7 @@ func Parse(spec *choirv1.JobSpec, build Builder) (j Job, err error) {
 		return j, err
 	}
 	j.Protection = protect.Of(j.Privacy)
-	if spec.GateAnswers && gate.Compares(j.Schema) {
+	if spec.GateAnswers && gate.HasDistance(j.Schema) {
 		j.compared = len(j.Declared.Variants(spec))
 	}
 	if err := cmp.Or(j.checkParts(spec), j.Declared.CheckCohort(spec)); err != nil {

@@ -165,7 +165,7 @@ func (j *job) train(round uint64) {
 // review compares the model with one that has half its losses, so the gains are negative.
 func (j *job) review(rows []schemas.Row) []int64 {
 	loss := must(review.NewLoss(j.model, j.model.Predictor(), j.model.Statistics))(j)
-	own := review.Own{Ages: make([][review.Bands]eval.Sample, 2),
+	own := review.NodeReview{Ages: make([][review.Bands]eval.Sample, 2),
 		Gains: make([]eval.Comparison, 1), MinEffect: loss.MinEffect(),
 		Columns: make([]int64, review.ColumnsLen(j.Schema))}
 	for i, l := range loss.Append(nil, rows, nil) {

@@ -12,17 +12,17 @@ import (
 
 // docs/explanation/personal-models.md gives the reasons for these numbers.
 const (
-	topTrees = 20
+	residualTrees = 20
 	// With fewer validation rows, the training rows help to choose the step, in so many folds.
-	enoughValidation = 1000
-	folds            = 3
+	minValidationRows = 1000
+	folds             = 3
 )
 
-func topGrowth() growth { return growth{depth: 4, penalty: 20, columns: 1} }
-func ownGrowth() growth { return growth{depth: 6, penalty: 5, columns: .7} }
+func residualTreeParams() treeParams { return treeParams{depth: 4, penalty: 20, columns: 1} }
+func localTreeParams() treeParams    { return treeParams{depth: 6, penalty: 5, columns: .7} }
 
-// ownTrees lists the numbers of own trees among which the validation rows choose.
-func ownTrees() []int { return []int{20, 30, 50, 75, 100} }
+// localTreeCounts lists the numbers of own trees among which the validation rows choose.
+func localTreeCounts() []int { return []int{20, 30, 50, 75, 100} }
 
 // ErrNoRows says that there is nothing to adapt to.
 var ErrNoRows = errors.New("there are no training rows")
@@ -33,9 +33,9 @@ func Adapt(
 	ctx context.Context, release *model.Model, p task.Predictor, training, validation []schemas.Row,
 ) (*Model, error) {
 	e := NewExamples(release, p)
-	most, mostHeld := e.Room(mostBytes)
+	most, maxValidation := e.Capacity(maxBytes)
 	e.AddTraining(training[max(len(training)-most, 0):])
-	e.AddValidation(validation[max(len(validation)-mostHeld, 0):])
+	e.AddValidation(validation[max(len(validation)-maxValidation, 0):])
 	return e.Adapt(ctx, func() {})
 }
 
@@ -45,11 +45,11 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 	if len(e.train.y) == 0 {
 		return nil, ErrNoRows
 	}
-	if !model.Finite(e.train.margins) || !model.Finite(e.held.margins) {
+	if !model.Finite(e.train.margins) || !model.Finite(e.validation.margins) {
 		return nil, errors.New("the release's answers for some rows are not numbers")
 	}
-	e.cut()
-	train, held := e.train.bin(e.columns), e.held.bin(e.columns)
+	e.fitBins()
+	train, held := e.train.bin(e.columns), e.validation.bin(e.columns)
 	m := &Model{Label: e.label, Columns: e.columns}
 	grow := func(b *booster, trees int) (all []tree) {
 		for len(all) < trees && ctx.Err() == nil {
@@ -59,30 +59,30 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		return all
 	}
 	onTop := func() *booster {
-		return newBooster(topGrowth(), e.label, e.columns, train, slices.Clone(e.train.margins))
+		return newBooster(residualTreeParams(), e.label, e.columns, train, slices.Clone(e.train.margins))
 	}
-	m.Top.Trees = grow(onTop(), topTrees)
-	var crossed stepLosses
-	for fold := 0; fold < folds && e.label.evidence(held.y) < enoughValidation; fold++ {
+	m.Top.Trees = grow(onTop(), residualTrees)
+	var outOfFold stepLosses
+	for fold := 0; fold < folds && e.label.effectiveRows(held.y) < minValidationRows; fold++ {
 		b := onTop()
-		b.skips = func(row int) bool { return row%folds == fold }
-		grow(b, topTrees)
-		crossed.addSkipped(b, e.train.margins)
+		b.isHeldOut = func(row int) bool { return row%folds == fold }
+		grow(b, residualTrees)
+		outOfFold.addOutOfFold(b, e.train.margins)
 	}
-	if len(e.columns) > 0 && e.label.evidence(held.y) > 0 { // or else they would get no weight
-		m.Own.Start = e.label.constant(train.y)
-		m.Own.Trees = grow(newBooster(ownGrowth(), e.label, e.columns, train,
-			slices.Repeat(m.Own.Start, len(train.y))), slices.Max(ownTrees()))
+	if len(e.columns) > 0 && e.label.effectiveRows(held.y) > 0 { // or else they would get no weight
+		m.Own.Start = e.label.baselineMargins(train.y)
+		m.Own.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,
+			slices.Repeat(m.Own.Start, len(train.y))), slices.Max(localTreeCounts()))
 	}
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	all := m.try(held, e.held.margins)
-	var halves [2][]attempt
-	for i, half := range e.halves {
+	all := m.predictHeldOut(held, e.validation.margins)
+	var halves [2][]heldOut
+	for i, half := range e.folds {
 		halves[half] = append(halves[half], all[i])
 	}
-	m.Served = m.choose(all, crossed)
-	m.Unchosen = [2]blend{m.choose(halves[1], crossed), m.choose(halves[0], crossed)}
+	m.Served = m.selectBlend(all, outOfFold)
+	m.Unchosen = [2]blend{m.selectBlend(halves[1], outOfFold), m.selectBlend(halves[0], outOfFold)}
 	return m, nil
 }

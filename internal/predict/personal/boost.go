@@ -7,43 +7,43 @@ import (
 	"slices"
 )
 
-// slope has the first and second derivative of a loss, or sums of them.
-type slope struct{ g, h float32 }
+// gradient has the first and second derivative of a loss, or sums of them.
+type gradient struct{ g, h float32 }
 
-// growth says how trees grow.
-type growth struct {
+// treeParams says how trees grow.
+type treeParams struct {
 	depth   int
 	penalty float32 // L2, on the values of leaves
 	columns float64 // the share of the columns that a tree may split by
 }
 
 const (
-	rate = .1
-	// leastWeight is the smallest sum of second derivatives in a leaf.
-	leastWeight = 1
-	// mostLeafValues bounds a tree's size, so labels with many classes get shallower trees.
-	mostLeafValues = 2048
+	learningRate = .1
+	// minChildWeight is the smallest sum of second derivatives in a leaf.
+	minChildWeight = 1
+	// maxLeafValues bounds a tree's size, so labels with many classes get shallower trees.
+	maxLeafValues = 2048
 	// A tree splits by at most so many columns, and so many columns × margins.
-	mostColumns, mostHistograms = 64, 256
-	// treeWork bounds rows × columns × margins for a tree. With more, it learns from a sample.
-	treeWork = 1 << 20
+	maxColumns, maxHistograms = 64, 256
+	// maxTreeWork bounds rows × columns × margins for a tree. With more, it learns from a sample.
+	maxTreeWork = 1 << 20
 )
 
-func (g growth) depthFor(l label) int {
-	for g.depth > 0 && l.Margins<<g.depth > mostLeafValues {
+func (g treeParams) depthFor(l label) int {
+	for g.depth > 0 && l.Margins<<g.depth > maxLeafValues {
 		g.depth--
 	}
 	return g.depth
 }
 
 // columnsFor returns the number of a table's columns that a tree may split by.
-func (g growth) columnsFor(l label, columns int) int {
-	return min(int(math.Ceil(g.columns*float64(columns))), mostColumns,
-		max(mostHistograms/l.Margins, 1))
+func (g treeParams) columnsFor(l label, columns int) int {
+	return min(int(math.Ceil(g.columns*float64(columns))), maxColumns,
+		max(maxHistograms/l.Margins, 1))
 }
 
 // bytes returns the memory of so many trees at their largest, and of a booster's histograms.
-func (g growth) bytes(l label, columns, trees int) int64 {
+func (g treeParams) bytes(l label, columns, trees int) int64 {
 	depth := g.depthFor(l)
 	return int64(trees*(32+4*l.Margins)<<depth +
 		max(depth, 1)*g.columnsFor(l, columns)*binCount*l.Margins*8)
@@ -53,26 +53,26 @@ func (g growth) bytes(l label, columns, trees int) int64 {
 // with a vector in each leaf. The federation's trees cannot serve here: they grow by rounds of
 // integer sums, and start from nothing.
 type booster struct {
-	growth
-	label   label
-	columns []column
-	rows    *binned
-	margins []float32 // of the rows, after the trees so far
-	rng     *rand.Rand
-	skips   func(row int) bool // says which rows it does not learn from; may be nil
+	treeParams
+	label     label
+	columns   []column
+	rows      *binned
+	margins   []float32 // of the rows, after the trees so far
+	rng       *rand.Rand
+	isHeldOut func(row int) bool // says which rows it does not learn from; may be nil
 
-	order  []int32 // of the rows; the first are those of the present tree
-	used   []int   // columns of the present tree
-	slopes []slope // by row and margin
-	spare  [][]slope
-	tree   tree
+	order          []int32    // of the rows; the first are those of the present tree
+	used           []int      // columns of the present tree
+	gradients      []gradient // by row and margin
+	freeHistograms [][]gradient
+	tree           tree
 }
 
 // newBooster takes over the margins.
-func newBooster(g growth, l label, columns []column, rows *binned, margins []float32) *booster {
+func newBooster(g treeParams, l label, columns []column, rows *binned, margins []float32) *booster {
 	g.depth = g.depthFor(l)
-	return &booster{growth: g, label: l, columns: columns, rows: rows, margins: margins,
-		rng: rand.New(rand.NewPCG(1, 2)), slopes: make([]slope, len(margins)),
+	return &booster{treeParams: g, label: l, columns: columns, rows: rows, margins: margins,
+		rng: rand.New(rand.NewPCG(1, 2)), gradients: make([]gradient, len(margins)),
 		order: make([]int32, 0, len(rows.y))}
 }
 
@@ -82,14 +82,14 @@ func (b *booster) next() tree {
 	most := b.columnsFor(b.label, len(b.columns))
 	b.used = b.rng.Perm(len(b.columns))[:most]
 	slices.Sort(b.used)
-	share := treeWork / float64(n*k*max(most, 1))
-	sum, p := make([]slope, k), make([]float32, k)
+	share := maxTreeWork / float64(n*k*max(most, 1))
+	sum, p := make([]gradient, k), make([]float32, k)
 	b.order = b.order[:0]
 	for i, y := range b.rows.y {
-		if (b.skips == nil || !b.skips(i)) && (share >= 1 || b.rng.Float64() < share) {
+		if (b.isHeldOut == nil || !b.isHeldOut(i)) && (share >= 1 || b.rng.Float64() < share) {
 			b.order = append(b.order, int32(i))
-			b.label.slopes(b.slopes[i*k:][:k], b.margins[i*k:][:k], p, y)
-			addSlopes(sum, b.slopes[i*k:])
+			b.label.gradients(b.gradients[i*k:][:k], b.margins[i*k:][:k], p, y)
+			addGradients(sum, b.gradients[i*k:])
 		}
 	}
 	b.tree = tree{Nodes: make([]node, 1)}
@@ -101,7 +101,7 @@ func (b *booster) next() tree {
 }
 
 // grow makes a node a split or a leaf. It takes over the histogram, which is nil at depth 0.
-func (b *booster) grow(at int32, rows []int32, sum, histogram []slope, depth int) {
+func (b *booster) grow(at int32, rows []int32, sum, histogram []gradient, depth int) {
 	var best split
 	if depth > 0 {
 		best = b.bestSplit(histogram, sum)
@@ -109,7 +109,7 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []slope, depth int
 	if best.right == 0 {
 		b.tree.Nodes[at].Next = int32(len(b.tree.Values))
 		for _, s := range sum {
-			b.tree.Values = append(b.tree.Values, -rate*s.g/(s.h+b.penalty))
+			b.tree.Values = append(b.tree.Values, -learningRate*s.g/(s.h+b.penalty))
 		}
 		b.free(histogram)
 		return
@@ -117,16 +117,16 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []slope, depth int
 	first := int32(len(b.tree.Nodes))
 	b.tree.Nodes[at] = node{best.right, int32(best.column), first}
 	b.tree.Nodes = append(b.tree.Nodes, node{}, node{})
-	parts := b.divide(rows, best)
-	subtractSlopes(sum, best.sum)
-	var histograms [2][]slope
+	parts := b.partition(rows, best)
+	subtractGradients(sum, best.sum)
+	var histograms [2][]gradient
 	if depth > 1 { // that of the larger part is the difference
 		small := 0
 		if len(parts[1]) < len(parts[0]) {
 			small = 1
 		}
 		histograms[small], histograms[1-small] = b.histogram(parts[small]), histogram
-		subtractSlopes(histogram, histograms[small])
+		subtractGradients(histogram, histograms[small])
 	} else {
 		b.free(histogram)
 	}
@@ -134,8 +134,8 @@ func (b *booster) grow(at int32, rows []int32, sum, histogram []slope, depth int
 	b.grow(first+1, parts[1], best.sum, histograms[1], depth-1)
 }
 
-// divide reorders rows, and returns those of each child.
-func (b *booster) divide(rows []int32, s split) [2][]int32 {
+// partition reorders rows, and returns those of each child.
+func (b *booster) partition(rows []int32, s split) [2][]int32 {
 	left, width := 0, b.rows.width
 	for i, row := range rows {
 		rows[i], rows[left] = rows[left], row
@@ -145,16 +145,16 @@ func (b *booster) divide(rows []int32, s split) [2][]int32 {
 }
 
 // histogram sums up the slopes of rows, by used column, bin and margin.
-func (b *booster) histogram(rows []int32) (h []slope) {
+func (b *booster) histogram(rows []int32) (h []gradient) {
 	k := b.label.Margins
-	if n := len(b.spare); n > 0 {
-		h, b.spare = b.spare[n-1], b.spare[:n-1]
+	if n := len(b.freeHistograms); n > 0 {
+		h, b.freeHistograms = b.freeHistograms[n-1], b.freeHistograms[:n-1]
 		clear(h)
 	} else {
-		h = make([]slope, len(b.used)*binCount*k)
+		h = make([]gradient, len(b.used)*binCount*k)
 	}
 	for _, row := range rows {
-		bins, s := b.rows.bins(int(row)), b.slopes[int(row)*k:][:k]
+		bins, s := b.rows.bins(int(row)), b.gradients[int(row)*k:][:k]
 		if k == 1 { // the usual case, and three times as fast
 			one := s[0]
 			for j, c := range b.used {
@@ -164,15 +164,15 @@ func (b *booster) histogram(rows []int32) (h []slope) {
 			continue
 		}
 		for j, c := range b.used {
-			addSlopes(h[(j*binCount+int(bins[c]))*k:][:k], s)
+			addGradients(h[(j*binCount+int(bins[c]))*k:][:k], s)
 		}
 	}
 	return h
 }
 
-func (b *booster) free(histogram []slope) {
+func (b *booster) free(histogram []gradient) {
 	if histogram != nil {
-		b.spare = append(b.spare, histogram)
+		b.freeHistograms = append(b.freeHistograms, histogram)
 	}
 }
 
@@ -180,23 +180,23 @@ func (b *booster) free(histogram []slope) {
 type split struct {
 	column int
 	right  uint64
-	sum    []slope // of those rows
+	sum    []gradient // of those rows
 	gain   float32
 }
 
 // bestSplit returns the split that lowers the loss most; its right is 0 if none does.
-func (b *booster) bestSplit(histogram, sum []slope) split {
+func (b *booster) bestSplit(histogram, sum []gradient) split {
 	k := b.label.Margins
-	best, right := split{sum: make([]slope, k)}, make([]slope, k)
+	best, right := split{sum: make([]gradient, k)}, make([]gradient, k)
 	for _, s := range sum {
 		best.gain += s.g * s.g / (s.h + b.penalty)
 	}
 	best.gain *= 1 + 1e-5 // rounding is no gain
-	try := func(j int, h []slope, order []uint8) {
+	try := func(j int, h []gradient, order []uint8) {
 		clear(right)
 		var bins uint64
 		for _, bin := range order {
-			addSlopes(right, h[int(bin)*k:])
+			addGradients(right, h[int(bin)*k:])
 			bins |= 1 << bin
 			if gain := b.gain(sum, right); gain > best.gain {
 				best.column, best.right, best.gain = b.used[j], bins, gain
@@ -217,7 +217,7 @@ func (b *booster) bestSplit(histogram, sum []slope) split {
 			descending = append(descending, uint8(bin))
 		}
 		try(j, h, descending[1:])
-		if weight(h[:k]) > 0 {
+		if hessianSum(h[:k]) > 0 {
 			try(j, h, descending)
 		}
 	}
@@ -225,14 +225,14 @@ func (b *booster) bestSplit(histogram, sum []slope) split {
 }
 
 // gain returns how well the two parts of a node can fit their rows; 0 if one is too light.
-func (b *booster) gain(sum, right []slope) (gain float32) {
+func (b *booster) gain(sum, right []gradient) (gain float32) {
 	var weights [2]float32
 	for i, r := range right {
-		l := slope{sum[i].g - r.g, sum[i].h - r.h}
+		l := gradient{sum[i].g - r.g, sum[i].h - r.h}
 		gain += r.g*r.g/(r.h+b.penalty) + l.g*l.g/(l.h+b.penalty)
 		weights[0], weights[1] = weights[0]+l.h, weights[1]+r.h
 	}
-	if weights[0] < leastWeight || weights[1] < leastWeight {
+	if weights[0] < minChildWeight || weights[1] < minChildWeight {
 		return 0
 	}
 	return gain
@@ -240,7 +240,7 @@ func (b *booster) gain(sum, right []slope) (gain float32) {
 
 // byValue appends the first bins of a category that have rows, in the order of the values that they
 // would get (Fisher, 1958). Of several margins, the one with most to gain decides.
-func (b *booster) byValue(order []uint8, h []slope, bins int) []uint8 {
+func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
 	k, margin, most := b.label.Margins, 0, float32(0)
 	for m := 0; m < k && k > 1; m++ {
 		var gain float32
@@ -254,7 +254,7 @@ func (b *booster) byValue(order []uint8, h []slope, bins int) []uint8 {
 	}
 	var values [binCount]float32
 	for bin := range bins {
-		if weight(h[bin*k:][:k]) > 1e-4 { // less is left by a subtraction
+		if hessianSum(h[bin*k:][:k]) > 1e-4 { // less is left by a subtraction
 			s := h[bin*k+margin]
 			order, values[bin] = append(order, uint8(bin)), s.g/(s.h+b.penalty)
 		}
@@ -265,20 +265,20 @@ func (b *booster) byValue(order []uint8, h []slope, bins int) []uint8 {
 	return order
 }
 
-func weight(sum []slope) (h float32) {
+func hessianSum(sum []gradient) (h float32) {
 	for _, s := range sum {
 		h += s.h
 	}
 	return h
 }
 
-func addSlopes(to, from []slope) {
+func addGradients(to, from []gradient) {
 	for i, s := range from[:len(to)] {
 		to[i].g, to[i].h = to[i].g+s.g, to[i].h+s.h
 	}
 }
 
-func subtractSlopes(to, from []slope) {
+func subtractGradients(to, from []gradient) {
 	for i, s := range from[:len(to)] {
 		to[i].g, to[i].h = to[i].g-s.g, to[i].h-s.h
 	}

@@ -55,12 +55,12 @@ func (c *column) bin(v float32) uint8 {
 	return 0
 }
 
-// leastCategoryRows is the number of rows from which a category has a bin of its own. Trees would
+// minCategoryRows is the number of rows from which a category has a bin of its own. Trees would
 // learn rarer ones by heart.
-const leastCategoryRows = 5
+const minCategoryRows = 5
 
-// cut chooses the bins for a sample of values, which it overwrites.
-func (c *column) cut(sample []float32) {
+// fitBins chooses the bins for a sample of values, which it overwrites.
+func (c *column) fitBins(sample []float32) {
 	sample = slices.DeleteFunc(sample, func(v float32) bool {
 		return v != v || math.IsInf(float64(v), 0)
 	})
@@ -77,7 +77,7 @@ func (c *column) cut(sample []float32) {
 		runs[len(runs)-1].rows++
 	}
 	if !c.Ordered {
-		runs = slices.DeleteFunc(runs, func(r run) bool { return r.rows < leastCategoryRows })
+		runs = slices.DeleteFunc(runs, func(r run) bool { return r.rows < minCategoryRows })
 		slices.SortStableFunc(runs, func(a, b run) int { return cmp.Compare(b.rows, a.rows) })
 		for _, r := range runs[:min(len(runs), binCount-1)] {
 			c.Values = append(c.Values, r.value)

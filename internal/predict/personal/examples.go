@@ -10,17 +10,17 @@ import (
 
 // Examples are what adapting keeps of a node's rows.
 type Examples struct {
-	release     *model.Model
-	predictor   task.Predictor
-	label       label
-	columns     []column
-	train, held part
-	halves      []uint8   // of the validation rows
-	features    []float32 // scratch
+	release           *model.Model
+	predictor         task.Predictor
+	label             label
+	columns           []column
+	train, validation dataset
+	folds             []uint8   // of the validation rows
+	features          []float32 // scratch
 }
 
-// part has the training or the validation rows.
-type part struct {
+// dataset has the training or the validation rows.
+type dataset struct {
 	values  []float32 // by row and column
 	y       []float32
 	margins []float32 // of the release
@@ -34,32 +34,32 @@ func NewExamples(release *model.Model, p task.Predictor) *Examples {
 
 // Further rows than the newest so many would hardly improve the few trees, or their weight.
 const (
-	mostTraining   = 1 << 17
-	mostValidation = 1 << 14
-	mostBytes      = 96 << 20
+	maxTrainingRows   = 1 << 17
+	maxValidationRows = 1 << 14
+	maxBytes          = 96 << 20
 )
 
 // Bytes returns about the most memory that adapting to so many rows takes.
 func (e *Examples) Bytes(rows int) int64 {
 	const scratch = 1 << 19
 	l, columns := e.label, len(e.columns)
-	return scratch + int64(columns)*4*binCount + topGrowth().bytes(l, columns, topTrees) +
-		ownGrowth().bytes(l, columns, slices.Max(ownTrees())) +
+	return scratch + int64(columns)*4*binCount + residualTreeParams().bytes(l, columns, residualTrees) +
+		localTreeParams().bytes(l, columns, slices.Max(localTreeCounts())) +
 		int64(rows)*int64(5*columns+20*l.Margins+40)
 }
 
-// Room returns how many of the newest training and validation rows to add, so that adapting takes
+// Capacity returns how many of the newest training and validation rows to add, so that adapting takes
 // at most so many bytes.
-func (e *Examples) Room(bytes int64) (training, validation int) {
+func (e *Examples) Capacity(bytes int64) (training, validation int) {
 	fixed := e.Bytes(0)
-	rows := int(max(min(bytes, mostBytes)-fixed, 0) / (e.Bytes(1) - fixed))
-	validation = min(rows/5, mostValidation)
-	return min(rows-validation, mostTraining), validation
+	rows := int(max(min(bytes, maxBytes)-fixed, 0) / (e.Bytes(1) - fixed))
+	validation = min(rows/5, maxValidationRows)
+	return min(rows-validation, maxTrainingRows), validation
 }
 
 // Reserve makes room for so many rows.
 func (e *Examples) Reserve(training, validation int) {
-	for p, n := range map[*part]int{&e.train: training, &e.held: validation} {
+	for p, n := range map[*dataset]int{&e.train: training, &e.validation: validation} {
 		p.values, p.y = slices.Grow(p.values, n*len(e.columns)), slices.Grow(p.y, n)
 		p.margins = slices.Grow(p.margins, n*e.label.Margins)
 	}
@@ -70,13 +70,13 @@ func (e *Examples) AddTraining(rows []schemas.Row) { e.add(&e.train, rows) }
 
 // AddValidation adds rows on which the parts of the model are weighted.
 func (e *Examples) AddValidation(rows []schemas.Row) {
-	e.add(&e.held, rows)
+	e.add(&e.validation, rows)
 	for _, row := range rows {
-		e.halves = append(e.halves, uint8(Half(row)))
+		e.folds = append(e.folds, uint8(Fold(row)))
 	}
 }
 
-func (e *Examples) add(p *part, rows []schemas.Row) {
+func (e *Examples) add(p *dataset, rows []schemas.Row) {
 	eachBatch(e.release, e.predictor, rows, &e.features, func(rows []schemas.Row, out, y []float32) {
 		p.y = append(p.y, y...)
 		for i, row := range rows {
@@ -106,9 +106,9 @@ func eachBatch(
 	}
 }
 
-// Answer returns a release's outputs for rows, and their labels. adjust changes the outputs, and
+// Predict returns a release's outputs for rows, and their labels. adjust changes the outputs, and
 // may be nil.
-func Answer(
+func Predict(
 	m *model.Model, p task.Predictor, rows []schemas.Row, adjust func([]schemas.Row, []float32),
 ) (outputs, y []float32) {
 	eachBatch(m, p, rows, new([]float32), func(rows []schemas.Row, out, labels []float32) {
@@ -143,23 +143,23 @@ type binned struct {
 
 func (b *binned) bins(row int) []uint8 { return b.all[row*b.width:][:b.width] }
 
-// cutSample is the number of rows that decide on the bins.
-const cutSample = 1 << 14
+// binningSampleRows is the number of rows that decide on the bins.
+const binningSampleRows = 1 << 14
 
-// cut chooses the bins of each column by the training rows.
-func (e *Examples) cut() {
+// fitBins chooses the bins of each column by the training rows.
+func (e *Examples) fitBins() {
 	n, width := len(e.train.y), len(e.columns)
-	sample := make([]float32, min(n, cutSample))
+	sample := make([]float32, min(n, binningSampleRows))
 	for j := range e.columns {
 		for i := range sample {
 			sample[i] = e.train.values[int(int64(i)*int64(n)/int64(len(sample)))*width+j]
 		}
-		e.columns[j].cut(sample)
+		e.columns[j].fitBins(sample)
 	}
 }
 
 // bin gives up the part's values.
-func (p *part) bin(columns []column) *binned {
+func (p *dataset) bin(columns []column) *binned {
 	b := &binned{all: make([]uint8, len(p.values)), width: len(columns), y: p.y}
 	for i, v := range p.values {
 		b.all[i] = columns[i%b.width].bin(v)

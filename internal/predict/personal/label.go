@@ -25,7 +25,7 @@ func labelOf(m *model.Model) label {
 	return l
 }
 
-func (l label) fits() bool {
+func (l label) outputsMatch() bool {
 	return l.Outputs == l.Margins || l.Kind == schemas.Numeric && l.Outputs == model.WindowOutputs
 }
 
@@ -37,8 +37,8 @@ func (l label) write(out, margins []float32) {
 	copy(out, margins)
 }
 
-// answer turns margins into probabilities, in place. A number stays.
-func (l label) answer(z []float32) {
+// activate turns margins into probabilities, in place. A number stays.
+func (l label) activate(z []float32) {
 	switch l.Kind {
 	case schemas.Boolean:
 		z[0] = float32(eval.Probability(z[0]))
@@ -54,15 +54,15 @@ func (l label) answer(z []float32) {
 	}
 }
 
-// leastProbability keeps logarithms finite.
-const leastProbability float32 = 1e-7
+// minProbability keeps logarithms finite.
+const minProbability float32 = 1e-7
 
-func logOf(p float32) float64 { return math.Log(float64(max(p, leastProbability))) }
+func logOf(p float32) float64 { return math.Log(float64(max(p, minProbability))) }
 
 // mix replaces the margins a by those of the weighted mean of two answers. It overwrites b.
 func (l label) mix(a, b []float32, weightOfB float32) {
-	l.answer(a)
-	l.answer(b)
+	l.activate(a)
+	l.activate(b)
 	for i := range a {
 		p := a[i] + weightOfB*(b[i]-a[i])
 		switch l.Kind {
@@ -75,10 +75,10 @@ func (l label) mix(a, b []float32, weightOfB float32) {
 	}
 }
 
-// hit returns the part of an answer that its loss depends on: the number, or the probability of the
+// predictionFor returns the part of an answer that its loss depends on: the number, or the probability of the
 // true label. It overwrites the margins.
-func (l label) hit(z []float32, y float32) float32 {
-	l.answer(z)
+func (l label) predictionFor(z []float32, y float32) float32 {
+	l.activate(z)
 	switch {
 	case l.Kind == schemas.Category:
 		return z[int(y)]
@@ -89,33 +89,33 @@ func (l label) hit(z []float32, y float32) float32 {
 }
 
 // loss returns the squared error or the cross entropy of a hit.
-func (l label) loss(hit, y float32) float64 {
+func (l label) loss(prediction, y float32) float64 {
 	if l.Kind == schemas.Numeric {
-		return float64(hit-y) * float64(hit-y)
+		return float64(prediction-y) * float64(prediction-y)
 	}
-	return eval.ClippedLogLoss(float64(hit), float64(leastProbability))
+	return eval.ClippedLogLoss(float64(prediction), float64(minProbability))
 }
 
-// slopes writes the first and second derivative of the loss by each margin. p is scratch memory.
-func (l label) slopes(to []slope, margins, p []float32, y float32) {
+// gradients writes the first and second derivative of the loss by each margin. p is scratch memory.
+func (l label) gradients(to []gradient, margins, p []float32, y float32) {
 	if l.Kind == schemas.Numeric {
-		to[0] = slope{margins[0] - y, 1}
+		to[0] = gradient{margins[0] - y, 1}
 		return
 	}
 	copy(p, margins)
-	l.answer(p)
+	l.activate(p)
 	if l.Kind == schemas.Boolean {
-		to[0] = slope{p[0] - y, p[0] * (1 - p[0])}
+		to[0] = gradient{p[0] - y, p[0] * (1 - p[0])}
 		return
 	}
 	for i := range to {
-		to[i] = slope{p[i], p[i] * (1 - p[i])}
+		to[i] = gradient{p[i], p[i] * (1 - p[i])}
 	}
 	to[int(y)].g--
 }
 
-// constant returns the margins of the best prediction that ignores the row.
-func (l label) constant(y []float32) []float32 {
+// baselineMargins returns the margins of the best prediction that ignores the row.
+func (l label) baselineMargins(y []float32) []float32 {
 	b := l.baseline(y)
 	if l.Kind == schemas.Numeric {
 		return []float32{float32(b.Mean())}
@@ -133,9 +133,9 @@ func (l label) baseline(y []float32) (b eval.Baseline) {
 	return b
 }
 
-// evidence is the number of rows that labels are worth. Of classes, the rows outside the commonest
+// effectiveRows is the number of rows that labels are worth. Of classes, the rows outside the commonest
 // one count, twice: a thousand rows with three positives tell as little as six.
-func (l label) evidence(y []float32) float64 {
+func (l label) effectiveRows(y []float32) float64 {
 	n := float64(len(y))
 	if l.Kind == schemas.Numeric {
 		return n

@@ -37,9 +37,9 @@ type blend struct {
 	Weight float32 // of their answer, from 0 to 1
 }
 
-// Suits reports whether models for a schema can be adapted: those for a table with a boolean,
+// SupportsSchema reports whether models for a schema can be adapted: those for a table with a boolean,
 // category or numeric label.
-func Suits(s *schemas.Schema) bool {
+func SupportsSchema(s *schemas.Schema) bool {
 	if s == nil || s.Image != nil || s.ImageInput() != "" {
 		return false
 	}
@@ -47,9 +47,9 @@ func Suits(s *schemas.Schema) bool {
 	return kind == schemas.Boolean || kind == schemas.Category || kind == schemas.Numeric
 }
 
-// Covers reports whether a release can be adapted.
-func Covers(m *model.Model) bool {
-	return Suits(m.Schema) && m.External == nil && labelOf(m).fits()
+// SupportsModel reports whether a release can be adapted.
+func SupportsModel(m *model.Model) bool {
+	return SupportsSchema(m.Schema) && m.External == nil && labelOf(m).outputsMatch()
 }
 
 // Adjust turns the release's outputs for some rows into the personal ones.
@@ -57,10 +57,10 @@ func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
 }
 
-// AdjustUnchosen is Adjust for measuring on validation rows. Each row is answered as the rows of
+// AdjustCrossValidated is Adjust for measuring on validation rows. Each row is answered as the rows of
 // the other half would have it, so none has a say in its own answer (two-fold cross-validation).
-func (m *Model) AdjustUnchosen(rows []schemas.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.Unchosen[Half(row)] })
+func (m *Model) AdjustCrossValidated(rows []schemas.Row, outputs []float32) {
+	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.Unchosen[Fold(row)] })
 }
 
 func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schemas.Row) blend) {
@@ -93,8 +93,8 @@ func stepFrom(to, shared, trees []float32, step float32) {
 	}
 }
 
-// Half returns 0 or 1 by a row's values, each for about half of all rows.
-func Half(row schemas.Row) int {
+// Fold returns 0 or 1 by a row's values, each for about half of all rows.
+func Fold(row schemas.Row) int {
 	var h uint64
 	for _, v := range row {
 		if math.IsNaN(v) { // processors differ in its bits

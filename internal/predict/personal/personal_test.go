@@ -112,9 +112,9 @@ func (w *world) adapt(t testing.TB, training, validation []schemas.Row) *Model {
 }
 
 func (w *world) loss(rows []schemas.Row, adjust func([]schemas.Row, []float32)) (mean float64) {
-	out, y := Answer(w.release, w, rows, adjust)
+	out, y := Predict(w.release, w, rows, adjust)
 	for i := range y {
-		mean += w.label.loss(w.label.hit(out[i*w.label.Outputs:][:w.label.Margins], y[i]), y[i])
+		mean += w.label.loss(w.label.predictionFor(out[i*w.label.Outputs:][:w.label.Margins], y[i]), y[i])
 	}
 	return mean / float64(len(y))
 }
@@ -179,7 +179,7 @@ func TestRareLabelsAreLittleEvidence(t *testing.T) {
 		positives += row[5]
 	}
 	// The release is far off, so the own trees are at their best alone.
-	got, most := w.adapt(t, w.rows(4000, rare), validation).Served.Weight, 2*positives/halfTrust
+	got, most := w.adapt(t, w.rows(4000, rare), validation).Served.Weight, 2*positives/halfWeightRows
 	if got == 0 || float64(got) > most {
 		t.Errorf("weight %v for %v positives, want up to %v", got, positives, most)
 	}
@@ -188,8 +188,8 @@ func TestRareLabelsAreLittleEvidence(t *testing.T) {
 func TestAnIntervalMovesWithItsValue(t *testing.T) {
 	w := newWorld(t, 1, 2, model.WindowOutputs, number)
 	m, rows := w.adapt(t, w.rows(500, opposite), w.rows(100, opposite)), w.rows(20, opposite)
-	shared, _ := Answer(w.release, w, rows, nil)
-	own, _ := Answer(w.release, w, rows, m.Adjust)
+	shared, _ := Predict(w.release, w, rows, nil)
+	own, _ := Predict(w.release, w, rows, m.Adjust)
 	for out := range slices.Chunk(own, model.WindowOutputs) {
 		if math.Abs(float64(out[0]-out[1]-1))+math.Abs(float64(out[2]-out[0]-1)) > 1e-5 {
 			t.Errorf("value and interval are %v", out)
@@ -205,12 +205,12 @@ func TestNoRowHasASayInItsMeasuredAnswer(t *testing.T) {
 	training, validation := w.rows(500, opposite), w.rows(200, opposite)
 	var halves [2][]schemas.Row
 	for _, row := range validation {
-		halves[Half(row)] = append(halves[Half(row)], row)
+		halves[Fold(row)] = append(halves[Fold(row)], row)
 	}
 	first, second := halves[0], halves[1]
 	with, without := w.adapt(t, training, validation), w.adapt(t, training, second)
 	if len(first) < 70 || len(second) < 70 || with.Served == without.Served ||
-		w.loss(first, with.AdjustUnchosen) != w.loss(first, without.Adjust) {
+		w.loss(first, with.AdjustCrossValidated) != w.loss(first, without.Adjust) {
 		t.Errorf("halves of %d and %d rows choose %+v, and the second alone %+v", len(first),
 			len(second), with.Unchosen, without.Served)
 	}
@@ -230,7 +230,7 @@ func TestOddRowsGiveFiniteAnswersThatSurviveSaving(t *testing.T) {
 			m, again := w.adapt(t, c[0], c[1]), &Model{}
 			text, err := json.Marshal(m)
 			must(t, errors.Join(err, json.Unmarshal(text, again)))
-			out, _ := Answer(w.release, w, w.rows(100, usual), again.Adjust)
+			out, _ := Predict(w.release, w, w.rows(100, usual), again.Adjust)
 			if !model.Finite(out) || !reflect.DeepEqual(again, m) ||
 				!reflect.DeepEqual(w.adapt(t, c[0], c[1]), m) {
 				t.Errorf("%d rows: %+v answers %v", len(c[0]), m.Served, out)
@@ -273,7 +273,7 @@ func TestAdaptingStaysWithinItsRoom(t *testing.T) {
 	for kind, outputs := range map[string]int{yesOrNo: 1, manyClasses(77): 77} {
 		w := newWorld(t, 1, 70, outputs, kind)
 		e := NewExamples(w.release, w)
-		training, validation := e.Room(room)
+		training, validation := e.Capacity(room)
 		rows := w.rows(training+validation, opposite)
 		before, most, trees := live(), int64(0), 0
 		e.Reserve(training, validation)
@@ -311,7 +311,7 @@ func TestBins(t *testing.T) {
 		values[i] = float32(i + 1)
 	}
 	c, rows := column{Ordered: true}, map[uint8]int{}
-	c.cut(slices.Clone(values))
+	c.fitBins(slices.Clone(values))
 	for _, v := range values[:1000] {
 		rows[c.bin(v)]++
 	}
@@ -321,7 +321,7 @@ func TestBins(t *testing.T) {
 		}
 	}
 	c = column{}
-	c.cut([]float32{7, 7, 7, 7, 7, 3, 9, 9, 9, 9, 9})
+	c.fitBins([]float32{7, 7, 7, 7, 7, 3, 9, 9, 9, 9, 9})
 	got := []uint8{c.bin(7), c.bin(9), c.bin(3), c.bin(8)}
 	if !slices.Equal(got, []uint8{1, 2, 0, 0}) {
 		t.Errorf("categories have the bins %v", got)

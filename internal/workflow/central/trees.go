@@ -41,7 +41,7 @@ func trainTrees(ctx context.Context, c Config) (*Result, error) {
 		}
 	}
 	if c.OnTree != nil {
-		cfg.More = func(grown int) bool {
+		cfg.Continue = func(grown int) bool {
 			c.OnTree(grown, cfg.Passes)
 			return true
 		}
@@ -51,7 +51,7 @@ func trainTrees(ctx context.Context, c Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Result{Model: m, Steps: trained.Kept, Seconds: time.Since(start).Seconds()}
+	r := &Result{Model: m, Steps: trained.BestPass, Seconds: time.Since(start).Seconds()}
 	predictor, outputs := e.predictor(m.Params), make([]float32, len(d.Train.Y)*network.Outputs())
 	predictor.Predict(d.Train.X, outputs)
 	r.Loss = network.LossOf(outputs, d.Train.Y)

@@ -27,7 +27,7 @@ type evaluator struct {
 type evaluation struct {
 	task     task.Task
 	sums     model.Evaluation
-	recorder *gate.Listener
+	recorder *gate.Recorder
 	argmax   []int // index of each row's highest output
 }
 
@@ -73,7 +73,7 @@ func (b *evaluator) evaluate(m *model.Model, p task.Predictor) (*evaluation, err
 	if err != nil {
 		return nil, err
 	}
-	recorder := gate.Listen(m, p)
+	recorder := gate.NewRecorder(m, p)
 	l := &argmaxRecorder{Predictor: recorder, outputs: m.Network.Outputs()}
 	if b.owned == nil {
 		b.owned = schemas.NewHoldings(m.Schema, b.rows).Before(b.rows)
@@ -131,8 +131,8 @@ func qualityOf(objective task.Task, sums *model.Evaluation) metricfmt.Quality {
 // agreement is R² of the predictions, as the gates compute it. For a recommender it is the share of
 // rows with the same best item.
 func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
-	if gate.Compares(s) {
-		return 1 - gate.Between(teacher.recorder, a.recorder).Share()
+	if gate.HasDistance(s) {
+		return 1 - gate.DistanceBetween(teacher.recorder, a.recorder).Unexplained()
 	}
 	equal := 0.0
 	for i, item := range teacher.argmax {
@@ -146,8 +146,8 @@ func (a *evaluation) agreement(s *schemas.Schema, teacher *evaluation) float64 {
 // gateFailure says which metric is outside a gate of ppm millionths, or returns "".
 func (a *evaluation) gateFailure(name string, teacher *evaluation, ppm int64) string {
 	if a.task.Within(&teacher.sums, &a.sums, ppm) {
-		distance := gate.Between(teacher.recorder, a.recorder).Millionths()
-		return gate.Miss(a.task, name, &teacher.sums, &a.sums, distance, ppm)
+		distance := gate.DistanceBetween(teacher.recorder, a.recorder).Millionths()
+		return gate.Violation(a.task, name, &teacher.sums, &a.sums, distance, ppm)
 	}
 	own, before := qualityOf(a.task, &a.sums).First(), qualityOf(a.task, &teacher.sums).First()
 	if first := a.task.Figures()[0]; own.GetKey() != first.Key {

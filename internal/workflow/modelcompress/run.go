@@ -94,7 +94,7 @@ func (p *Plan) hint(ctx context.Context, name string) (string, error) {
 	case name == model.VariantPrunedInt8:
 		return p.pruningHint(ctx)
 	}
-	return gate.Cure(name, true), nil
+	return gate.Hint(name, true), nil
 }
 
 // pruningHint halves the pruned share until the variant passes its gate.

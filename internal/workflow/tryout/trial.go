@@ -106,7 +106,7 @@ func (t *trial) runFederation(ctx context.Context, d *dataset.Dataset) (err erro
 func (t *trial) personalise(ctx context.Context) error {
 	shared := t.federated.model
 	t.personal = make([]*personal.Model, len(t.nodes))
-	if !t.job.Personalises() || !personal.Covers(shared) {
+	if !t.job.Personalises() || !personal.SupportsModel(shared) {
 		return nil
 	}
 	var g errgroup.Group

@@ -12,8 +12,8 @@ import (
 
 // Basis says on which of a node's rows a release is judged.
 type Basis struct {
-	Train review.Window `json:"train,omitzero"` // the rows that it has learnt from
-	Judge review.Window `json:"judge,omitzero"`
+	Train      review.Window `json:"train,omitzero"` // the rows that it has learnt from
+	Validation review.Window `json:"judge,omitzero"`
 	// whether a private job made it from this node's rows, which include some validation rows
 	Private bool `json:"private,omitempty"`
 	Days    int  `json:"days,omitempty"` // that job read the rows of so many days; 0: no such limit
@@ -29,14 +29,14 @@ type Basis struct {
 
 // BasisOf returns the basis that a coordinator names for a release.
 func BasisOf(r *choirv1.Release) (Basis, error) {
-	b := Basis{Train: review.WindowOf(r.TrainWindow), Judge: review.WindowOf(r.JudgeWindow),
+	b := Basis{Train: review.WindowOf(r.TrainWindow), Validation: review.WindowOf(r.JudgeWindow),
 		Days: int(min(r.WindowDays, 1<<16)), Personalise: r.Personalise, ReplacesPlain: r.ReplacesPlain}
-	return b, cmp.Or(b.Train.Check(), b.Judge.Check())
+	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 
-// Learnt returns the basis of a personal model that is trained now. It may use the validation rows
+// ForPersonalModel returns the basis of a personal model that is trained now. It may use the validation rows
 // that a private job has read, because noise has kept the release from learning them by heart.
-func (b Basis) Learnt(now time.Time) Basis {
+func (b Basis) ForPersonalModel(now time.Time) Basis {
 	b.Private = false
 	if b.Days > 0 {
 		b.since = review.Window{At: max(now.AddDate(0, 0, -b.Days).UnixMilli(), 0), Newest: 1}
@@ -44,37 +44,37 @@ func (b Basis) Learnt(now time.Time) Basis {
 	return b
 }
 
-// fresh is how long a row counts after its arrival, whatever a coordinator says of a change. It
+// freshPeriod is how long a row counts after its arrival, whatever a coordinator says of a change. It
 // spans the pause between two weekly imports.
-const fresh = 8 * 24 * time.Hour
+const freshPeriod = 8 * 24 * time.Hour
 
-// FollowsChange reports whether the job has found a change, and forgotten the rows before it.
-func (b Basis) FollowsChange() bool { return !b.Train.All() }
+// FollowsDrift reports whether the job has found a change, and forgotten the rows before it.
+func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 
 // apply chooses the rows. Those that the node had before a change was found may all be from before
 // that change. A node that gets no others would refuse every right release for ever, so they count
 // only while they are fresh.
 func (b Basis) apply(rows *examples.Reader) {
-	rows.Within(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Judge))
-	rows.AtLeast(store.Validation, leastRows)
+	rows.Within(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))
+	rows.AtLeast(store.Validation, minRows)
 	if b.Private {
 		rows.Unread()
 	}
-	if b.FollowsChange() {
+	if b.FollowsDrift() {
 		rows.ArrivedSince(time.UnixMilli(min(b.Train.At, freshSince(rows).UnixMilli())))
 	}
 }
 
-func freshSince(rows *examples.Reader) time.Time { return rows.Snapshot().Now().Add(-fresh) }
+func freshSince(rows *examples.Reader) time.Time { return rows.Snapshot().Now().Add(-freshPeriod) }
 
-// whyUnjudged tells the owner why the basis leaves too few of the node's validation rows. It is
+// whyNotEvaluated tells the owner why the basis leaves too few of the node's validation rows. It is
 // empty if it does not.
-func (b Basis) whyUnjudged(rows *examples.Reader) string {
-	if !b.Private && !b.FollowsChange() || rows.Snapshot().Count(store.Validation) < leastRows {
+func (b Basis) whyNotEvaluated(rows *examples.Reader) string {
+	if !b.Private && !b.FollowsDrift() || rows.Snapshot().Count(store.Validation) < minRows {
 		return ""
 	}
 	switch n, err := rows.Count(store.Validation); {
-	case err != nil || n >= leastRows: // the status names damage
+	case err != nil || n >= minRows: // the status names damage
 		return ""
 	case b.Private:
 		return "a private job has read this node's validation rows; import others with " +
@@ -94,7 +94,7 @@ func (b Basis) ageNote(rows *examples.Reader) string {
 	switch {
 	case noneSince(freshSince(rows)):
 		return "; these rows arrived over 8 days ago, and newer ones may speak for it"
-	case b.FollowsChange() && noneSince(time.UnixMilli(b.Train.At)):
+	case b.FollowsDrift() && noneSince(time.UnixMilli(b.Train.At)):
 		return "; these rows arrived before the job found a change, so they count for only 8 days"
 	}
 	return ""

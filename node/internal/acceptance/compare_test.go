@@ -22,8 +22,8 @@ import (
 )
 
 // answers is how a model does that answers each of n rows rightly with some probability.
-func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) measured {
-	r := measured{figure: judge.Figures()[0]}
+func answers(rng *rand.Rand, labelTask task.Task, outputs, n int, right float64) measurement {
+	r := measurement{metric: labelTask.Figures()[0]}
 	out, y := make([]float32, n*outputs), make([]float32, n)
 	for row := range y {
 		label := rng.IntN(2)
@@ -39,14 +39,14 @@ func answers(rng *rand.Rand, judge task.Task, outputs, n int, right float64) mea
 		r.losses = append(r.losses, float32(model.CrossEntropy(out[row*outputs:][:outputs], y[row])))
 	}
 	if n > 0 {
-		sums := judge.Measure(out, y)
-		r.value = value(task.Values(judge, &sums)[0])
+		sums := labelTask.Measure(out, y)
+		r.value = fromMillionths(task.Values(labelTask, &sums)[0])
 	}
 	return r
 }
 
-func refuses(now, before measured) bool {
-	_, _, _, worse := now.clearlyWorse(before, leastErrors)
+func refuses(now, before measurement) bool {
+	_, _, _, worse := now.clearlyWorse(before, minZScore)
 	return worse
 }
 
@@ -68,15 +68,15 @@ func TestClearlyWorse(t *testing.T) {
 		"no row at all":   {0, .9, .1, 0, 0},
 		"equally perfect": {400, 1, 1, 0, 0},
 	} {
-		for outputs, judge := range map[int]task.Task{1: task.ForClasses(1), 3: task.ForClasses(3)} {
+		for outputs, labelTask := range map[int]task.Task{1: task.ForClasses(1), 3: task.ForClasses(3)} {
 			rng, refused := rand.New(rand.NewPCG(1, uint64(outputs))), 0
 			trials := trials
 			if c.rows > 1000 {
 				trials = 10
 			}
 			for range trials {
-				before := answers(rng, judge, outputs, c.rows, c.before)
-				if refuses(answers(rng, judge, outputs, c.rows, c.now), before) {
+				before := answers(rng, labelTask, outputs, c.rows, c.before)
+				if refuses(answers(rng, labelTask, outputs, c.rows, c.now), before) {
 					refused++
 				}
 			}
@@ -85,8 +85,8 @@ func TestClearlyWorse(t *testing.T) {
 			}
 		}
 	}
-	rng, judge := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
-	if refuses(answers(rng, judge, 1, 400, .1), answers(rng, judge, 1, 401, .9)) {
+	rng, labelTask := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
+	if refuses(answers(rng, labelTask, 1, 400, .1), answers(rng, labelTask, 1, 401, .9)) {
 		t.Error("models are compared on different rows")
 	}
 }
@@ -101,7 +101,7 @@ func TestRatesOfRefusal(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(rows), 1))
 			rate := func(off float64) (refused int) {
 				for range nodes {
-					var before, now measured
+					var before, now measurement
 					for range rows {
 						scale, noise := math.Exp(tail*rng.NormFloat64()), rng.NormFloat64()
 						a, b := scale*(noise+rng.NormFloat64()), scale*(noise+rng.NormFloat64())+off
@@ -126,8 +126,8 @@ func TestRatesOfRefusal(t *testing.T) {
 
 // A shop with another base rate has a higher loss under a release that ranks its rows better.
 func TestABetterFigureIsNotRefused(t *testing.T) {
-	rng, judge := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
-	before, now := answers(rng, judge, 1, 400, .9), answers(rng, judge, 1, 400, .5)
+	rng, labelTask := rand.New(rand.NewPCG(1, 2)), task.ForClasses(1)
+	before, now := answers(rng, labelTask, 1, 400, .9), answers(rng, labelTask, 1, 400, .5)
 	now.value, before.value = before.value, now.value
 	if refuses(now, before) {
 		t.Errorf("AUC %v is refused for %v", *now.value, *before.value)
@@ -182,22 +182,22 @@ func TestAlone(t *testing.T) {
 		t.Errorf("two rules for stopping give %d digests", len(digests))
 	}
 	steps := 0
-	_, got, err := Alone(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
+	_, got, err := TrainLocal(t.Context(), &job, spec, rows(200, 100), func() { steps++ })
 	if err != nil || got == nil || *got < .99 {
 		t.Errorf("AUC %v, %v", got, err)
 	}
 	if passes := steps / 50; steps%50 != 0 || passes <= 10 || passes > 100 {
 		t.Errorf("%d steps", steps)
 	}
-	_, got, err = Alone(t.Context(), &job, spec, rows(200, 1), func() {})
+	_, got, err = TrainLocal(t.Context(), &job, spec, rows(200, 1), func() {})
 	if got != nil || err != nil {
 		t.Errorf("one row gives AUC %v, %v", got, err)
 	}
-	if _, _, err = Alone(t.Context(), &job, spec, rows(0, 100), func() {}); err == nil {
+	if _, _, err = TrainLocal(t.Context(), &job, spec, rows(0, 100), func() {}); err == nil {
 		t.Error("nothing to train on, and no error")
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	_, _, err = Alone(ctx, &job, spec, rows(200, 100), stop)
+	_, _, err = TrainLocal(ctx, &job, spec, rows(200, 100), stop)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("stopped: %v", err)
 	}
@@ -206,8 +206,8 @@ func TestAlone(t *testing.T) {
 // A recommender's figures are small, and so are their standard errors.
 func TestASmallShareThatVanishesIsRefused(t *testing.T) {
 	const rows = 30
-	at := func(key string, loss float32, share float64) measured {
-		return measured{figure: task.Figure{Key: key}, value: &share,
+	at := func(key string, loss float32, share float64) measurement {
+		return measurement{metric: task.Figure{Key: key}, value: &share,
 			losses: slices.Repeat([]float32{loss, loss + .1}, rows/2)}
 	}
 	for _, c := range []struct {

@@ -37,7 +37,7 @@ import (
 // Fill in the exported fields, then call Open. It is safe for concurrent use.
 type Evaluator struct {
 	ServeWorse bool // let releases pass that do worse than the one in use
-	TrainAlone bool // remember jobs, for Run
+	TrainLocal bool // remember jobs, for Run
 
 	Server   *inference.Server // has the releases in use; only CheckWorse and Run need it
 	Tables   *store.Tables
@@ -50,19 +50,19 @@ type Evaluator struct {
 	// nil
 	BeforeChange func(release *model.Model)
 
-	results *results
-	kept    *keptModels
-	beside  chan struct{} // holds one element during work beside rounds
+	results        *results
+	local          *localModels
+	backgroundSlot chan struct{} // holds one element during work beside rounds
 }
 
 // Open reads what was measured before.
 func (e *Evaluator) Open(dir string, box *seal.Box) {
-	e.results, e.beside = openResults(dir, box, e.Log), make(chan struct{}, 1)
-	e.kept = &keptModels{dir: dir, byName: map[string]keptModel{}}
+	e.results, e.backgroundSlot = openResults(dir, box, e.Log), make(chan struct{}, 1)
+	e.local = &localModels{dir: dir, byName: map[string]localModel{}}
 }
 
-// Changing announces that the release in use, or a model that belongs to it, is about to change.
-func (e *Evaluator) Changing(release *model.Model) {
+// NotifyChange announces that the release in use, or a model that belongs to it, is about to change.
+func (e *Evaluator) NotifyChange(release *model.Model) {
 	if e.BeforeChange != nil && release != nil {
 		e.BeforeChange(release)
 	}
@@ -76,23 +76,23 @@ func (e *Evaluator) Results() []Result {
 		if e.Server != nil {
 			m, _ = e.Server.Model(all[i].Model)
 		}
-		if m == nil || e.PersonalOf(m) == nil {
+		if m == nil || e.PersonalModel(m) == nil {
 			all[i].Personal = nil // that model does not answer, and may be gone
 		}
 		if m != nil && e.TableOf(m) == nil { // it was dropped
-			all[i].Federated, all[i].Alone = nil, nil
+			all[i].Federated, all[i].Local = nil, nil
 		}
 	}
 	return slices.DeleteFunc(all, Result.isEmpty)
 }
 
 // Refused returns the newest release of a model that did worse here, nil if there is none.
-func (e *Evaluator) Refused(model string) *RefusedRelease { return e.results.of(model).Refused }
+func (e *Evaluator) Refused(model string) *RefusedRelease { return e.results.get(model).Refused }
 
 // ForgetRefused forgets that a release of a model did worse.
 func (e *Evaluator) ForgetRefused(model string) {
 	if e.Refused(model) != nil {
-		e.change(model, func(w *savedResult) { w.Refused = nil })
+		e.updateResult(model, func(w *savedResult) { w.Refused = nil })
 	}
 }
 
@@ -108,31 +108,31 @@ func (e *Evaluator) Largest() map[string]Size { return e.results.largest() }
 
 // SetLargest sets what Largest returns for a model; the zero Size removes it.
 func (e *Evaluator) SetLargest(model string, size Size) {
-	if e.results.of(model).Largest != size {
-		e.change(model, func(w *savedResult) { w.Largest = size })
+	if e.results.get(model).Largest != size {
+		e.updateResult(model, func(w *savedResult) { w.Largest = size })
 	}
 }
 
-// Serving notes the basis of the release that is about to be served, and whether any rows judge it.
-func (e *Evaluator) Serving(m *model.Model, b Basis) {
+// RecordServing notes the basis of the release that is about to be served, and whether any rows judge it.
+func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	var why string
 	if rows, err := e.RowsFor(m.Schema, b); err == nil {
-		lowpriority.Run(func() { why = b.whyUnjudged(rows) })
+		lowpriority.Run(func() { why = b.whyNotEvaluated(rows) })
 		rows.Close()
 	}
-	if known := e.results.of(m.Name); known.Basis != b || known.Unjudged != why {
-		e.change(m.Name, func(w *savedResult) {
+	if known := e.results.get(m.Name); known.Basis != b || known.NotEvaluated != why {
+		e.updateResult(m.Name, func(w *savedResult) {
 			w.Basis = b
-			w.setUnjudged(why)
+			w.setNotEvaluated(why)
 		})
 	}
 }
 
 // Basis returns that of the release in use of a model.
-func (e *Evaluator) Basis(model string) Basis { return e.results.of(model).Basis }
+func (e *Evaluator) Basis(model string) Basis { return e.results.get(model).Basis }
 
 // RefusedBasis returns the basis of the release that Refused names.
-func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.of(model).RefusedBasis }
+func (e *Evaluator) RefusedBasis(model string) Basis { return e.results.get(model).RefusedBasis }
 
 // ErrWorse is wrapped by the error of CheckWorse.
 var ErrWorse = errors.New("the release does worse than the one in use")
@@ -142,10 +142,10 @@ var ErrWorse = errors.New("the release does worse than the one in use")
 func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	var why string
 	var measured bool
-	was, margin := e.Refused(m.Name), float64(leastErrors)
+	was, margin := e.Refused(m.Name), float64(minZScore)
 	again := was != nil && was.Release == version
 	if was != nil {
-		margin = keptErrors
+		margin = refusedZScore
 	}
 	lowpriority.Run(func() { why, measured = e.whyWorse(m, b, margin) })
 	if why == "" && again && !measured && !e.ServeWorse {
@@ -162,7 +162,7 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 	why += "; serve_worse: true in the node's configuration serves it all the same"
 	refused := RefusedRelease{version, why}
 	if was == nil || *was != refused {
-		e.change(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
+		e.updateResult(m.Name, func(w *savedResult) { w.Refused, w.RefusedBasis = &refused, b })
 	}
 	return usererr.WithKind(errors.New(why), ErrWorse)
 }
@@ -170,15 +170,15 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 // whyWorse says how much worse a model does than the one in use. It is empty unless that is so many
 // standard errors. tells is false if the node cannot read its rows, or has too few. After a change
 // that tells, too: the rows behind an earlier refusal no longer count.
-func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why string, tells bool) {
+func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why string, conclusive bool) {
 	old, version := e.Server.Model(m.Name)
-	inUse := e.results.of(m.Name).Basis
+	inUse := e.results.get(m.Name).Basis
 	if old == nil || b.ReplacesPlain && !inUse.ReplacesPlain {
 		return "", true
 	}
 	b.Private = b.Private || inUse.Private
 	which := "validation"
-	if !b.Judge.All() {
+	if !b.Validation.All() {
 		which = "newest validation"
 	}
 	for range examples.ErasureTries {
@@ -193,7 +193,7 @@ func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why strin
 		}
 		rows.Close()
 		if err == nil {
-			return why, len(now.losses) >= leastRows || b.FollowsChange()
+			return why, len(now.losses) >= minRows || b.FollowsDrift()
 		}
 		if !errors.Is(err, store.ErrErased) {
 			e.Log.Warn("release not compared with the one in use", "model", m.Name, "error", err)
@@ -216,32 +216,32 @@ func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, 
 	return rows, err
 }
 
-// change saves what the node found out about a model.
-func (e *Evaluator) change(model string, how func(*savedResult)) {
-	if err := e.results.change(model, how); err != nil {
+// updateResult saves what the node found out about a model.
+func (e *Evaluator) updateResult(model string, how func(*savedResult)) {
+	if err := e.results.update(model, how); err != nil {
 		e.Log.Warn("what was measured is not saved", "model", model, "error", err)
 	}
 }
 
-// KeepJob remembers the job that trains a model, to train one alone by it.
-func (e *Evaluator) KeepJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
-	if !e.TrainAlone || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
+// RememberJob remembers the job that trains a model, to train one alone by it.
+func (e *Evaluator) RememberJob(spec *choirv1.JobSpec, declared jobspec.Declared) {
+	if !e.TrainLocal || len(spec.Schema) == 0 || !jobspec.Publishes(spec) ||
 		spec.Rounds == 0 || declared.Check(capability.Part{Needs: capability.Native}) != nil {
 		return // only others know how such a model is trained
 	}
 	body, err := proto.MarshalOptions{Deterministic: true}.Marshal(spec)
-	if err == nil && !bytes.Equal(body, e.results.of(spec.Model).Job) {
-		e.change(spec.Model, func(w *savedResult) { w.Job = body })
+	if err == nil && !bytes.Equal(body, e.results.get(spec.Model).Job) {
+		e.updateResult(spec.Model, func(w *savedResult) { w.Job = body })
 	}
 }
 
 // errYielded ends training alone when a round or a release needs its memory.
 var errYielded = errors.New("other work needs the memory")
 
-// trainAlone trains a model on the node's own rows by the model's job, and measures it. It does so
+// trainLocal trains a model on the node's own rows by the model's job, and measures it. It does so
 // once for the same rows and settings.
-func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
-	known, spec := e.results.of(name), &choirv1.JobSpec{}
+func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
+	known, spec := e.results.get(name), &choirv1.JobSpec{}
 	if err := proto.Unmarshal(known.Job, spec); err != nil {
 		return err
 	}
@@ -269,21 +269,21 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 	ctx, stop := rows.Watch(ctx)
 	defer stop()
 	from, err := digestOf(&job, spec, rows)
-	if err != nil || from == known.Trained {
+	if err != nil || from == known.TrainingDigest {
 		return err
 	}
 	var alone *model.Model
 	var figure *float64
 	if err = short; err == nil {
-		alone, figure, err = Alone(ctx, &job, spec, rows, e.Aside(ctx))
+		alone, figure, err = TrainLocal(ctx, &job, spec, rows, e.Pauser(ctx))
 	}
 	if stopped := cmp.Or(rows.Err(), context.Cause(ctx)); stopped != nil {
 		return stopped
 	}
 	release, _ := e.Server.Model(name)
-	e.Changing(release)
-	kept := e.keepAlone(name, alone, rows.Snapshot())
-	e.change(name, func(w *savedResult) { w.Trained, w.Alone, w.Unkept = from, figure, !kept })
+	e.NotifyChange(release)
+	kept := e.saveLocal(name, alone, rows.Snapshot())
+	e.updateResult(name, func(w *savedResult) { w.TrainingDigest, w.Local, w.TooLarge = from, figure, !kept })
 	e.Log.Info("trained a model alone", "model", name)
 	return err
 }
@@ -292,30 +292,30 @@ func (e *Evaluator) trainAlone(ctx context.Context, name string) error {
 // give way to each other might never end.
 func (e *Evaluator) Claim(ctx context.Context, bytes int64, yield func()) (done func(), _ error) {
 	select {
-	case e.beside <- struct{}{}:
+	case e.backgroundSlot <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	end, err := e.Examples.Claim(ctx, bytes, yield)
 	if err != nil {
-		<-e.beside
+		<-e.backgroundSlot
 		return nil, err
 	}
 	return func() {
 		end()
-		<-e.beside
+		<-e.backgroundSlot
 	}, nil
 }
 
-// roundLook is how often training alone looks whether a round still needs the processor.
-const roundLook = 20 * time.Millisecond
+// busyPollInterval is how often training alone looks whether a round still needs the processor.
+const busyPollInterval = 20 * time.Millisecond
 
-// Aside returns a function that work beside rounds calls before each step. It lets rounds and
+// Pauser returns a function that work beside rounds calls before each step. It lets rounds and
 // predictions go first.
-func (e *Evaluator) Aside(ctx context.Context) func() {
+func (e *Evaluator) Pauser(ctx context.Context) func() {
 	predictions := e.Server.Pauser()
 	return func() {
-		for e.IsBusy() && pause.For(ctx, roundLook) == nil {
+		for e.IsBusy() && pause.For(ctx, busyPollInterval) == nil {
 		}
 		predictions()
 	}

@@ -25,7 +25,7 @@ func TestRoundsGoFirst(t *testing.T) {
 			Tables: storetest.Tables(t, dir), Metrics: inference.NewMetrics(prometheus.NewRegistry())}))
 		defer server.Close()
 		e := &Evaluator{Server: server, IsBusy: func() bool { return time.Since(start) < time.Minute }}
-		e.Aside(t.Context())()
+		e.Pauser(t.Context())()
 		if waited := time.Since(start); waited < time.Minute {
 			t.Errorf("it waited %v for a round of a minute", waited)
 		}

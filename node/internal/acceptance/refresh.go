@@ -20,37 +20,37 @@ import (
 )
 
 const (
-	compareLook  = 5 * time.Second  // how often to look for a new release and for new rows
-	compareAgain = 10 * time.Minute // pause after an error
+	pollInterval = 5 * time.Second  // how often to look for a new release and for new rows
+	retryDelay   = 10 * time.Minute // pause after an error
 	// RestFactor is how many times as long as a measurement took the next one waits for new rows.
 	RestFactor = 100
 )
 
-// look is what the figure of a model was last measured on.
-type look struct {
-	version uint64
-	rows    Rows
-	own     weak.Pointer[personal.Model] // it must not outlast an erasure here
-	rest    time.Time                    // until when new rows alone are no reason to measure again
+// checkpoint is what the figure of a model was last measured on.
+type checkpoint struct {
+	version   uint64
+	rows      TableVersion
+	personal  weak.Pointer[personal.Model] // it must not outlast an erasure here
+	notBefore time.Time                    // until when new rows alone are no reason to measure again
 }
 
-// Rows stands for the contents of a table. It changes with them, and is zero without a table.
-type Rows struct {
+// TableVersion stands for the contents of a table. It changes with them, and is zero without a table.
+type TableVersion struct {
 	table    *store.Store
 	revision uint64
 }
 
-// RowsOf returns the present rows of the model in use.
-func (e *Evaluator) RowsOf(name string) Rows {
+// TableVersion returns the present rows of the model in use.
+func (e *Evaluator) TableVersion(name string) TableVersion {
 	m, _ := e.Server.Model(name)
 	if m == nil {
-		return Rows{}
+		return TableVersion{}
 	}
 	table := e.TableOf(m)
 	if table == nil {
-		return Rows{}
+		return TableVersion{}
 	}
-	return Rows{table, table.Revision()}
+	return TableVersion{table, table.Revision()}
 }
 
 // TableOf returns the table whose rows a model takes, or nil.
@@ -65,32 +65,32 @@ func (e *Evaluator) TableOf(m *model.Model) *store.Store {
 // Run keeps the figures of the releases in use up to date, and compares them with models that it
 // trains alone, until ctx ends. It works only when the schedule lets the node train.
 func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
-	looks := map[string]look{}
+	checkpoints := map[string]checkpoint{}
 	for ctx.Err() == nil {
-		wait := compareLook
-		e.kept.dropErased()
+		wait := pollInterval
+		e.local.dropErased()
 		for _, used := range e.Server.InUse() {
-			now := look{version: used.Version, rows: e.RowsOf(used.Name)}
+			now := checkpoint{version: used.Version, rows: e.TableVersion(used.Name)}
 			if m, _ := e.Server.Model(used.Name); m != nil {
-				now.own = weak.Make(e.PersonalOf(m))
-				e.AloneOf(m) // notices if that model is gone
+				now.personal = weak.Make(e.PersonalModel(m))
+				e.LocalModel(m) // notices if that model is gone
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
-				if e.isDue(used.Name, looks[used.Name], now) && when.Rests() == "" &&
+				if e.isDue(used.Name, checkpoints[used.Name], now) && when.Rests() == "" &&
 					!e.awaitsVectors(used.Name) {
-					lowpriority.Run(func() { now.rest, err = e.refresh(ctx, used.Name) })
-					looks[used.Name] = now
+					lowpriority.Run(func() { now.notBefore, err = e.refresh(ctx, used.Name) })
+					checkpoints[used.Name] = now
 				}
 				return err
 			})
 			if err != nil {
-				delete(looks, used.Name)
+				delete(checkpoints, used.Name)
 			}
 			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
 				!errors.Is(err, schedule.ErrPaused) && !errors.Is(err, errYielded) {
 				e.Log.Warn("release not compared with a model trained alone", "model", used.Name,
 					"version", used.Version, "error", err)
-				wait = compareAgain
+				wait = retryDelay
 			}
 		}
 		_ = pause.For(ctx, wait) // ctx ends the loop
@@ -109,44 +109,44 @@ func (e *Evaluator) awaitsVectors(name string) bool {
 }
 
 // isDue reports whether a release in use needs a look.
-func (e *Evaluator) isDue(name string, last, now look) bool {
-	switch known := e.results.of(name); {
-	case now.rows == Rows{}:
+func (e *Evaluator) isDue(name string, last, now checkpoint) bool {
+	switch known := e.results.get(name); {
+	case now.rows == TableVersion{}:
 		return false
-	case last.version != now.version || last.own != now.own ||
-		known.Judged > 0 && !known.isDone(now.version):
+	case last.version != now.version || last.personal != now.personal ||
+		known.ValidationRows > 0 && !known.isDone(now.version):
 		return true
 	}
-	return last.rows != now.rows && !time.Now().Before(last.rest)
+	return last.rows != now.rows && !time.Now().Before(last.notBefore)
 }
 
 // refresh measures the release in use. It trains a model alone for each release, and again when the
 // rows that judge both have changed by a quarter. It returns until when to rest.
 func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, err error) {
 	start := time.Now()
-	version, judged, err := e.measureServed(name)
+	version, evaluatedRows, err := e.measureServed(name)
 	rest = time.Now().Add(RestFactor * time.Since(start))
-	known := e.results.of(name)
-	moved := 4*max(judged-known.Judged, known.Judged-judged) > known.Judged
-	if err != nil || known.isDone(version) && !moved || judged+known.Judged == 0 {
+	known := e.results.get(name)
+	moved := 4*max(evaluatedRows-known.ValidationRows, known.ValidationRows-evaluatedRows) > known.ValidationRows
+	if err != nil || known.isDone(version) && !moved || evaluatedRows+known.ValidationRows == 0 {
 		return rest, err
 	}
-	if known.Job != nil && judged > 0 {
-		err = e.trainAlone(ctx, name)
+	if known.Job != nil && evaluatedRows > 0 {
+		err = e.trainLocal(ctx, name)
 	}
 	if ctx.Err() == nil && !errors.Is(err, store.ErrErased) && !errors.Is(err, errYielded) {
-		e.change(name, func(w *savedResult) { w.Done, w.Judged = version, judged })
+		e.updateResult(name, func(w *savedResult) { w.ComparedRelease, w.ValidationRows = version, evaluatedRows })
 	}
 	return rest, err
 }
 
 // measureServed notes the figure of the release in use. It returns on how many rows that is.
-func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ error) {
+func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows int, _ error) {
 	m, version := e.Server.Model(name)
 	if m == nil { // it was recalled meanwhile
 		return 0, 0, store.ErrErased
 	}
-	known := e.results.of(name)
+	known := e.results.get(name)
 	rows, err := e.RowsFor(m.Schema, known.Basis)
 	if err != nil {
 		return 0, 0, err
@@ -164,24 +164,24 @@ func (e *Evaluator) measureServed(name string) (version uint64, judged int, _ er
 	if err != nil {
 		return 0, 0, err
 	}
-	why := known.Basis.whyUnjudged(rows)
+	why := known.Basis.whyNotEvaluated(rows)
 	note := func(w *savedResult) {
-		w.Metric, w.Release, w.Federated, w.Personal = served.figure.Title, version, served.value, own
-		w.setUnjudged(why)
+		w.Metric, w.Release, w.Federated, w.Personal = served.metric.Title, version, served.value, own
+		w.setNotEvaluated(why)
 	}
-	was := known.String() + known.Unjudged
+	was := known.String() + known.NotEvaluated
 	note(&known)
 	if known.String()+why != was { // most new rows change no digit, and cost no write
-		e.change(name, note)
+		e.updateResult(name, note)
 	}
 	if why == "" {
-		judged, err = rows.Count(store.Validation)
+		evaluatedRows, err = rows.Count(store.Validation)
 	}
-	return version, judged, err
+	return version, evaluatedRows, err
 }
 
-// PersonalOf returns the personal model of a release in use, or nil.
-func (e *Evaluator) PersonalOf(m *model.Model) *personal.Model {
+// PersonalModel returns the personal model of a release in use, or nil.
+func (e *Evaluator) PersonalModel(m *model.Model) *personal.Model {
 	if e.Personal == nil {
 		return nil
 	}
@@ -191,20 +191,20 @@ func (e *Evaluator) PersonalOf(m *model.Model) *personal.Model {
 // measurePersonal returns the figure of a release's personal model; nil without one, or if the rows
 // do not tell.
 func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*float64, error) {
-	own := e.PersonalOf(m)
+	own := e.PersonalModel(m)
 	if own == nil {
 		return nil, nil
 	}
-	judge, err := task.OfModel(m)
+	labelTask, err := task.OfModel(m)
 	if err != nil {
 		return nil, err
 	}
 	var sum model.Evaluation
 	err = from.Validation(func(rows []schemas.Row, _ [][]int32) {
-		sum.Add(personal.Evaluate(m, judge, e.Server.Predictor(m), rows, own.AdjustUnchosen))
+		sum.Add(personal.Evaluate(m, labelTask, e.Server.Predictor(m), rows, own.AdjustCrossValidated))
 	})
-	if values := task.Values(judge, &sum); values != nil {
-		return value(values[0]), err
+	if values := task.Values(labelTask, &sum); values != nil {
+		return fromMillionths(values[0]), err
 	}
 	return nil, err
 }

@@ -21,15 +21,15 @@ type Result struct {
 	Metric    string   `json:"figure"`             // what was measured, such as accuracy
 	Release   uint64   `json:"release"`            // version of the measured release
 	Federated *float64 `json:"others,omitempty"`   // metric of that release
-	Alone     *float64 `json:"alone,omitempty"`    // metric of a model trained on these rows alone
+	Local     *float64 `json:"alone,omitempty"`    // metric of a model trained on these rows alone
 	Personal  *float64 `json:"personal,omitempty"` // metric of the release as adapted to those rows
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
 	// why the node's validation rows do not judge the model's releases, with the cure
-	Unjudged string `json:"unjudged,omitempty"`
+	NotEvaluated string `json:"unjudged,omitempty"`
 }
 
-func (w Result) isEmpty() bool { return w.Federated == nil && w.Refused == nil && w.Unjudged == "" }
+func (w Result) isEmpty() bool { return w.Federated == nil && w.Refused == nil && w.NotEvaluated == "" }
 
 // RefusedRelease is a release that a node does not serve.
 type RefusedRelease struct {
@@ -42,28 +42,28 @@ const resultsFile = "worth"
 // savedResult is a Result with what the node needs to find out more.
 type savedResult struct {
 	Result
-	Job     []byte `json:"job,omitempty"`     // specification of the job that trains the model
-	Trained string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
-	Unkept  bool   `json:"unkept,omitempty"`  // the model behind Alone cannot be kept
-	Done    uint64 `json:"done,omitempty"`    // release that was compared with Alone
-	Judged  int    `json:"judged,omitempty"`  // number of validation rows at that comparison
-	Largest Size   `json:"largest,omitzero"`  // see Evaluator.Largest
+	Job             []byte `json:"job,omitempty"`     // specification of the job that trains the model
+	TrainingDigest  string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
+	TooLarge        bool   `json:"unkept,omitempty"`  // the model behind Alone cannot be kept
+	ComparedRelease uint64 `json:"done,omitempty"`    // release that was compared with Alone
+	ValidationRows  int    `json:"judged,omitempty"`  // number of validation rows at that comparison
+	Largest         Size   `json:"largest,omitzero"`  // see Evaluator.Largest
 
 	Basis        Basis `json:"basis,omitzero"` // of the release in use
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
-// setUnjudged drops the figures if there is a reason, because their rows no longer count.
-func (w *savedResult) setUnjudged(why string) {
-	w.Unjudged = why
+// setNotEvaluated drops the figures if there is a reason, because their rows no longer count.
+func (w *savedResult) setNotEvaluated(why string) {
+	w.NotEvaluated = why
 	if why != "" {
-		w.Federated, w.Alone, w.Personal, w.Trained = nil, nil, nil, ""
+		w.Federated, w.Local, w.Personal, w.TrainingDigest = nil, nil, nil, ""
 	}
 }
 
 // isDone reports whether a release was compared with everything that the node can train.
 func (w savedResult) isDone(release uint64) bool {
-	return w.Done == release && (w.Job == nil || w.Trained != "")
+	return w.ComparedRelease == release && (w.Job == nil || w.TrainingDigest != "")
 }
 
 // results has a savedResult for each model, in a sealed file.
@@ -88,15 +88,15 @@ func openResults(dir string, box *seal.Box, log *slog.Logger) *results {
 	return w
 }
 
-func (w *results) of(model string) savedResult {
+func (w *results) get(model string) savedResult {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.byModel[model]
 }
 
-// change changes and saves what is known about a model. It does so in memory even if the disk is
+// update changes and saves what is known about a model. It does so in memory even if the disk is
 // full.
-func (w *results) change(model string, how func(*savedResult)) error {
+func (w *results) update(model string, how func(*savedResult)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	one := w.byModel[model]
@@ -138,8 +138,8 @@ func FormatMetric(value float64) string {
 // "questions: accuracy alone .871, with the others .904 (release 2)".
 func (w Result) String() string {
 	var parts []string
-	if w.Alone != nil {
-		parts = append(parts, "alone "+FormatMetric(*w.Alone))
+	if w.Local != nil {
+		parts = append(parts, "alone "+FormatMetric(*w.Local))
 	}
 	if w.Federated != nil && w.Personal != nil {
 		parts = append(parts, fmt.Sprintf("shared %s, personal %s (release %d)",

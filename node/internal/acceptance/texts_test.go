@@ -68,10 +68,10 @@ func TestComparisonEncodesFewTexts(t *testing.T) {
 		}
 		return len(now.losses)
 	}
-	if n := compared(hashes, e.Schema); n != mostUnencoded || e.Texts.Load() > 2*mostUnencoded {
+	if n := compared(hashes, e.Schema); n != maxUnencodedRows || e.Texts.Load() > 2*maxUnencodedRows {
 		t.Errorf("%d rows were compared, and %d texts encoded", n, e.Texts.Load())
 	}
-	if n := compared(e.Add(t, 2), hashes); n != mostUnencoded {
+	if n := compared(e.Add(t, 2), hashes); n != maxUnencodedRows {
 		t.Errorf("%d rows were compared with a release whose encoder is behind", n)
 	}
 	if n := compared(hashes, e.Schema); n != embedding.Small+1 {

@@ -13,18 +13,18 @@ import (
 // has learnt from are cut into runs of neighbours, and new rows must differ from the whole by far
 // more than most runs do.
 const (
-	runRows  = 64
-	mostRuns = 64
-	// leastRows is the number of own rows that make a reference. With fewer, the federation's
+	blockRows = 64
+	maxBlocks = 64
+	// minReferenceRows is the number of own rows that make a reference. With fewer, the federation's
 	// statistics do.
-	leastRows = 4 * runRows
+	minReferenceRows = 4 * blockRows
 	// margin is how much more than nine runs in ten a column must drift.
 	margin = .3
-	// foreignLimit is the drift from the federation that needs a person. Shops differ by less.
-	foreignLimit = .85
+	// federationThreshold is the drift from the federation that needs a person. Shops differ by less.
+	federationThreshold = .85
 
-	mostEdges  = 16
-	mostGroups = 12 // of categories; the rarer ones share one
+	maxEdges  = 16
+	maxGroups = 12 // of categories; the rarer ones share one
 )
 
 // Builder makes a reference.
@@ -39,13 +39,13 @@ type Builder struct {
 // NewBuilder returns a builder for a release's statistics, which will get so many rows.
 func NewBuilder(stats *schemas.Statistics, rows int) *Builder {
 	return &Builder{stats: stats, watched: Watched(stats.Schema()),
-		stride: rows/(runRows*mostRuns) + 1}
+		stride: rows/(blockRows*maxBlocks) + 1}
 }
 
 // Wants reports whether the next row is needed. If so, call Add.
 func (b *Builder) Wants() bool {
 	b.rows++
-	return (b.rows-1)/runRows%b.stride == 0
+	return (b.rows-1)/blockRows%b.stride == 0
 }
 
 // Add takes a row's values of the watched columns.
@@ -57,23 +57,23 @@ func (b *Builder) Reference() *Reference {
 	r := &Reference{}
 	for i, at := range b.watched {
 		c := &schema.Columns[at]
-		ref := reference{name: c.Name, numeric: c.Kind == schemas.Numeric, flag: c.Kind == schemas.Boolean,
+		ref := columnReference{name: c.Name, numeric: c.Kind == schemas.Numeric, boolean: c.Kind == schemas.Boolean,
 			label: c.Name == schema.Label}
-		if len(b.values) >= leastRows*width {
-			ref.learn(c, b.values[i:], width)
-			if ref.label && ref.flag {
-				ref.rarer = 1 - slices.Max(ref.shares)
+		if len(b.values) >= minReferenceRows*width {
+			ref.fitRows(c, b.values[i:], width)
+			if ref.label && ref.boolean {
+				ref.minorityShare = 1 - slices.Max(ref.shares)
 			}
 		} else {
-			ref.adopt(c, b.stats.Seen(at), b.stats.Rows())
+			ref.fitStatistics(c, b.stats.Seen(at), b.stats.Rows())
 		}
 		r.columns = append(r.columns, ref)
 	}
 	return r
 }
 
-// learn takes every so many values.
-func (r *reference) learn(c *schemas.Column, values []float64, stride int) {
+// fitRows takes every so many values.
+func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride int) {
 	var present []float64
 	for i := 0; i < len(values); i += stride {
 		if !math.IsNaN(values[i]) {
@@ -83,8 +83,8 @@ func (r *reference) learn(c *schemas.Column, values []float64, stride int) {
 	slices.Sort(present)
 	switch {
 	case r.numeric && len(present) > 0:
-		for k := range mostEdges + 1 {
-			r.edges = append(r.edges, present[k*(len(present)-1)/mostEdges])
+		for k := range maxEdges + 1 {
+			r.edges = append(r.edges, present[k*(len(present)-1)/maxEdges])
 		}
 		r.edges = slices.Compact(r.edges)
 	case c.Kind == schemas.Boolean || c.Kind == schemas.Category:
@@ -92,21 +92,21 @@ func (r *reference) learn(c *schemas.Column, values []float64, stride int) {
 		for _, x := range present {
 			counts[int(x)]++
 		}
-		r.group(counts)
+		r.groupCategories(counts)
 	}
-	r.shares = r.count(values, stride)
-	var runs, voids []float64
-	for from, size := 0, runRows*stride; from+size-stride < len(values); from += size {
-		shares := r.count(values[from:min(from+size, len(values))], stride)
+	r.shares = r.histogram(values, stride)
+	var distances, missingShares []float64
+	for from, size := 0, blockRows*stride; from+size-stride < len(values); from += size {
+		shares := r.histogram(values[from:min(from+size, len(values))], stride)
 		drift, _ := r.distance(shares)
-		runs, voids = append(runs, drift), append(voids, shares[0])
+		distances, missingShares = append(distances, drift), append(missingShares, shares[0])
 	}
-	r.limit, r.void = eval.UpperQuantile(runs, .9)+margin, eval.UpperQuantile(voids, .9)+margin
+	r.threshold, r.missingThreshold = eval.UpperQuantile(distances, .9)+margin, eval.UpperQuantile(missingShares, .9)+margin
 }
 
-// group gives the commonest categories a bin each. Bin 1 has the others, and the last bin those
+// groupCategories gives the commonest categories a bin each. Bin 1 has the others, and the last bin those
 // that have never occurred.
-func (r *reference) group(counts []float64) {
+func (r *columnReference) groupCategories(counts []float64) {
 	order := make([]int, len(counts))
 	for i := range order {
 		order[i] = i
@@ -116,8 +116,8 @@ func (r *reference) group(counts []float64) {
 	for rank, category := range order {
 		switch {
 		case counts[category] <= 0:
-			r.groups[category] = mostGroups + 1
-		case rank+2 <= mostGroups:
+			r.groups[category] = maxGroups + 1
+		case rank+2 <= maxGroups:
 			r.groups[category] = uint8(rank + 2)
 		default:
 			r.groups[category] = 1
@@ -125,18 +125,18 @@ func (r *reference) group(counts []float64) {
 	}
 }
 
-// adopt takes the federation's statistics of so many rows. Without quantiles, numbers are told
+// fitStatistics takes the federation's statistics of so many rows. Without quantiles, numbers are told
 // apart only beyond three deviations.
-func (r *reference) adopt(c *schemas.Column, seen schemas.Seen, rows int64) {
-	r.limit, r.void = foreignLimit, math.Inf(1)
+func (r *columnReference) fitStatistics(c *schemas.Column, seen schemas.Seen, rows int64) {
+	r.threshold, r.missingThreshold = federationThreshold, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {
 		return
 	}
 	var shares []float64 // from bin 1 on, among the values that are not missing
 	switch {
 	case !r.numeric:
-		r.group(seen.Shares)
-		shares = make([]float64, mostGroups+1)
+		r.groupCategories(seen.Shares)
+		shares = make([]float64, maxGroups+1)
 		for category, share := range seen.Shares {
 			shares[r.groups[category]-1] += share
 		}

@@ -36,12 +36,12 @@ type Sample struct {
 	Values []float64 // row after row
 	// for each column, the share of values that were unknown or out of range. The former are missing
 	// in Values, and the latter at an end of the range.
-	Odd    []float64
-	Enough bool // whether a drift can be named
+	Invalid []float64
+	Enough  bool // whether a drift can be named
 }
 
-// mostColumns is the number of a schema's first columns that are watched.
-const mostColumns = 128
+// maxColumns is the number of a schema's first columns that are watched.
+const maxColumns = 128
 
 // Watched returns the indexes of the columns that are compared. Texts, lists and images have no
 // such distribution, and the next month is no news.
@@ -49,7 +49,7 @@ func Watched(s *schemas.Schema) (all []int) {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		plain := slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category, schemas.ID}, c.Kind)
-		if plain && c.Feature() && c.Part == "" && s.Image == nil && len(all) < mostColumns {
+		if plain && c.Feature() && c.Part == "" && s.Image == nil && len(all) < maxColumns {
 			all = append(all, i)
 		}
 	}
@@ -58,29 +58,29 @@ func Watched(s *schemas.Schema) (all []int) {
 
 // Reference is how the watched columns were distributed. It holds quantiles of rows.
 type Reference struct {
-	columns []reference
+	columns []columnReference
 }
 
-type reference struct {
-	name                 string
-	numeric, flag, label bool
-	edges                []float64 // of a number's bins, ascending; a value at an edge has a bin of its own
-	groups               []uint8   // the bin of each category
-	shares               []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
-	limit                float64   // the drift from which it needs a person
-	void                 float64   // the same for the share of missing and unknown values
-	rarer                float64   // share of the rarer value of a boolean label; 0 for other columns
+type columnReference struct {
+	name                    string
+	numeric, boolean, label bool
+	edges                   []float64 // of a number's bins, ascending; a value at an edge has a bin of its own
+	groups                  []uint8   // the bin of each category
+	shares                  []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
+	threshold               float64   // the drift from which it needs a person
+	missingThreshold        float64   // the same for the share of missing and unknown values
+	minorityShare           float64   // share of the rarer value of a boolean label; 0 for other columns
 }
 
-// rounding is how far the edges of statistics may lie from the values that are at them.
-const rounding = 0x1p-18
+// edgeTolerance is how far the edges of statistics may lie from the values that are at them.
+const edgeTolerance = 0x1p-18
 
-func (r *reference) bin(x float64) int {
+func (r *columnReference) bin(x float64) int {
 	switch {
 	case math.IsNaN(x):
 		return 0
 	case r.numeric:
-		slack := rounding * math.Abs(x)
+		slack := edgeTolerance * math.Abs(x)
 		at, _ := slices.BinarySearch(r.edges, x-slack)
 		if at < len(r.edges) && r.edges[at] <= x+slack {
 			return 2*at + 2
@@ -92,10 +92,10 @@ func (r *reference) bin(x float64) int {
 	return 1
 }
 
-func (r *reference) bins() int { return max(2*len(r.edges), mostGroups) + 2 }
+func (r *columnReference) bins() int { return max(2*len(r.edges), maxGroups) + 2 }
 
-// count returns the shares of the bins among every so many values.
-func (r *reference) count(values []float64, stride int) []float64 {
+// histogram returns the shares of the bins among every so many values.
+func (r *columnReference) histogram(values []float64, stride int) []float64 {
 	shares, n := make([]float64, r.bins()), (len(values)+stride-1)/stride
 	for i := 0; i < len(values); i += stride {
 		shares[r.bin(values[i])] += 1 / float64(n)
@@ -104,7 +104,7 @@ func (r *reference) count(values []float64, stride int) []float64 {
 }
 
 // distance returns the drift of shares, and what describes it best.
-func (r *reference) distance(shares []float64) (drift float64, how string) {
+func (r *columnReference) distance(shares []float64) (drift float64, how string) {
 	missing := shares[0] - r.shares[0]
 	how = "shares"
 	below, above := 0., -missing // how many more values than usual lie up to a bin, and after it
@@ -132,25 +132,25 @@ func (r *reference) distance(shares []float64) (drift float64, how string) {
 	return max(drift, missing), how
 }
 
-// needsPerson judges a column of so many rows. One that is the same for a whole day drifts fully on
+// needsAlert judges a column of so many rows. One that is the same for a whole day drifts fully on
 // any day, but can still lose its values or leave its range. A label that is stuck at its commoner
 // value drifts little, but leaves no metric that could fall.
-func (r *reference) needsPerson(c Column, shares []float64, rows int) bool {
+func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
-	stuck := slices.Max(shares) > 1-.5/float64(rows) && math.Pow(1-r.rarer, float64(rows)) < unlikely
-	return c.Drift >= r.limit && !r.isOfTheDay(shares) || shares[0] >= r.void ||
+	stuck := slices.Max(shares) > 1-.5/float64(rows) && math.Pow(1-r.minorityShare, float64(rows)) < unlikely
+	return c.Drift >= r.threshold && !r.isDailyConstant(shares) || shares[0] >= r.missingThreshold ||
 		c.OutOfRange >= .5 || stuck
 }
 
-// isOfTheDay reports whether values may describe the day, such as a holiday or the weather: a flag,
+// isDailyConstant reports whether values may describe the day, such as a holiday or the weather: a flag,
 // or one ordinary value in all rows. Runs show that only if the table is in the order of time.
-func (r *reference) isOfTheDay(shares []float64) bool {
+func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
 	top := slices.Index(shares, slices.Max(shares))
 	switch {
 	case r.label || top == 0 || r.shares == nil:
 		return false
-	case r.flag:
+	case r.boolean:
 		return r.shares[top] > 0
 	case r.numeric:
 		return shares[top] > .999 && top > 2 && top < 2*len(r.edges)
@@ -166,12 +166,12 @@ func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 		if requests && ref.label {
 			continue
 		}
-		shares := ref.count(s.Values[i:], width)
+		shares := ref.histogram(s.Values[i:], width)
 		c, how := Column{Name: ref.name, Missing: shares[0]}, ""
 		if ref.numeric {
-			c.OutOfRange = s.Odd[i]
+			c.OutOfRange = s.Invalid[i]
 		} else {
-			c.Unknown = min(s.Odd[i], shares[0])
+			c.Unknown = min(s.Invalid[i], shares[0])
 			c.Missing -= c.Unknown
 		}
 		if ref.shares != nil {
@@ -180,7 +180,7 @@ func (r *Reference) Compare(s *Sample, requests bool) (all []Column) {
 		if how == "missing" && c.Unknown > c.Missing {
 			how = "unknown"
 		}
-		if s.Enough && ref.needsPerson(c, shares, len(s.Values)/width) {
+		if s.Enough && ref.needsAlert(c, shares, len(s.Values)/width) {
 			c.How = cmp.Or(how, "shares")
 		}
 		for _, share := range []*float64{&c.Missing, &c.Unknown, &c.OutOfRange, &c.Drift} {

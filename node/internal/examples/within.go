@@ -99,7 +99,7 @@ func (r *Reader) startOf(w review.Window) (stamp, error) {
 
 // shareOf returns so many millionths of some rows, rounded up.
 func shareOf(rows int, millionths uint32) int {
-	return int((int64(rows)*int64(millionths) + review.Whole - 1) / review.Whole)
+	return int((int64(rows)*int64(millionths) + review.WholePPM - 1) / review.WholePPM)
 }
 
 // bandStarts returns the stamps with which the bands of age begin. They are exact in a table of up

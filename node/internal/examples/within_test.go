@@ -148,7 +148,7 @@ func TestWindowsFollowTheTimeColumn(t *testing.T) {
 				d.add(0, numbers(5000, 5100))
 				d.want(w, numbers(4000, 5100))
 				d.want(newest(10), numbers(4590, 5100))
-				d.want(review.Window{At: w.At, Newest: review.Whole}, numbers(0, 5100))
+				d.want(review.Window{At: w.At, Newest: review.WholePPM}, numbers(0, 5100))
 			})
 		})
 	}

@@ -16,31 +16,31 @@ type history struct {
 	Metric  string        `json:"metric"` // the key of the periods' metric, such as auc
 	Title   string        `json:"title"`  // its name for people
 	// the days of the table's recent imports, by id
-	Imports map[string]days `json:"imports,omitempty"`
+	Imports map[string]dayRange `json:"imports,omitempty"`
 	// a mark that lay in the future. It holds again if the clock was only put back for a while.
-	Ahead    examples.Mark `json:"ahead,omitzero"`
-	First    examples.Mark `json:"first"`   // the mark when the first release came
-	Learnt   examples.Mark `json:"learnt"`  // and when the one in use came
-	Release  uint64        `json:"release"` // that one's version
-	Columns  []Columns     `json:"columns,omitempty"`
-	Figures  []figure      `json:"figures,omitempty"`  // oldest first
-	Pending  figure        `json:"pending,omitzero"`   // the closed periods that no figure has
-	Told     time.Time     `json:"told,omitzero"`      // day of the last figure, even a dropped one
-	Withheld uint64        `json:"withheld,omitempty"` // no figure has rows of releases up to this one
+	FutureMark   examples.Mark `json:"ahead,omitzero"`
+	First        examples.Mark `json:"first"`   // the mark when the first release came
+	ReleaseMark  examples.Mark `json:"learnt"`  // and when the one in use came
+	Release      uint64        `json:"release"` // that one's version
+	Columns      []Columns     `json:"columns,omitempty"`
+	Points       []point       `json:"figures,omitempty"`  // oldest first
+	Pending      point         `json:"pending,omitzero"`   // the closed periods that no figure has
+	LastPointDay time.Time     `json:"told,omitzero"`      // day of the last figure, even a dropped one
+	Withheld     uint64        `json:"withheld,omitempty"` // no figure has rows of releases up to this one
 
 	// Today's rows after the mark, up to openEnd. They are measured anew at each change.
 	open    *Period
 	openEnd examples.Mark
 }
 
-// outline changes a few times a day, whenever something is to be saved that cannot be measured
+// saveKey changes a few times a day, whenever something is to be saved that cannot be measured
 // again.
-func (h *history) outline() (o struct {
+func (h *history) saveKey() (o struct {
 	mark                               examples.Mark
 	release, withheld                  uint64
 	periods, figures, columns, drifted int
 }) {
-	o.mark, o.release, o.periods, o.figures = h.Mark, h.Release, len(h.Periods), len(h.Figures)
+	o.mark, o.release, o.periods, o.figures = h.Mark, h.Release, len(h.Periods), len(h.Points)
 	o.columns, o.withheld = len(h.Columns), h.Withheld
 	for _, of := range h.Columns {
 		for _, c := range of.Columns {
@@ -50,15 +50,15 @@ func (h *history) outline() (o struct {
 	return o
 }
 
-// days are those from one to another.
-type days struct{ First, Last time.Time }
+// dayRange are those from one to another.
+type dayRange struct{ First, Last time.Time }
 
-func (d days) has(t time.Time) bool { return !t.Before(d.First) && !t.After(d.Last) }
+func (d dayRange) contains(t time.Time) bool { return !t.Before(d.First) && !t.After(d.Last) }
 
 func (h *history) setMetric(f task.Figure) {
 	if h.Metric != f.Key {
 		h.Metric, h.Title, h.Periods, h.open = f.Key, f.Title, nil, nil
-		h.Figures, h.Pending = nil, figure{}
+		h.Points, h.Pending = nil, point{}
 	}
 }
 
@@ -81,7 +81,7 @@ func (h *history) closeOpen() {
 		return
 	}
 	h.Periods, h.Pending = slices.Clone(h.Periods), h.pendingWith(p)
-	if i := slices.IndexFunc(h.Periods, p.isLike); i >= 0 {
+	if i := slices.IndexFunc(h.Periods, p.mergesWith); i >= 0 {
 		h.Periods[i] = h.Periods[i].plus(p)
 	} else {
 		h.Periods = append(h.Periods, p)
@@ -97,54 +97,54 @@ func (h history) all() []Period {
 // drop drops what is known of the rows of some days.
 func (h *history) drop(drops func(day time.Time) bool) {
 	h.Periods = slices.DeleteFunc(slices.Clone(h.Periods), func(p Period) bool { return drops(p.Day) })
-	h.Figures = slices.DeleteFunc(slices.Clone(h.Figures), func(f figure) bool { return drops(f.Day) })
+	h.Points = slices.DeleteFunc(slices.Clone(h.Points), func(f point) bool { return drops(f.Day) })
 	h.Columns = slices.DeleteFunc(slices.Clone(h.Columns),
 		func(c Columns) bool { return !c.Requests && drops(c.Day) })
 	if drops(h.Pending.Day) {
-		h.Pending = figure{}
+		h.Pending = point{}
 	}
 	if h.open != nil && drops(h.open.Day) {
 		h.open = nil
 	}
 }
 
-// followClock drops what is too old, and keeps a wrong clock from stopping the measurements.
-func (h *history) followClock(now time.Time, last examples.Mark) {
-	oldest, horizon := dayOf(now).Add(-keptDays*day), now.Add(day).Unix()
-	if h.Ahead.Arrived <= horizon {
-		h.moveMark(h.Ahead)
-		h.Ahead = examples.Mark{}
+// expire drops what is too old, and keeps a wrong clock from stopping the measurements.
+func (h *history) expire(now time.Time, last examples.Mark) {
+	oldest, horizon := dayOf(now).Add(-retentionDays*day), now.Add(day).Unix()
+	if h.FutureMark.Arrived <= horizon {
+		h.moveMark(h.FutureMark)
+		h.FutureMark = examples.Mark{}
 	}
 	if h.Mark.Arrived > horizon {
-		h.Mark, h.Ahead = last, slices.MaxFunc([]examples.Mark{h.Mark, h.Ahead}, examples.Mark.Compare)
+		h.Mark, h.FutureMark = last, slices.MaxFunc([]examples.Mark{h.Mark, h.FutureMark}, examples.Mark.Compare)
 	}
 	h.moveMark(examples.EndOf(oldest))
 	h.drop(oldest.After)
 	h.Columns = slices.DeleteFunc(h.Columns,
-		func(c Columns) bool { return now.Sub(c.Day) > columnDays*day })
-	if h.Told.Unix() > horizon { // it would block all further figures
-		h.Figures = slices.DeleteFunc(h.Figures, func(f figure) bool { return f.Day.After(now) })
-		h.Told = dayOf(now)
+		func(c Columns) bool { return now.Sub(c.Day) > driftRetentionDays*day })
+	if h.LastPointDay.Unix() > horizon { // it would block all further figures
+		h.Points = slices.DeleteFunc(h.Points, func(f point) bool { return f.Day.After(now) })
+		h.LastPointDay = dayOf(now)
 	}
 }
 
-// keepImports drops the days of imports that are gone: they were probably wrong.
-func (h *history) keepImports(all []store.Import) {
-	next, present := map[string]days{}, map[string]bool{}
+// syncImports drops the days of imports that are gone: they were probably wrong.
+func (h *history) syncImports(all []store.Import) {
+	next, present := map[string]dayRange{}, map[string]bool{}
 	for _, one := range all {
 		last, since := dayOf(one.Time), time.Unix(h.Mark.Arrived, 0)
 		known, had := h.Imports[one.ID]
 		present[one.ID] = true
 		switch {
-		case had && since.Sub(last) <= keptDays*day:
-			next[one.ID] = days{known.First, last}
+		case had && since.Sub(last) <= retentionDays*day:
+			next[one.ID] = dayRange{known.First, last}
 		case one.Rows > 0 && !last.Before(dayOf(since)):
-			next[one.ID] = days{last, last}
+			next[one.ID] = dayRange{last, last}
 		}
 	}
 	for id, gone := range h.Imports {
 		if !present[id] {
-			h.drop(gone.has)
+			h.drop(gone.contains)
 		}
 	}
 	h.Imports = next

@@ -13,18 +13,18 @@ func TestTheMarkOutlastsAWrongClock(t *testing.T) {
 	at := func(days time.Duration) examples.Mark { return examples.EndOf(now.Add(days * day)) }
 
 	h := history{Mark: at(0)}
-	h.followClock(now.Add(-10*day), at(-9))
+	h.expire(now.Add(-10*day), at(-9))
 	if h.Mark != at(-9) {
 		t.Errorf("while the clock is behind, new rows must count; the mark is %v", h.Mark)
 	}
-	h.followClock(now, at(0))
+	h.expire(now, at(0))
 	if h.Mark != at(0) {
 		t.Errorf("with the clock right again, old rows must not count twice; the mark is %v", h.Mark)
 	}
 
 	h = history{Mark: at(400)}
-	h.followClock(now, at(0))
-	h.followClock(now.Add(day), at(1))
+	h.expire(now, at(0))
+	h.expire(now.Add(day), at(1))
 	if h.Mark != at(0) {
 		t.Errorf("after a clock that was ahead, the mark is %v", h.Mark)
 	}
@@ -35,7 +35,7 @@ func TestFiguresHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
 	add := func(days time.Duration, rows int64, weight float64) {
 		h.open = &Period{Day: first.Add(days * day), Release: 1,
 			Shared: livequality.Score{Rows: rows, Weight: weight}}
-		h.addFigure()
+		h.addPoint()
 		h.closeOpen()
 	}
 	add(0, 40, 10)
@@ -46,7 +46,7 @@ func TestFiguresHaveFiftyOutcomesOfTheirOwn(t *testing.T) {
 	h.drop(first.Add(3 * day).Equal)
 	add(3, 99, 20) // the dropped figure has left already
 	add(4, 1, 1)
-	if len(h.Figures) != 2 || h.Figures[0].Score.Rows != 80 || h.Figures[1].Score.Rows != 100 {
-		t.Errorf("%+v", h.Figures)
+	if len(h.Points) != 2 || h.Points[0].Score.Rows != 80 || h.Points[1].Score.Rows != 100 {
+		t.Errorf("%+v", h.Points)
 	}
 }

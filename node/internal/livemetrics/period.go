@@ -16,8 +16,8 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// mostRows is the number of a day's newest rows that are measured at a time.
-const mostRows = 1 << 16
+// maxRows is the number of a day's newest rows that are measured at a time.
+const maxRows = 1 << 16
 
 // Period is how models did on the rows that arrived on one day, while one release was served.
 type Period struct {
@@ -26,51 +26,51 @@ type Period struct {
 	Shared  livequality.Score `json:"shared"`
 	// These have the same rows, or none if the node had no such model.
 	Personal livequality.Score `json:"personal,omitzero"`
-	Alone    livequality.Score `json:"alone,omitzero"`
+	Local    livequality.Score `json:"alone,omitzero"`
 }
 
 // models says which models beside the shared one a period has.
-type models struct{ personal, alone bool }
+type models struct{ personal, local bool }
 
-func (p Period) models() models { return models{p.Personal.Rows > 0, p.Alone.Rows > 0} }
+func (p Period) models() models { return models{p.Personal.Rows > 0, p.Local.Rows > 0} }
 
-func (p Period) isLike(o Period) bool {
+func (p Period) mergesWith(o Period) bool {
 	return p.Day.Equal(o.Day) && p.Release == o.Release && p.models() == o.models()
 }
 
 func (p Period) plus(o Period) Period {
 	p.Shared, p.Personal = p.Shared.Plus(o.Shared), p.Personal.Plus(o.Personal)
-	p.Alone = p.Alone.Plus(o.Alone)
+	p.Local = p.Local.Plus(o.Local)
 	return p
 }
 
-// gauge has the models that are measured together.
-type gauge struct {
+// scorer has the models that are measured together.
+type scorer struct {
 	release   *model.Model
 	version   uint64
-	judge     task.Task
-	predictor *checked
-	own       *personal.Model // may be nil
-	alone     *model.Model    // may be nil
+	labelTask task.Task
+	predictor *checkedPredictor
+	personal  *personal.Model // may be nil
+	local     *model.Model    // may be nil
 	pause     func()
 }
 
-func (w *Watch) gaugeOf(m *model.Model, version uint64) (g gauge, err error) {
-	g = gauge{release: m, version: version, predictor: &checked{Predictor: w.Server.Predictor(m)},
-		own: w.Evaluator.PersonalOf(m), alone: w.Evaluator.AloneOf(m), pause: w.Server.Pauser()}
-	g.judge, err = task.OfModel(m)
+func (w *Monitor) newScorer(m *model.Model, version uint64) (g scorer, err error) {
+	g = scorer{release: m, version: version, predictor: &checkedPredictor{Predictor: w.Server.Predictor(m)},
+		personal: w.Evaluator.PersonalModel(m), local: w.Evaluator.LocalModel(m), pause: w.Server.Pauser()}
+	g.labelTask, err = task.OfModel(m)
 	return g, err
 }
 
-func (g *gauge) models() models { return models{g.own != nil, g.alone != nil} }
+func (g *scorer) models() models { return models{g.personal != nil, g.local != nil} }
 
-// checked is a predictor that notices if a trainer's program has given no answers, and asks no more.
-type checked struct {
+// checkedPredictor is a predictor that notices if a trainer's program has given no answers, and asks no more.
+type checkedPredictor struct {
 	task.Predictor
 	err error
 }
 
-func (c *checked) Predict(x, outputs []float32) {
+func (c *checkedPredictor) Predict(x, outputs []float32) {
 	if c.err == nil {
 		c.Predictor.Predict(x, outputs)
 	}
@@ -80,33 +80,33 @@ func (c *checked) Predict(x, outputs []float32) {
 }
 
 // measure measures the rows of a day that came after a mark.
-func (g *gauge) measure(
+func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {
 	var shared, own, alone model.Evaluation
-	aloneJudge, alonePredictor := g.judge, task.Predictor(nil)
-	if g.alone != nil {
-		if aloneJudge, err = task.OfModel(g.alone); err != nil {
+	localTask, localPredictor := g.labelTask, task.Predictor(nil)
+	if g.local != nil {
+		if localTask, err = task.OfModel(g.local); err != nil {
 			return p, err
 		}
 	}
 	m := g.release
-	err = from.Arrivals(after, d.Add(day), mostRows, func(rows []schemas.Row, has [][]int32) error {
+	err = from.Arrivals(after, d.Add(day), maxRows, func(rows []schemas.Row, has [][]int32) error {
 		g.pause()
-		shared.Add(task.EvaluateByBatch(g.judge, g.predictor, m.Network.Outputs(), m.Statistics, rows,
+		shared.Add(task.EvaluateByBatch(g.labelTask, g.predictor, m.Network.Outputs(), m.Statistics, rows,
 			has...))
-		if g.own != nil {
-			own.Add(personal.Evaluate(m, g.judge, g.predictor, rows, g.own.Adjust))
+		if g.personal != nil {
+			own.Add(personal.Evaluate(m, g.labelTask, g.predictor, rows, g.personal.Adjust))
 		}
-		if g.alone != nil {
-			if alonePredictor == nil {
-				alonePredictor = g.alone.Predictor()
+		if g.local != nil {
+			if localPredictor == nil {
+				localPredictor = g.local.Predictor()
 			}
-			alone.Add(task.EvaluateByBatch(aloneJudge, alonePredictor, g.alone.Network.Outputs(),
-				g.alone.Statistics, rows, has...))
+			alone.Add(task.EvaluateByBatch(localTask, localPredictor, g.local.Network.Outputs(),
+				g.local.Statistics, rows, has...))
 		}
 		return cmp.Or(g.predictor.err, ctx.Err())
 	})
-	return Period{Day: d, Release: g.version, Shared: livequality.ScoreOf(g.judge, &shared),
-		Personal: livequality.ScoreOf(g.judge, &own), Alone: livequality.ScoreOf(aloneJudge, &alone)}, err
+	return Period{Day: d, Release: g.version, Shared: livequality.ScoreOf(g.labelTask, &shared),
+		Personal: livequality.ScoreOf(g.labelTask, &own), Local: livequality.ScoreOf(localTask, &alone)}, err
 }

@@ -33,9 +33,9 @@ type Day struct {
 	Personal *float64  `json:"personal,omitempty"` // on the rows that came while there was one
 }
 
-// Qualities returns those of the models that have any, sorted by name. A running node lists only
+// Reports returns those of the models that have any, sorted by name. A running node lists only
 // the models that it serves.
-func (w *Watch) Qualities() (all []Quality) {
+func (w *Monitor) Reports() (all []Quality) {
 	w.mu.Lock()
 	byModel := maps.Clone(w.byModel)
 	w.mu.Unlock()

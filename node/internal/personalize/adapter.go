@@ -94,7 +94,7 @@ func (a *Adapter) entryOf(release *model.Model) *entry {
 // wants reports whether a release in use is to be adapted. A coordinator's word does not suffice
 // where the node knows that its rows are protected.
 func (a *Adapter) wants(release *model.Model, version uint64) bool {
-	if !personal.Covers(release) {
+	if !personal.SupportsModel(release) {
 		return false
 	}
 	if a.Personalise != nil {

@@ -82,7 +82,7 @@ func (s *shop) serve(b acceptance.Basis) {
 	next := *s.release
 	version, _ := s.Server.Version("toy")
 	s.release, b.Personalise, b.Release = &next, true, version+1
-	s.Evaluator.Serving(s.release, b)
+	s.Evaluator.RecordServing(s.release, b)
 	_, id := nodetest.Encode(s.t, s.release)
 	s.Server.Swap(s.release, version+1, id)
 	if err := s.Tidy(); err != nil {
@@ -135,8 +135,8 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 	withShop(t, Config{Personalise: new(true)}, func(s *shop) {
 		s.add(300)
 		time.Sleep(10 * day)
-		newest := review.Window{At: time.Now().UnixMilli(), Newest: review.Whole / 4}
-		s.serve(acceptance.Basis{Train: newest, Judge: newest})
+		newest := review.Window{At: time.Now().UnixMilli(), Newest: review.WholePPM / 4}
+		s.serve(acceptance.Basis{Train: newest, Validation: newest})
 		s.want(time.Second, "the job has found a change, and the node's rows are older")
 		s.add(100)
 		s.want(2*look, "adapted to 194 rows") // and a quarter of the 375 before

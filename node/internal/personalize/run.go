@@ -98,7 +98,7 @@ func (a *Adapter) renew(ctx context.Context, used inference.ModelInUse, release 
 		})
 	}
 	if e.Model != nil {
-		a.Evaluator.Changing(release)
+		a.Evaluator.NotifyChange(release)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -129,7 +129,7 @@ func (a *Adapter) begin(abort context.CancelCauseFunc) bool {
 func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	start, release := time.Now(), e.release
 	basis := a.Evaluator.Basis(release.Name)
-	rows, err := a.Evaluator.RowsFor(release.Schema, basis.Learnt(e.Time))
+	rows, err := a.Evaluator.RowsFor(release.Schema, basis.ForPersonalModel(e.Time))
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	ctx, stop := rows.Watch(ctx)
 	defer stop()
 	own := personal.NewExamples(release, a.Server.Predictor(release))
-	training, validation := own.Room(a.Evaluator.Examples.Budget().ForAdapting())
+	training, validation := own.Capacity(a.Evaluator.Examples.Budget().ForAdapting())
 	if validation == 0 {
 		e.why = "adapting it needs more memory; raise memory in the node's configuration"
 		return nil
@@ -149,7 +149,7 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	case training == 0:
 		e.why = "the node has no training rows for it"
 		return nil
-	case validation == 0 && basis.FollowsChange():
+	case validation == 0 && basis.FollowsDrift():
 		e.why = "the job has found a change, and the node's rows are older"
 		return nil
 	}
@@ -159,7 +159,7 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	}
 	defer done()
 	var paused time.Duration
-	aside := a.Evaluator.Aside(ctx)
+	aside := a.Evaluator.Pauser(ctx)
 	pause := func() {
 		begin := time.Now()
 		aside()

@@ -39,7 +39,7 @@ func (f *Follower) learnBases(ctx context.Context) (wait time.Duration) {
 			continue
 		}
 		b.Release = version
-		f.Evaluator.Serving(m, b)
+		f.Evaluator.RecordServing(m, b)
 	}
 	return wait
 }

@@ -253,7 +253,7 @@ func TestReleasesAreComparedWithAModelTrainedAlone(t *testing.T) {
 		compared(0, "toy: AUC with the others .000 (release 1)")
 		storetest.Import(t, n.Store(), store.Train, fedtest.Members(301))
 		job := fedtest.ToyJob(t)
-		n.Evaluator.KeepJob(job, jobspec.Declare(job))
+		n.Evaluator.RememberJob(job, jobspec.Declare(job))
 		compared(1, "toy: AUC alone 1.000, with the others .000 (release 1)")
 		s.release(t, n, good, 2)
 		compared(1, "toy: AUC alone 1.000, with the others 1.000 (release 2)")

@@ -55,7 +55,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 		Metrics: inference.NewMetrics(prometheus.NewRegistry())}))
 	trainer := &training.Trainer{Name: id.Name,
 		StrategyState: fedtest.Must(training.OpenStrategyState(filepath.Join(dir, "carry"), box))}
-	evaluator := &acceptance.Evaluator{TrainAlone: true, Server: server, Tables: n.tables, Log: log,
+	evaluator := &acceptance.Evaluator{TrainLocal: true, Server: server, Tables: n.tables, Log: log,
 		Examples: examples.NewPool(fedtest.Must(examples.NewBudget("", 0))), IsBusy: trainer.IsBusy}
 	evaluator.Open(dir, box)
 	n.Follower = New(Config{Dir: dir, Variant: "float32"}, Deps{Server: server, Client: c, Witness: w,

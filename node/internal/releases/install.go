@@ -236,13 +236,13 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
 	f.keepEncoders(m, false)
-	rows := f.Evaluator.RowsOf(m.Name)
+	rows := f.Evaluator.TableVersion(m.Name)
 	worse := f.verify(m, c, s)
 	if worse != nil && !errors.Is(worse, acceptance.ErrWorse) {
 		return worse
 	}
 	if worse == nil {
-		f.Evaluator.Changing(m)
+		f.Evaluator.NotifyChange(m)
 	}
 	if err := f.checkNotRecalled(m.Name, ref.Version, id); err != nil { // the above takes time
 		return errors.Join(err, shred.File(staged))
@@ -252,7 +252,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		_ = osfile.Rename(staged, f.refusedPath(m.Name)) // retry does without it
 		return worse
 	}
-	f.Evaluator.Serving(m, c.basis)
+	f.Evaluator.RecordServing(m, c.basis)
 	// If a crash undoes the rename, the node fetches again.
 	if err := osfile.Rename(staged, path); err != nil {
 		return err

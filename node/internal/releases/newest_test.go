@@ -87,7 +87,7 @@ func TestFiguresAreOfTheNewestRows(t *testing.T) {
 		n := s.start(false)
 		storetest.Import(t, n.Store(), store.Train, fedtest.Members(900))
 		job := fedtest.ToyJob(t)
-		n.Evaluator.KeepJob(job, jobspec.Declare(job))
+		n.Evaluator.RememberJob(job, jobspec.Declare(job))
 		run := func(meanwhile func(), want string) {
 			t.Helper()
 			ctx, stop := context.WithCancel(t.Context())
@@ -250,7 +250,7 @@ func TestAPrivateReleaseCompetesOnlyWithPrivateOnes(t *testing.T) {
 		if err := n.Evaluator.CheckWorse(bad, 2, private); err != nil {
 			t.Errorf("after a plain release: %v", err)
 		}
-		n.Evaluator.Serving(good, private)
+		n.Evaluator.RecordServing(good, private)
 		if n.Evaluator.CheckWorse(bad, 3, private) == nil {
 			t.Error("a worse private release follows a private one")
 		}

@@ -45,16 +45,16 @@ func TestOldRowsDoNotJudgeAChange(t *testing.T) {
 		s.release(t, n, after, 3)
 		serves(t, n, after, 3)
 		for range 2 { // at once, and after a look
-			if r := result(t, n); r.Federated != nil || !strings.Contains(r.Unjudged, "rows are older") {
-				t.Errorf("the status has %v, %q", r, r.Unjudged)
+			if r := result(t, n); r.Federated != nil || !strings.Contains(r.NotEvaluated, "rows are older") {
+				t.Errorf("the status has %v, %q", r, r.NotEvaluated)
 			}
 			look(t, n)
 		}
 
 		change(t, n, store.Validation, 20)
 		look(t, n)
-		if r := result(t, n); r.Unjudged != "" || r.Federated == nil || *r.Federated != 1 {
-			t.Errorf("with new rows, the status has %v, %q", r, r.Unjudged)
+		if r := result(t, n); r.NotEvaluated != "" || r.Federated == nil || *r.Federated != 1 {
+			t.Errorf("with new rows, the status has %v, %q", r, r.NotEvaluated)
 		}
 		time.Sleep(10 * day) // rows from after the change go on counting
 		s.release(t, n, before, 4)
@@ -100,13 +100,13 @@ func TestTheStatusSaysThatAPrivateReleaseIsUnchecked(t *testing.T) {
 		}
 		s.release(t, n, bad, 2)
 		serves(t, n, bad, 2)
-		if r := result(t, n); r.Federated != nil || !strings.Contains(r.Unjudged, "--part validation") {
-			t.Errorf("the status has %v, %q", r, r.Unjudged)
+		if r := result(t, n); r.Federated != nil || !strings.Contains(r.NotEvaluated, "--part validation") {
+			t.Errorf("the status has %v, %q", r, r.NotEvaluated)
 		}
 		storetest.Import(t, n.Store(), store.Validation, fedtest.Members(50))
 		look(t, n)
-		if r := result(t, n); r.Federated == nil || r.Unjudged != "" {
-			t.Errorf("after the cure, the status has %v, %q", r, r.Unjudged)
+		if r := result(t, n); r.Federated == nil || r.NotEvaluated != "" {
+			t.Errorf("after the cure, the status has %v, %q", r, r.NotEvaluated)
 		}
 	})
 }

@@ -24,16 +24,16 @@ func (f *Follower) refusedPath(model string) string { return f.releasePath(model
 
 // comparison is a try of a refused release.
 type comparison struct {
-	rows acceptance.Rows
+	rows acceptance.TableVersion
 	at   time.Time     // when it ended
 	rest time.Duration // before the next; tasks may wait for the memory of each
 }
 
 // isOutdated reports whether a comparison on some rows may end otherwise now. After a change, rows
 // also cease to count as they age.
-func (c comparison) isOutdated(rows acceptance.Rows, b acceptance.Basis) bool {
+func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis) bool {
 	age := time.Since(c.at)
-	return age >= c.rest && (rows != c.rows || b.FollowsChange() && age >= 24*time.Hour)
+	return age >= c.rest && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
 }
 
 // retryRefused compares the refused releases again whose rows have changed, unless it has looked a
@@ -53,7 +53,7 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		}
 		wait = retryLook - time.Since(f.retried)
 		last, tried := f.compared[name]
-		rows := f.Evaluator.RowsOf(name)
+		rows := f.Evaluator.TableVersion(name)
 		lost := used == nil && (!tried || rows != last.rows) // once: no rows belong to no release
 		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Rests() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
@@ -63,7 +63,7 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 }
 
 // compareAgain is retry, with its record and its warning.
-func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.Rows) {
+func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.TableVersion) {
 	start := time.Now()
 	err := f.retry(ctx, ref)
 	if err == nil || transport.IsFinal(err) && !isAwaiting(err) {

@@ -59,11 +59,11 @@ func TestALongComparisonIsFollowedByARest(t *testing.T) {
 	c := comparison{at: time.Now().Add(-2 * day), rest: 3 * day}
 	var changed acceptance.Basis
 	changed.Train.Newest = 1
-	if c.isOutdated(acceptance.Rows{}, changed) {
+	if c.isOutdated(acceptance.TableVersion{}, changed) {
 		t.Error("it does not rest")
 	}
 	c.rest = day
-	if !c.isOutdated(acceptance.Rows{}, changed) {
+	if !c.isOutdated(acceptance.TableVersion{}, changed) {
 		t.Error("it rests for ever")
 	}
 }
@@ -78,7 +78,7 @@ func TestAComparisonRecordsItsRest(t *testing.T) {
 		s.release(t, n, bad, 2)
 		// The comparison takes a minute, because it waits so long for memory.
 		time.AfterFunc(time.Minute, fedtest.Must(n.pool().Claim(t.Context(), 48<<20, nil)))
-		n.compareAgain(t.Context(), fedtest.Ref("toy", 2), n.Evaluator.RowsOf("toy"))
+		n.compareAgain(t.Context(), fedtest.Ref("toy", 2), n.Evaluator.TableVersion("toy"))
 		c := n.compared["toy"]
 		if c.rest != acceptance.RestFactor*time.Minute || !c.at.Equal(time.Now()) {
 			t.Errorf("it rests for %v from %v", c.rest, c.at)

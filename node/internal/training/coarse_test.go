@@ -44,7 +44,7 @@ func TestMaskedSumsAreEqualOrManyRowsApart(t *testing.T) {
 		cuts := map[string]map[int64]bool{"training": {}, "validation": {}, "all": {}, "new": {}}
 		for i, at := range b.grow(t, 6, 3) {
 			b.Policy.MaxShare = float64(i%2) / 2
-			for _, share := range []uint32{1, 70_000, 73_000, 300_000, 600_000, review.Whole} {
+			for _, share := range []uint32{1, 70_000, 73_000, 300_000, 600_000, review.WholePPM} {
 				w := review.Window{At: at, Newest: share}
 				task := underMasks(b.taskOf(choirv1.RoundKind_ROUND_KIND_STATISTICS))
 				task.TrainWindow, task.Job.MinimumExamples = w.Message(), int64(1+13*i)

@@ -13,7 +13,7 @@ import (
 // the candidates in their order.
 type comparer struct {
 	layout      gate.Layout
-	full, heard *gate.Listener  // full is nil before each full model
+	full, heard *gate.Recorder  // full is nil before each full model
 	distances   []gate.Distance // from full, so far
 	scalars     []int64
 }
@@ -23,7 +23,7 @@ func (c *comparer) listen(m *model.Model, p task.Predictor) task.Predictor {
 	if c == nil {
 		return p
 	}
-	c.heard = gate.Listen(m, p)
+	c.heard = gate.NewRecorder(m, p)
 	return c.heard
 }
 
@@ -33,7 +33,7 @@ func (c *comparer) next() {
 		c.full = c.heard
 		return
 	}
-	c.distances = append(c.distances, gate.Between(c.full, c.heard))
+	c.distances = append(c.distances, gate.DistanceBetween(c.full, c.heard))
 	if len(c.distances) == c.layout.Variants-1 {
 		c.scalars = append(c.scalars, gate.Scalars(c.distances)...)
 		c.full, c.distances = nil, nil

@@ -18,7 +18,7 @@ import (
 
 // reviewer gathers a node's review while the candidates of an evaluation round pass, one at a time.
 type reviewer struct {
-	own    review.Own
+	own    review.NodeReview
 	unit   *schemas.Statistics // of the first candidate
 	judged [][]float32         // each model's losses in the judging window, if they will be compared
 

@@ -49,7 +49,7 @@ func run(ctx context.Context, path string, files dataset.DataSettings, seed uint
 	if err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
-	if !personal.Covers(m) || m.Schema.LabelColumn().Kind == schemas.Category {
+	if !personal.SupportsModel(m) || m.Schema.LabelColumn().Kind == schemas.Category {
 		return fmt.Errorf("%s is no model of a table with a boolean or numeric label", path)
 	}
 	loader := dataset.Loader{
@@ -81,8 +81,8 @@ func answer(ctx context.Context, m *model.Model, d *dataset.Dataset) (all answer
 		value = model.Probability
 	}
 	for i, node := range d.TestOwners {
-		shared, _ := personal.Answer(m, p, d.TestRows[i:i+1], nil)
-		served, _ := personal.Answer(m, p, d.TestRows[i:i+1], adjust[node])
+		shared, _ := personal.Predict(m, p, d.TestRows[i:i+1], nil)
+		served, _ := personal.Predict(m, p, d.TestRows[i:i+1], adjust[node])
 		all.Node = append(all.Node, d.GroupName(d.Natural, node))
 		all.Shared = append(all.Shared, value(shared[0]))
 		all.Served = append(all.Served, value(served[0]))

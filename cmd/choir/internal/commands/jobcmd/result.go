@@ -27,7 +27,7 @@ func (v *jobView) failureHint() string {
 	if !strings.Contains(v.Reason, "diverged") {
 		return "choir job show " + v.Name + " tells its rounds"
 	}
-	hint := "submit the job under another name; " + stopping.DivergenceCure
+	hint := "submit the job under another name; " + stopping.DivergenceHint
 	if v.BestRound > 0 {
 		hint += fmt.Sprintf("; choir job model %s --round %d fetches its best model", v.Name, v.BestRound)
 	}
@@ -106,7 +106,7 @@ func (v *jobView) withheldText() (lines []string) {
 	for _, x := range v.Variants {
 		if !x.Published {
 			lines = append(lines, fmt.Sprintf("%s is withheld: %s", x.Name, x.Reason),
-				"  "+gate.Cure(x.Name, strings.HasPrefix(v.Name, "push-")))
+				"  "+gate.Hint(x.Name, strings.HasPrefix(v.Name, "push-")))
 		}
 	}
 	return lines

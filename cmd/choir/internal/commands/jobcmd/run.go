@@ -54,7 +54,7 @@ func newWindowView(w review.Window) *windowView {
 	if w.All() {
 		return nil
 	}
-	return &windowView{float64(w.Newest) / review.Whole, time.UnixMilli(w.At).UTC()}
+	return &windowView{float64(w.Newest) / review.WholePPM, time.UnixMilli(w.At).UTC()}
 }
 
 // text names the window by its rows, which are 0 if unknown. Its share would mislead: the window

@@ -72,7 +72,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 			published = "no: " + x.Reason
 		}
 		for _, f := range x.Metrics.Figures {
-			if f.Key == gate.Key {
+			if f.Key == gate.AgreementKey {
 				agreements = append(agreements, x.Name+" "+metricfmt.Text(f))
 			}
 		}
@@ -87,7 +87,7 @@ func (r *releaseView) printVariants(t *cli.Terminal) (err error) {
 		return err
 	}
 	if agreements != nil {
-		fmt.Fprintf(t.Out, "%s: %s\n", gate.Title, strings.Join(agreements, ", "))
+		fmt.Fprintf(t.Out, "%s: %s\n", gate.AgreementTitle, strings.Join(agreements, ", "))
 	}
 	if r.Variants[0].Synthetic {
 		_, err = fmt.Fprintln(t.Out, view.SyntheticNote)

@@ -16,45 +16,45 @@ import (
 )
 
 const (
-	// leastErrors is how many standard errors a loss must reach. So of a thousand nodes only a few
+	// minZScore is how many standard errors a loss must reach. So of a thousand nodes only a few
 	// refuse a release that is as good as the one before.
-	leastErrors = 3
-	// keptErrors is that while a refusal stands. The refused release is tested again with each new
+	minZScore = 3
+	// refusedZScore is that while a refusal stands. The refused release is tested again with each new
 	// row, and a recurring job sends a like one each night. None of them must pass by chance.
-	keptErrors = 1
-	// leastRows is the size of the smallest window. It can show a gross loss.
-	leastRows = 5
-	// mostRows is the number of newest rows on which releases are compared. Their losses are kept.
-	mostRows = 1 << 16
-	// mostUnencoded is that number while the background is far behind with their texts. A release
+	refusedZScore = 1
+	// minRows is the size of the smallest window. It can show a gross loss.
+	minRows = 5
+	// maxRows is the number of newest rows on which releases are compared. Their losses are kept.
+	maxRows = 1 << 16
+	// maxUnencodedRows is that number while the background is far behind with their texts. A release
 	// does not wait for the owner's hours, so its check must stay a matter of seconds.
-	mostUnencoded = 256
+	maxUnencodedRows = 256
 )
 
-// measured is how a model does on rows.
-type measured struct {
-	figure    task.Figure
+// measurement is how a model does on rows.
+type measurement struct {
+	metric    task.Figure
 	value     *float64  // nil if the rows do not tell
-	losses    []float32 // of the first rows, up to mostRows
+	losses    []float32 // of the first rows, up to maxRows
 	minEffect eval.MinEffect
 }
 
 // measure measures a model on the validation rows of a reader.
-func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measured, _ error) {
+func measure(m *model.Model, loss *review.Loss, from *examples.Reader) (r measurement, _ error) {
 	var sum model.Evaluation
 	err := from.Validation(func(rows []schemas.Row, has [][]int32) {
 		r.losses = loss.Evaluate(r.losses, rows, has, &sum)
-		r.losses = r.losses[:min(len(r.losses), mostRows)]
+		r.losses = r.losses[:min(len(r.losses), maxRows)]
 	})
-	judge, _ := task.OfModel(m) // the loss has it
-	r.figure, r.minEffect = judge.Figures()[0], loss.MinEffect()
-	if values := task.Values(judge, &sum); values != nil {
-		r.value = value(values[0])
+	labelTask, _ := task.OfModel(m) // the loss has it
+	r.metric, r.minEffect = labelTask.Figures()[0], loss.MinEffect()
+	if values := task.Values(labelTask, &sum); values != nil {
+		r.value = fromMillionths(values[0])
 	}
 	return r, err
 }
 
-func value(millionths int64) *float64 {
+func fromMillionths(millionths int64) *float64 {
 	if millionths == task.Unknown {
 		return nil
 	}
@@ -66,10 +66,10 @@ func value(millionths int64) *float64 {
 // the new one's schema.
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
-) (before, now measured, err error) {
-	most := mostRows
+) (before, now measurement, err error) {
+	most := maxRows
 	if rows.IsFarBehind(m.Schema) || rows.IsFarBehind(old.Schema) {
-		most = mostUnencoded
+		most = maxUnencodedRows
 	}
 	rows.Limit(store.Validation, most)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
@@ -96,8 +96,8 @@ func measureBoth(
 
 // clearlyWorse reports whether a model's loss is above another's on the same rows, by more than
 // chance explains, and the figure that people see confirms it. It returns what shows that.
-func (r measured) clearlyWorse(
-	than measured, errors float64,
+func (r measurement) clearlyWorse(
+	than measurement, errors float64,
 ) (title string, before, now float64, worse bool) {
 	if len(r.losses) != len(than.losses) {
 		return // they are not of the same rows
@@ -106,20 +106,20 @@ func (r measured) clearlyWorse(
 	if !c.Worse(errors, r.minEffect) {
 		return
 	}
-	if r.value == nil || than.value == nil || r.figure.Key != than.figure.Key {
+	if r.value == nil || than.value == nil || r.metric.Key != than.metric.Key {
 		before, now = c.MeanLosses()
 		return "loss", before, now, true
 	}
 	before, now = *than.value, *r.value
-	if r.figure.Lower { // an error, which the loss has tested
-		return r.figure.Title, before, now, now > before
+	if r.metric.Lower { // an error, which the loss has tested
+		return r.metric.Title, before, now, now > before
 	}
 	// A share p may fall by chance. Its standard error is at most √(p(1−p)/n). An AUC is a share of
 	// pairs, and may rest on a few rows of one label, so it takes the largest such error.
 	p := (before + now) / 2
-	if r.figure.Key == "auc" {
+	if r.metric.Key == "auc" {
 		p = .5
 	}
-	chance := errors / leastErrors * eval.ProportionStdErr(p, float64(c.Rows()))
-	return r.figure.Title, before, now, before-now > chance
+	chance := errors / minZScore * eval.ProportionStdErr(p, float64(c.Rows()))
+	return r.metric.Title, before, now, before-now > chance
 }

@@ -7,13 +7,13 @@ import (
 )
 
 const (
-	// leastPublished is the fewest rows in a band of a published review, unless it is the only one.
-	leastPublished = 10
+	// minPublishedBandRows is the fewest rows in a band of a published review, unless it is the only one.
+	minPublishedBandRows = 10
 
 	// squareBits bounds the Squares of a model over all bands, so that no sum of Moments overflows.
 	squareBits = 56
 	// The range of Review.Exponent. At the least, Sum is as fine as a node's.
-	minExponent, maxExponent = eval.GridBits - fraction, 32
+	minExponent, maxExponent = eval.GridBits - fractionBits, 32
 )
 
 // Read returns the review that the scalars of so many updates add up to. What fewer than least
@@ -26,27 +26,27 @@ func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
 		return nil, err
 	}
 	r := &Review{Nodes: uint32(t.reached[Bands-1].Int64()), Exponent: t.exponent(),
-		Rows: small(t.rows[:]), WindowRows: t.window.Int64(), NewRows: t.recent.Int64(),
+		Rows: toInt64s(t.rows[:]), WindowRows: t.window.Int64(), NewRows: t.recent.Int64(),
 		Models: make([]Model, l.Models)}
-	r.readColumns(l.Schema, small(t.columns))
+	r.readColumns(l.Schema, toInt64s(t.columns))
 	for i := range r.Models {
 		m := &r.Models[i]
 		for band := range Bands {
-			m.Ages = append(m.Ages, t.ages[i][band].in(r.Exponent))
+			m.Ages = append(m.Ages, t.ages[i][band].toMoments(r.Exponent))
 		}
-		merge(m.Ages, eval.Moments.Plus, func(sum eval.Moments, band int) bool {
-			return sum.Count >= leastPublished && t.reached[band].Int64() >= least
+		mergeThinBands(m.Ages, eval.Moments.Plus, func(sum eval.Moments, band int) bool {
+			return sum.Count >= minPublishedBandRows && t.reached[band].Int64() >= least
 		})
 		if i < len(t.gains) && t.gains[i].nodes.Int64() >= least {
 			g := &t.gains[i]
-			m.Gain, m.Nodes = g.in(r.Exponent), uint32(g.nodes.Int64())
+			m.Gain, m.Nodes = g.toMoments(r.Exponent), uint32(g.nodes.Int64())
 			m.WorseNodes, m.WorseRows = uint32(g.worse.Int64()), g.worseRows.Int64()
 		}
 	}
 	return r, nil
 }
 
-func small(numbers []big.Int) (all []int64) {
+func toInt64s(numbers []big.Int) (all []int64) {
 	for i := range numbers {
 		all = append(all, numbers[i].Int64())
 	}
@@ -66,16 +66,16 @@ func (t *totals) exponent() int32 {
 	for i := range t.gains {
 		bits = max(bits, t.gains[i].squares.BitLen())
 	}
-	excess := bits - (2*fraction - eval.GridBits) - squareBits // at exponent 0
+	excess := bits - (2*fractionBits - eval.GridBits) - squareBits // at exponent 0
 	return int32(max((excess+1)>>1, minExponent))
 }
 
-// in rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below 0.
-func (e *exact) in(exponent int32) eval.Moments {
+// toMoments rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below 0.
+func (e *bigMoments) toMoments(exponent int32) eval.Moments {
 	one := big.NewInt(1)
-	unit := new(big.Int).Lsh(one, uint(fraction-eval.GridBits+exponent))
+	unit := new(big.Int).Lsh(one, uint(fractionBits-eval.GridBits+exponent))
 	sum := new(big.Int).Quo(&e.sum, unit)
-	unit.Lsh(one, uint(2*fraction-eval.GridBits+2*exponent))
+	unit.Lsh(one, uint(2*fractionBits-eval.GridBits+2*exponent))
 	squares := new(big.Int).Add(&e.squares, unit)
 	squares.Quo(squares.Sub(squares, one), unit)
 	return eval.Moments{Count: e.count.Int64(), Sum: sum.Int64(), Squares: squares.Int64()}

@@ -10,9 +10,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// figure is a score that may leave the node. No two have a row in common, so their differences tell
+// point is a score that may leave the node. No two have a row in common, so their differences tell
 // nothing.
-type figure struct {
+type point struct {
 	Day     time.Time         `json:"day"` // on which its last row came
 	Score   livequality.Score `json:"score"`
 	Release uint64            `json:"release"` // that was served then
@@ -20,48 +20,48 @@ type figure struct {
 
 // pendingWith returns the pending figure with a period's rows. Those that have no say in the
 // metric, such as a day with one label, do not count towards the fifty.
-func (h *history) pendingWith(p Period) figure {
+func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
 		return h.Pending
 	}
-	return figure{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
+	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
 }
 
 // Withhold keeps the figures of a model's releases up to a version on the node for good.
-func (w *Watch) Withhold(name string, version uint64) {
-	if h, known := w.of(name); !known || version <= h.Withheld {
+func (w *Monitor) Withhold(name string, version uint64) {
+	if h, known := w.historyOf(name); !known || version <= h.Withheld {
 		return
 	}
-	w.change(name, func(h *history) { h.withhold(version) })
+	w.updateHistory(name, func(h *history) { h.withhold(version) })
 }
 
 func (h *history) withhold(version uint64) {
 	if version > h.Withheld {
-		h.Withheld, h.Figures, h.Pending = version, nil, figure{}
+		h.Withheld, h.Points, h.Pending = version, nil, point{}
 	}
 }
 
-// addFigure makes a figure of the rows that none has, if they are enough, and their day has none.
-func (h *history) addFigure() {
+// addPoint makes a figure of the rows that none has, if they are enough, and their day has none.
+func (h *history) addPoint() {
 	next := h.Pending
 	if h.open != nil {
 		next = h.pendingWith(*h.open)
 	}
-	if !next.Score.Tells() || !next.Day.After(h.Told) {
+	if !next.Score.Sufficient() || !next.Day.After(h.LastPointDay) {
 		return
 	}
 	h.closeOpen()
-	kept := h.Figures[max(len(h.Figures)-livequality.MostFigures+1, 0):]
-	h.Figures, h.Pending, h.Told = append(slices.Clip(kept), next), figure{}, next.Day
+	kept := h.Points[max(len(h.Points)-livequality.MaxPoints+1, 0):]
+	h.Points, h.Pending, h.LastPointDay = append(slices.Clip(kept), next), point{}, next.Day
 }
 
 // Condition returns what coordinators may hear of a model, if anything of the node's rows may
 // leave.
-func (w *Watch) Condition(name string) *choirv1.ModelCondition {
-	h, _ := w.of(name)
+func (w *Monitor) Condition(name string) *choirv1.ModelCondition {
+	h, _ := w.historyOf(name)
 	m := &choirv1.ModelCondition{Model: name, Metric: h.Metric}
-	for _, f := range h.Figures {
-		livequality.AddFigure(m, livequality.DayOf(f.Day), f.Score)
+	for _, f := range h.Points {
+		livequality.AddPoint(m, livequality.DayOf(f.Day), f.Score)
 		m.Release = f.Release
 	}
 	for _, of := range h.newestColumns(w.Now()) {
@@ -74,6 +74,6 @@ func (w *Watch) Condition(name string) *choirv1.ModelCondition {
 	}
 	slices.SortStableFunc(m.Drifted,
 		func(a, b *choirv1.DriftedColumn) int { return cmp.Compare(b.Percent, a.Percent) })
-	m.Drifted = m.Drifted[:min(len(m.Drifted), livequality.MostDrifted)]
+	m.Drifted = m.Drifted[:min(len(m.Drifted), livequality.MaxDrifted)]
 	return m
 }

@@ -36,32 +36,32 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 	}
 	growing := *job
 	growing.Grow = true // so numbers are cut to the model's range
-	o := &older{model: m, predictor: p, job: unit, terms: schemas.NewTerms(&growing, m.Schema),
-		places: placesIn(m.Schema.LabelColumn(), job.LabelColumn())}
+	o := &schemaAdapter{model: m, predictor: p, job: unit, terms: schemas.NewTerms(&growing, m.Schema),
+		outputIndex: outputIndexes(m.Schema.LabelColumn(), job.LabelColumn())}
 	l, err := NewLoss(&model.Model{Network: m.Network, Schema: job, Statistics: unit}, o, unit)
 	if err != nil {
 		return nil, err
 	}
-	l.older = o
-	if o.places != nil {
-		l.outputs = len(o.places)
+	l.adapter = o
+	if o.outputIndex != nil {
+		l.outputs = len(o.outputIndex)
 	}
 	return l, nil
 }
 
-// older is a model of an older schema that answers in a job's terms.
-type older struct {
-	model     *model.Model
-	predictor task.Predictor
-	job       *schemas.Statistics
-	terms     *schemas.Terms
-	places    []int // for each class or item of the job the model's output, or -1; otherwise nil
+// schemaAdapter is a model of an older schema that answers in a job's terms.
+type schemaAdapter struct {
+	model       *model.Model
+	predictor   task.Predictor
+	job         *schemas.Statistics
+	terms       *schemas.Terms
+	outputIndex []int // for each class or item of the job the model's output, or -1; otherwise nil
 
 	x, out []float32 // of the rows that were read last
 }
 
-// placesIn returns for each class or item of a job's label its place in an older one, or -1.
-func placesIn(older, job *schemas.Column) (places []int) {
+// outputIndexes returns for each class or item of a job's label its place in an older one, or -1.
+func outputIndexes(older, job *schemas.Column) (places []int) {
 	byName := map[string]int{}
 	for i, name := range older.Categories {
 		byName[name] = i + 1
@@ -87,7 +87,7 @@ func placesIn(older, job *schemas.Column) (places []int) {
 }
 
 // read makes the model's features of rows.
-func (o *older) read(rows []schemas.Row) {
+func (o *schemaAdapter) read(rows []schemas.Row) {
 	width, row := o.model.Schema.Features(), make(schemas.Row, o.model.Schema.Values())
 	o.x, o.out = resize(o.x, len(rows)*width), resize(o.out, len(rows)*o.model.Network.Outputs())
 	for i := range rows {
@@ -96,16 +96,16 @@ func (o *older) read(rows []schemas.Row) {
 	}
 }
 
-// never is the output for a class or item that a model does not know.
-const never = -1e30
+// unknownLogit is the output for a class or item that a model does not know.
+const unknownLogit = -1e30
 
 // Predict answers for the rows that were read last, whose features in the job's terms it ignores.
-func (o *older) Predict(_, outputs []float32) {
+func (o *schemaAdapter) Predict(_, outputs []float32) {
 	o.predictor.Predict(o.x, o.out)
-	if o.places != nil {
+	if o.outputIndex != nil {
 		for i := range outputs {
-			row, place := i/len(o.places), o.places[i%len(o.places)]
-			outputs[i] = never
+			row, place := i/len(o.outputIndex), o.outputIndex[i%len(o.outputIndex)]
+			outputs[i] = unknownLogit
 			if place >= 0 {
 				outputs[i] = o.out[row*o.model.Network.Outputs()+place]
 			}

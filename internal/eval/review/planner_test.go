@@ -87,7 +87,7 @@ func (w *world) review(added int) *Review {
 		}
 		add(&served.Ages[band], before)
 		add(&winner.Ages[band], now)
-		if age < max(leastJudged, all/8) {
+		if age < max(minEvaluationRows, all/8) {
 			add(&winner.Gain, before-now)
 		}
 	}
@@ -215,13 +215,13 @@ func TestALostTrialOfOneKindDoesNotHoldBackTheOther(t *testing.T) {
 	misfit := w.review(0)
 	misfit.CheckedRows, misfit.Columns = 4000, []Column{{Name: "km", Beyond: 500}}
 	w.run(Plan{Judge: Window{1, 125_000}}, misfit, false)
-	if plan, ok := Next(w.past, 1, false); !ok || !plan.renews() {
+	if plan, ok := Next(w.past, 1, false); !ok || !plan.isStatisticsTrial() {
 		t.Errorf("after a lost window, misfit statistics give %+v", plan)
 	}
 
 	w.past.Window = Tried{}
 	w.run(Plan{Trial: true, Anew: true, Margin: renewMargin}, w.review(0), false)
-	if plan, ok := Next(w.past, 1, false); !ok || plan.Margin != forgetMargin {
+	if plan, ok := Next(w.past, 1, false); !ok || plan.Margin != shrinkMargin {
 		t.Errorf("after a lost renewal, a change gives %+v", plan)
 	}
 }

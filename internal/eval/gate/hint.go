@@ -2,9 +2,9 @@ package gate
 
 import "choir.example/model"
 
-// Cure says what to do about a variant that has missed its gate. pushed is true if a command's
+// Hint says what to do about a variant that has missed its gate. pushed is true if a command's
 // flags make the variants, and false if a job's keys do.
-func Cure(variant string, pushed bool) string {
+func Hint(variant string, pushed bool) string {
 	switch {
 	case variant == model.VariantInt8 && pushed:
 		return "this model loses too much by rounding; nodes serve float32 in its place"

@@ -7,25 +7,25 @@ import (
 )
 
 const (
-	// leastSide is the fewest validation rows on each side of a change.
-	leastSide = 25
+	// minSegmentRows is the fewest validation rows on each side of a change.
+	minSegmentRows = 25
 	// A change is a step in the mean loss of at least so many standard errors, and of at least this
 	// share: very many rows prove steps that no training would gain from.
-	leastErrors, leastStep = 3.5, .08
+	minStepZScore, minRelativeStep = 3.5, .08
 	// A gross rise needs fewer of both: it has a large variance itself, and chance gives it only by
 	// single rows, which make one standard error.
-	grossFactor, grossSide, grossErrors = 8, 10, 2.2
+	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
-// steadySince returns the oldest band since the last step in a model's loss, and the last band if
+// lossChangePoint returns the oldest band since the last step in a model's loss, and the last band if
 // there is none. It splits the rows where the step is clearest, and searches the newer part again:
 // binary segmentation, as in Scott and Knott, "A cluster analysis method for grouping means in the
 // analysis of variance", 1974. A fall counts too: when returns get rare, an old model's loss falls,
 // although it overrates them.
-func steadySince(ages []eval.Moments) (band int) {
+func lossChangePoint(ages []eval.Moments) (band int) {
 	band = Bands - 1
 	for {
-		at, ok := clearestStep(ages)
+		at, ok := bestSplit(ages)
 		if !ok {
 			return band
 		}
@@ -33,8 +33,8 @@ func steadySince(ages []eval.Moments) (band int) {
 	}
 }
 
-// clearestStep returns the last band before the clearest step, if there is one.
-func clearestStep(ages []eval.Moments) (band int, ok bool) {
+// bestSplit returns the last band before the clearest step, if there is one.
+func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	var all, newer eval.Moments
 	for _, m := range ages {
 		all = all.Plus(m)
@@ -43,7 +43,7 @@ func clearestStep(ages []eval.Moments) (band int, ok bool) {
 	for i, m := range ages {
 		newer = newer.Plus(m)
 		older := all.Minus(newer)
-		if !isStep(newer, older, all) {
+		if !isSignificantStep(newer, older, all) {
 			continue
 		}
 		step := newer.Mean() - older.Mean()
@@ -56,13 +56,13 @@ func clearestStep(ages []eval.Moments) (band int, ok bool) {
 	return band, ok
 }
 
-// isStep reports whether the mean losses of two parts of all rows differ by more than chance.
-func isStep(newer, older, all eval.Moments) bool {
-	rows, errors := int64(leastSide), leastErrors
+// isSignificantStep reports whether the mean losses of two parts of all rows differ by more than chance.
+func isSignificantStep(newer, older, all eval.Moments) bool {
+	rows, errors := int64(minSegmentRows), minStepZScore
 	if newer.Mean() >= grossFactor*older.Mean() {
-		rows, errors = grossSide, grossErrors
+		rows, errors = grossSegmentRows, grossZScore
 	}
-	if newer.Count < rows || older.Count < leastSide {
+	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
 	}
 	// Losses are skewed, so a few rows often have both a low mean and a low variance.
@@ -70,5 +70,5 @@ func isStep(newer, older, all eval.Moments) bool {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}
 	step := math.Abs(newer.Mean() - older.Mean())
-	return step >= leastStep*all.Mean() && step > errors*math.Sqrt(variance(newer)+variance(older))
+	return step >= minRelativeStep*all.Mean() && step > errors*math.Sqrt(variance(newer)+variance(older))
 }

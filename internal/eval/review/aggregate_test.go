@@ -20,8 +20,8 @@ type judgedRow struct {
 	now, before float32
 }
 
-func ownOf(rows ...judgedRow) *Own {
-	o := &Own{Ages: make([][Bands]eval.Sample, 2), Gains: make([]eval.Comparison, 1),
+func ownOf(rows ...judgedRow) *NodeReview {
+	o := &NodeReview{Ages: make([][Bands]eval.Sample, 2), Gains: make([]eval.Comparison, 1),
 		Columns: make([]int64, ColumnsLen(twoModels.Schema))}
 	for _, r := range rows {
 		o.Rows[r.band]++

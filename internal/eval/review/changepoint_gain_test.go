@@ -82,7 +82,7 @@ func TestASwitchAt200RowsADayIsTriedWithinTwoRuns(t *testing.T) {
 			trial, since = s.day(200, 2), 400
 		}
 		rows := float64(len(s.orders)) * float64(trial.Train.Newest) / 1e6
-		if trial.Margin == forgetMargin && rows > since/4 && rows < 2*since {
+		if trial.Margin == shrinkMargin && rows > since/4 && rows < 2*since {
 			tried++
 		}
 	}

@@ -16,14 +16,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// aloneWork is how long a model trains alone, without the pauses, before its last pass begins. It
+// localTrainingBudget is how long a model trains alone, without the pauses, before its last pass begins. It
 // is enough for a small network to stop improving, and short beside a job's rounds.
-const aloneWork = 30 * time.Second
+const localTrainingBudget = 30 * time.Second
 
-// Alone trains a job's baseline on the rows of one node. It returns the best pass, and a figure on
+// TrainLocal trains a job's baseline on the rows of one node. It returns the best pass, and a figure on
 // the validation rows; nil if they do not tell. For that figure, each half of them is answered by
 // the pass that is best on the other half. It calls pause before each step.
-func Alone(
+func TrainLocal(
 	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader, pause func(),
 ) (*model.Model, *float64, error) {
 	sums, _, err := rows.Statistics(math.MaxInt64)
@@ -36,7 +36,7 @@ func Alone(
 	}
 	m := &model.Model{Variant: model.VariantFloat32, Network: job.Network, Schema: job.Schema,
 		Statistics: own, Params: job.Initial(own, spec.Seed)}
-	judge, err := task.OfModel(m)
+	labelTask, err := task.OfModel(m)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -46,41 +46,41 @@ func Alone(
 	}
 	start, paused := time.Now(), time.Duration(0)
 	cfg := standalone.ForJob(job.Algorithm, spec.Rounds, jobspec.Stop(spec))
-	cfg.More = func(int) bool { return time.Since(start)-paused < aloneWork }
+	cfg.Continue = func(int) bool { return time.Since(start)-paused < localTrainingBudget }
 	cfg.Pass.Pause = func() {
 		begin := time.Now()
 		pause()
 		paused += time.Since(begin)
 	}
-	best := crossed{judge: judge}
+	best := crossSelection{labelTask: labelTask}
 	_, err = standalone.Train(ctx, cfg, m.Params, standalone.Examples{
-		X: work.X, Y: work.Y, Source: work.Source, Task: judge,
+		X: work.X, Y: work.Y, Source: work.Source, Task: labelTask,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
-			halves, err := byHalf(rows, func(rows []schemas.Row, has [][]int32) model.Evaluation {
-				return task.EvaluateByBatch(judge, p, job.Network.Outputs(), own, rows, has...)
+			halves, err := evaluateFolds(rows, func(rows []schemas.Row, has [][]int32) model.Evaluation {
+				return task.EvaluateByBatch(labelTask, p, job.Network.Outputs(), own, rows, has...)
 			})
-			best.see(halves)
-			return both(halves), err
+			best.observe(halves)
+			return sumFolds(halves), err
 		}})
 	if err != nil {
 		return nil, nil, err
 	}
-	sum := both(best.others)
-	if values := task.Values(judge, &sum); values != nil {
-		return m, value(values[0]), nil
+	sum := sumFolds(best.heldOut)
+	if values := task.Values(labelTask, &sum); values != nil {
+		return m, fromMillionths(values[0]), nil
 	}
 	return m, nil, nil
 }
 
-// byHalf evaluates each half of the validation rows.
-func byHalf(
+// evaluateFolds evaluates each half of the validation rows.
+func evaluateFolds(
 	from *examples.Reader, evaluate func([]schemas.Row, [][]int32) model.Evaluation,
 ) (sums [2]model.Evaluation, err error) {
 	err = from.Validation(func(all []schemas.Row, allHas [][]int32) {
 		var rows [2][]schemas.Row
 		var has [2][][]int32
 		for i, row := range all {
-			half := personal.Half(row)
+			half := personal.Fold(row)
 			rows[half] = append(rows[half], row)
 			if allHas != nil {
 				has[half] = append(has[half], allHas[i])
@@ -93,24 +93,24 @@ func byHalf(
 	return sums, err
 }
 
-func both(halves [2]model.Evaluation) (sum model.Evaluation) {
+func sumFolds(halves [2]model.Evaluation) (sum model.Evaluation) {
 	sum.Add(halves[0])
 	sum.Add(halves[1])
 	return sum
 }
 
-// crossed follows the best pass on each half of the rows.
-type crossed struct {
-	judge  task.Task
-	best   [2][]int64
-	others [2]model.Evaluation // of that pass on the other half
+// crossSelection follows the best pass on each half of the rows.
+type crossSelection struct {
+	labelTask task.Task
+	best      [2][]int64
+	heldOut   [2]model.Evaluation // of that pass on the other half
 }
 
-// see takes a pass. Of equal ones the later counts.
-func (c *crossed) see(halves [2]model.Evaluation) {
+// observe takes a pass. Of equal ones the later counts.
+func (c *crossSelection) observe(halves [2]model.Evaluation) {
 	for half := range halves {
-		if values := task.Values(c.judge, &halves[half]); !task.Better(c.judge, c.best[half], values) {
-			c.best[half], c.others[half] = values, halves[1-half]
+		if values := task.Values(c.labelTask, &halves[half]); !task.Better(c.labelTask, c.best[half], values) {
+			c.best[half], c.heldOut[half] = values, halves[1-half]
 		}
 	}
 }

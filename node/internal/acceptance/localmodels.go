@@ -16,33 +16,33 @@ import (
 // nobody. Its file is alone-NAME.choir, where NAME is in hexadecimal digits, and the table destroys
 // that file's key with any row.
 const (
-	alonePrefix = "alone-"
-	// mostKept is the size of the largest such model in bytes. It does not count against memory.
-	mostKept = 16 << 20
+	localModelPrefix = "alone-"
+	// maxLocalModelBytes is the size of the largest such model in bytes. It does not count against memory.
+	maxLocalModelBytes = 16 << 20
 )
 
-// keptModels has the models that were trained alone, by name.
-type keptModels struct {
+// localModels has the models that were trained alone, by name.
+type localModels struct {
 	dir string
 
 	mu     sync.Mutex // guards the field below, and the files
-	byName map[string]keptModel
+	byName map[string]localModel
 }
 
-type keptModel struct {
+type localModel struct {
 	*model.Model
 	source *store.Snapshot // closed; it tells whether rows were erased since
 }
 
-func (k *keptModels) file(name string, source *store.Snapshot) (sealedfile.File, error) {
-	box, err := source.Box(alonePrefix)
-	return sealedfile.In(k.dir, alonePrefix+hex.EncodeToString([]byte(name))+".choir", box), err
+func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File, error) {
+	box, err := source.Box(localModelPrefix)
+	return sealedfile.In(k.dir, localModelPrefix+hex.EncodeToString([]byte(name))+".choir", box), err
 }
 
-// keepAlone replaces the model that was trained alone. It reports false if such a model cannot be
+// saveLocal replaces the model that was trained alone. It reports false if such a model cannot be
 // kept, so that another training would not help.
-func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapshot) bool {
-	k := e.kept
+func (e *Evaluator) saveLocal(name string, m *model.Model, source *store.Snapshot) bool {
+	k := e.local
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.byName, name)
@@ -52,10 +52,10 @@ func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapsho
 		return errors.Is(err, store.ErrErased)
 	}
 	bytes := 4 * int64(len(m.Params))
-	if bytes > mostKept || e.Examples.Budget().IsLarge(2*bytes) { // with its predictor
+	if bytes > maxLocalModelBytes || e.Examples.Budget().IsLarge(2*bytes) { // with its predictor
 		return false
 	}
-	m.Name, k.byName[name] = name, keptModel{m, source}
+	m.Name, k.byName[name] = name, localModel{m, source}
 	body, err := m.Encode()
 	if err == nil {
 		err = file.Write(body)
@@ -66,12 +66,12 @@ func (e *Evaluator) keepAlone(name string, m *model.Model, source *store.Snapsho
 	return true
 }
 
-// AloneOf returns the model that the node has trained alone beside a release, or nil.
-func (e *Evaluator) AloneOf(release *model.Model) *model.Model {
-	name, k := release.Name, e.kept
+// LocalModel returns the model that the node has trained alone beside a release, or nil.
+func (e *Evaluator) LocalModel(release *model.Model) *model.Model {
+	name, k := release.Name, e.local
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if r := e.results.of(name); !e.TrainAlone || r.Trained == "" || r.Unkept {
+	if r := e.results.get(name); !e.TrainLocal || r.TrainingDigest == "" || r.TooLarge {
 		return nil
 	}
 	one, known := k.byName[name]
@@ -81,7 +81,7 @@ func (e *Evaluator) AloneOf(release *model.Model) *model.Model {
 	}
 	if one.Model == nil || one.source.Erased() {
 		delete(k.byName, name)
-		e.change(name, func(w *savedResult) { w.Trained = "" }) // it is trained again
+		e.updateResult(name, func(w *savedResult) { w.TrainingDigest = "" }) // it is trained again
 		return nil
 	}
 	if one.Schema.Digest() != release.Schema.Digest() {
@@ -91,14 +91,14 @@ func (e *Evaluator) AloneOf(release *model.Model) *model.Model {
 }
 
 // dropErased forgets the models whose rows were erased, also where no release is served any more.
-func (k *keptModels) dropErased() {
+func (k *localModels) dropErased() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	maps.DeleteFunc(k.byName, func(_ string, one keptModel) bool { return one.source.Erased() })
+	maps.DeleteFunc(k.byName, func(_ string, one localModel) bool { return one.source.Erased() })
 }
 
 // load returns no model if the file is damaged, or its key is gone.
-func (k *keptModels) load(name string, table *store.Store) (one keptModel) {
+func (k *localModels) load(name string, table *store.Store) (one localModel) {
 	if table == nil {
 		return one
 	}

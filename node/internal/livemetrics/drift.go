@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	mostSampled = 1024 // rows or requests of a day
-	columnDays  = 30   // how long a day's columns are kept
+	maxSampleRows      = 1024 // rows or requests of a day
+	driftRetentionDays = 30   // how long a day's columns are kept
 	// A day with too few rows borrows from so many days before it.
 	borrowedDays = 14
 )
@@ -55,12 +55,12 @@ func (h history) newestColumns(now time.Time) (all []Columns) {
 // reference is that of a release, until rows are erased or expire.
 type reference struct {
 	*drift.Reference
-	of   *model.Model
-	from *store.Snapshot // closed; nil without a table
+	release *model.Model
+	from    *store.Snapshot // closed; nil without a table
 }
 
-func (r reference) holds(m *model.Model, hasTable bool) bool {
-	return r.of == m && (r.from != nil) == hasTable && (r.from == nil || r.from.Err() == nil)
+func (r reference) validFor(m *model.Model, hasTable bool) bool {
+	return r.release == m && (r.from != nil) == hasTable && (r.from == nil || r.from.Err() == nil)
 }
 
 // projection takes the watched columns out of a table's rows.
@@ -75,7 +75,7 @@ type projection struct {
 
 func newProjection(table, release *schemas.Schema) *projection {
 	p := &projection{schema: release, terms: schemas.NewTerms(table, release),
-		watched: drift.Watched(release), to: placesOf(release),
+		watched: drift.Watched(release), to: watchedOffsets(release),
 		converted: make(schemas.Row, release.Values())}
 	for _, i := range p.watched {
 		from, end := table.Place(release.Columns[i].Name)
@@ -88,7 +88,7 @@ func newProjection(table, release *schemas.Schema) *projection {
 	return p
 }
 
-func placesOf(s *schemas.Schema) (places []int) {
+func watchedOffsets(s *schemas.Schema) (places []int) {
 	for _, i := range drift.Watched(s) {
 		at, _ := s.Place(s.Columns[i].Name)
 		places = append(places, at)
@@ -96,9 +96,9 @@ func placesOf(s *schemas.Schema) (places []int) {
 	return places
 }
 
-// of returns the values of a row, which are valid until the next call. It counts in odd those that
+// project returns the values of a row, which are valid until the next call. It counts in odd those that
 // the release does not know. odd may be nil.
-func (p *projection) of(row schemas.Row, odd []float64) []float64 {
+func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	p.terms.Into(p.converted, row) // a row that the release would leave out counts all the more
 	for k, i := range p.watched {
 		c, x, stored := &p.schema.Columns[i], p.converted[p.to[k]], math.NaN()
@@ -109,8 +109,8 @@ func (p *projection) of(row schemas.Row, odd []float64) []float64 {
 		if c.Kind == schemas.Numeric {
 			x, replaced = min(max(stored, c.Min), c.Max), stored < c.Min || stored > c.Max
 		}
-		if replaced && odd != nil {
-			odd[k]++
+		if replaced && invalid != nil {
+			invalid[k]++
 		}
 		p.values[k] = x
 	}
@@ -118,11 +118,11 @@ func (p *projection) of(row schemas.Row, odd []float64) []float64 {
 }
 
 // referenceOf returns the reference of a release. rows is nil if the node has no table for it.
-func (w *Watch) referenceOf(
-	ctx context.Context, m *model.Model, rows *examples.Reader, learnt examples.Mark,
+func (w *Monitor) referenceOf(
+	ctx context.Context, m *model.Model, rows *examples.Reader, releaseMark examples.Mark,
 ) (*drift.Reference, error) {
-	l := w.lookOf(m.Name)
-	if l.reference.holds(m, rows != nil) {
+	l := w.stateOf(m.Name)
+	if l.reference.validFor(m, rows != nil) {
 		return l.reference.Reference, nil
 	}
 	if rows == nil {
@@ -130,8 +130,8 @@ func (w *Watch) referenceOf(
 		return l.reference.Reference, nil
 	}
 	basis := w.Evaluator.Basis(m.Name)
-	rows.Within(basis.Train, basis.Judge)
-	stored, err := rows.StoredUntil(learnt)
+	rows.Within(basis.Train, basis.Validation)
+	stored, err := rows.StoredUntil(releaseMark)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func (w *Watch) referenceOf(
 	p := newProjection(rows.Snapshot().Schema(), m.Schema)
 	if err := stored.Each(w.pause(ctx), func(row schemas.Row) {
 		if b.Wants() {
-			b.Add(p.of(row, nil))
+			b.Add(p.project(row, nil))
 		}
 	}); err != nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (w *Watch) referenceOf(
 }
 
 // pause returns a function that lets predictions go first, and tells whether to stop.
-func (w *Watch) pause(ctx context.Context) func() error {
+func (w *Monitor) pause(ctx context.Context) func() error {
 	predictions := w.Server.Pauser()
 	return func() error {
 		predictions()
@@ -158,7 +158,7 @@ func (w *Watch) pause(ctx context.Context) func() error {
 }
 
 // compareRows compares the rows of the day on which the last one came.
-func (w *Watch) compareRows(
+func (w *Monitor) compareRows(
 	ctx context.Context, m *model.Model, rows *examples.Reader, h *history, last examples.Mark,
 ) error {
 	d := dayOf(time.Unix(last.Arrived, 0))
@@ -168,41 +168,41 @@ func (w *Watch) compareRows(
 		return slices.MaxFunc([]examples.Mark{h.First, examples.EndOf(t)}, examples.Mark.Compare)
 	}
 	stored, err := rows.StoredAfter(after(d), math.MaxInt)
-	if err == nil && stored.Len() < livequality.LeastRows {
-		stored, err = rows.StoredAfter(after(d.Add(-borrowedDays*day)), livequality.LeastRows)
+	if err == nil && stored.Len() < livequality.MinRows {
+		stored, err = rows.StoredAfter(after(d.Add(-borrowedDays*day)), livequality.MinRows)
 	}
 	if err != nil || stored.Len() == 0 || len(drift.Watched(m.Schema)) == 0 {
 		return err
 	}
-	ref, err := w.referenceOf(ctx, m, rows, h.Learnt)
+	ref, err := w.referenceOf(ctx, m, rows, h.ReleaseMark)
 	if err != nil {
 		return err
 	}
-	p, stride := newProjection(rows.Snapshot().Schema(), m.Schema), stored.Len()/mostSampled+1
-	s, seen, n := drift.Sample{Odd: make([]float64, len(p.watched))}, 0, 0
+	p, stride := newProjection(rows.Snapshot().Schema(), m.Schema), stored.Len()/maxSampleRows+1
+	s, seen, n := drift.Sample{Invalid: make([]float64, len(p.watched))}, 0, 0
 	if err := stored.Each(w.pause(ctx), func(row schemas.Row) {
 		if seen%stride == 0 {
-			s.Values, n = append(s.Values, p.of(row, s.Odd)...), n+1
+			s.Values, n = append(s.Values, p.project(row, s.Invalid)...), n+1
 		}
 		seen++
 	}); err != nil || n == 0 {
 		return err
 	}
-	for k := range s.Odd {
-		s.Odd[k] /= float64(n)
+	for k := range s.Invalid {
+		s.Invalid[k] /= float64(n)
 	}
-	s.Enough = n >= livequality.LeastRows
+	s.Enough = n >= livequality.MinRows
 	h.setColumns(Columns{d, false, stored.Len(), s.Enough, ref.Compare(&s, false)})
 	return nil
 }
 
 // compareRequests compares the requests that the server remembers.
-func (w *Watch) compareRequests(ctx context.Context, name string) error {
+func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	m, _ := w.Server.Model(name)
 	if m == nil {
 		return nil
 	}
-	asked := w.Server.Asked(m, placesOf(m.Schema), livequality.LeastRows, mostSampled)
+	asked := w.Server.Asked(m, watchedOffsets(m.Schema), livequality.MinRows, maxSampleRows)
 	if len(asked.Values) == 0 {
 		return nil
 	}
@@ -210,20 +210,20 @@ func (w *Watch) compareRequests(ctx context.Context, name string) error {
 	if err == nil {
 		defer rows.Close()
 	}
-	h, _ := w.of(name)
-	ref, err := w.referenceOf(ctx, m, rows, h.Learnt)
+	h, _ := w.historyOf(name)
+	ref, err := w.referenceOf(ctx, m, rows, h.ReleaseMark)
 	if err != nil {
 		return err
 	}
-	s := drift.Sample{Values: asked.Values, Enough: asked.Requests >= livequality.LeastRows}
+	s := drift.Sample{Values: asked.Values, Enough: asked.Requests >= livequality.MinRows}
 	for _, i := range drift.Watched(m.Schema) {
-		s.Odd = append(s.Odd, asked.Odd[m.Schema.Columns[i].Name])
+		s.Invalid = append(s.Invalid, asked.Odd[m.Schema.Columns[i].Name])
 	}
 	now := Columns{dayOf(asked.Last), true, asked.Rows, s.Enough, ref.Compare(&s, true)}
-	w.change(name, func(h *history) {
+	w.updateHistory(name, func(h *history) {
 		// The server forgets requests after a day, and at a restart. The first few end no finding.
-		tells := func(c Columns) bool { return c.Requests && c.Enough }
-		if tells(now) || !slices.ContainsFunc(h.newestColumns(asked.Last), tells) {
+		conclusive := func(c Columns) bool { return c.Requests && c.Enough }
+		if conclusive(now) || !slices.ContainsFunc(h.newestColumns(asked.Last), conclusive) {
 			h.setColumns(now)
 		}
 	})

@@ -32,14 +32,14 @@ import (
 )
 
 const (
-	file = "live"
-	look = 5 * time.Second // how often to look for new rows
-	// lookAtRequests is the same for requests, which wait while the server gives a sample of them.
-	lookAtRequests = 30 * time.Second
-	day            = 24 * time.Hour
-	keptDays       = 90
-	// mostSettling is how long a change of models waits for rows to be measured.
-	mostSettling = 10 * time.Second
+	file         = "live"
+	pollInterval = 5 * time.Second // how often to look for new rows
+	// requestPollInterval is the same for requests, which wait while the server gives a sample of them.
+	requestPollInterval = 30 * time.Second
+	day                 = 24 * time.Hour
+	retentionDays       = 90
+	// flushTimeout is how long a change of models waits for rows to be measured.
+	flushTimeout = 10 * time.Second
 )
 
 // Deps are the collaborators of a Watch.
@@ -50,34 +50,34 @@ type Deps struct {
 	Log       *slog.Logger
 }
 
-// Watch measures the models in use. It is safe for concurrent use.
-type Watch struct {
+// Monitor measures the models in use. It is safe for concurrent use.
+type Monitor struct {
 	Deps
 	file      sealedfile.File
 	interrupt atomic.Pointer[context.CancelFunc] // ends the last Refresh
 
 	measuring sync.Mutex // held while rows are read, before mu; guards the field below
-	looks     map[string]*lookAt
+	states    map[string]*modelState
 
 	mu      sync.Mutex // guards the fields below
 	byModel map[string]history
 	unsaved bool
 }
 
-// lookAt is what a model's rows were when they were last measured.
-type lookAt struct {
-	layout examples.Layout
-	rows   acceptance.Rows
-	day    time.Time
-	rest   time.Time // until when new rows are no reason to measure again
+// modelState is what a model's rows were when they were last measured.
+type modelState struct {
+	layout    examples.Layout
+	rows      acceptance.TableVersion
+	day       time.Time
+	notBefore time.Time // until when new rows are no reason to measure again
 
-	reference reference
-	asked     time.Time // when requests were last compared
+	reference        reference
+	requestsCompared time.Time // when requests were last compared
 }
 
 // Open reads what was measured before.
-func Open(dir string, box *seal.Box, deps Deps) *Watch {
-	w := &Watch{Deps: deps, file: sealedfile.In(dir, file, box), looks: map[string]*lookAt{},
+func Open(dir string, box *seal.Box, deps Deps) *Monitor {
+	w := &Monitor{Deps: deps, file: sealedfile.In(dir, file, box), states: map[string]*modelState{},
 		byModel: map[string]history{}}
 	if err := w.file.ReadJSON(&w.byModel); err != nil {
 		w.Log.Warn("the live quality of earlier days is lost", "file", w.file.Path, "error", err)
@@ -91,15 +91,15 @@ func Open(dir string, box *seal.Box, deps Deps) *Watch {
 
 // Run measures new rows until ctx ends. It takes about a hundredth of the time at most, and does
 // not wait for the node's hours.
-func (w *Watch) Run(ctx context.Context) {
+func (w *Monitor) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		w.Refresh(ctx)
-		_ = pause.For(ctx, look) // ctx ends the loop
+		_ = pause.For(ctx, pollInterval) // ctx ends the loop
 	}
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
-	for name := range w.looks { // for the status of the stopped node
-		w.change(name, (*history).closeOpen)
+	for name := range w.states { // for the status of the stopped node
+		w.updateHistory(name, (*history).closeOpen)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -109,7 +109,7 @@ func (w *Watch) Run(ctx context.Context) {
 }
 
 // Refresh measures the models whose rows have changed, unless that has just taken a while.
-func (w *Watch) Refresh(ctx context.Context) {
+func (w *Monitor) Refresh(ctx context.Context) {
 	if w.Server == nil || !w.measuring.TryLock() {
 		return
 	}
@@ -120,17 +120,17 @@ func (w *Watch) Refresh(ctx context.Context) {
 	for _, used := range w.Server.InUse() {
 		w.refresh(ctx, used.Name)
 	}
-	maps.DeleteFunc(w.looks, func(name string, _ *lookAt) bool { return w.served(name) == nil })
+	maps.DeleteFunc(w.states, func(name string, _ *modelState) bool { return w.served(name) == nil })
 }
 
-func (w *Watch) refresh(ctx context.Context, name string) {
-	l, rows, start, today := w.lookOf(name), w.Evaluator.RowsOf(name), time.Now(), dayOf(w.Now())
+func (w *Monitor) refresh(ctx context.Context, name string) {
+	l, rows, start, today := w.stateOf(name), w.Evaluator.TableVersion(name), time.Now(), dayOf(w.Now())
 	if from := l.reference.from; from != nil && from.Err() != nil {
 		l.reference = reference{} // it has values of rows that are gone
 	}
 	changed := l.rows != rows || !l.day.Equal(today)
-	asked := start.Sub(l.asked) >= lookAtRequests && w.Server.WasAsked(name)
-	if !changed && !asked || start.Before(l.rest) {
+	asked := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
+	if !changed && !asked || start.Before(l.notBefore) {
 		return
 	}
 	lowpriority.Run(func() {
@@ -138,52 +138,52 @@ func (w *Watch) refresh(ctx context.Context, name string) {
 			w.update(ctx, name)
 		}
 		if asked {
-			l.asked = start
+			l.requestsCompared = start
 			w.logFailure(ctx, name, w.compareRequests(ctx, name))
 		}
 	})
 	if ctx.Err() == nil {
 		l.rows, l.day = rows, today
-		l.rest = time.Now().Add(acceptance.RestFactor * max(time.Since(start)-quick, 0))
+		l.notBefore = time.Now().Add(acceptance.RestFactor * max(time.Since(start)-freeDuration, 0))
 	}
 }
 
-func (w *Watch) logFailure(ctx context.Context, name string, err error) {
+func (w *Monitor) logFailure(ctx context.Context, name string, err error) {
 	if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) {
 		w.Log.Warn("live quality not measured", "model", name, "error", err)
 	}
 }
 
-// quick is how long a measurement may take without a rest after it.
-const quick = 50 * time.Millisecond
+// freeDuration is how long a measurement may take without a rest after it.
+const freeDuration = 50 * time.Millisecond
 
 func dayOf(t time.Time) time.Time { return t.UTC().Truncate(day) }
 
-func (w *Watch) lookOf(name string) *lookAt {
-	if w.looks[name] == nil {
-		w.looks[name] = &lookAt{}
+func (w *Monitor) stateOf(name string) *modelState {
+	if w.states[name] == nil {
+		w.states[name] = &modelState{}
 	}
-	return w.looks[name]
+	return w.states[name]
 }
 
-// Settle measures the rows that have come so far with the models in use, and lets no later model be
+// Flush measures the rows that have come so far with the models in use, and lets no later model be
 // judged on them. Call it before a release is served, or gets another personal model or model
 // trained alone.
-func (w *Watch) Settle(release *model.Model) {
+func (w *Monitor) Flush(release *model.Model) {
 	if interrupt := w.interrupt.Load(); interrupt != nil {
 		(*interrupt)()
 	}
 	w.measuring.Lock()
 	defer w.measuring.Unlock()
-	w.lookOf(release.Name).rows = acceptance.Rows{}
+	w.stateOf(release.Name).rows = acceptance.TableVersion{}
 	lowpriority.Run(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), mostSettling)
+		ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 		defer cancel()
 		if used, _ := w.Server.Model(release.Name); used != nil && used.External == nil {
 			w.update(ctx, release.Name) // a trainer's program may hang, and a rollback must not wait
 		}
 		last := w.lastArrival(release)
-		w.change(release.Name, func(h *history) {
+		w.updateHistory(release.Name, func(h *history) {
 			h.closeOpen()
 			h.moveMark(last)
 		})
@@ -192,7 +192,7 @@ func (w *Watch) Settle(release *model.Model) {
 
 // lastArrival returns the mark of the last row for a model. If the table does not tell, it is the
 // present.
-func (w *Watch) lastArrival(m *model.Model) examples.Mark {
+func (w *Monitor) lastArrival(m *model.Model) examples.Mark {
 	if rows, _, err := w.rowsFor(m); err == nil {
 		defer rows.Close()
 		if last, err := rows.LastArrival(); err == nil {
@@ -204,17 +204,17 @@ func (w *Watch) lastArrival(m *model.Model) examples.Mark {
 
 var errNoTable = errors.New("the node has no table for the model")
 
-func (w *Watch) rowsFor(m *model.Model) (*examples.Reader, []store.Import, error) {
+func (w *Monitor) rowsFor(m *model.Model) (*examples.Reader, []store.Import, error) {
 	table := w.Evaluator.TableOf(m)
 	if table == nil {
 		return nil, nil, errNoTable
 	}
-	rows, err := w.Evaluator.Examples.Follow(table, m.Schema, &w.lookOf(m.Name).layout)
+	rows, err := w.Evaluator.Examples.Follow(table, m.Schema, &w.stateOf(m.Name).layout)
 	return rows, table.List(), err
 }
 
 // update measures the rows after a model's mark.
-func (w *Watch) update(ctx context.Context, name string) {
+func (w *Monitor) update(ctx context.Context, name string) {
 	var err error
 	for range examples.ErasureTries {
 		if err = w.measureNew(ctx, name); !errors.Is(err, store.ErrErased) {
@@ -223,16 +223,16 @@ func (w *Watch) update(ctx context.Context, name string) {
 	}
 	if errors.Is(err, errNoTable) {
 		err = nil
-		w.change(name, func(h *history) {
-			h.keepImports(nil)
-			h.followClock(w.Now(), h.Mark)
+		w.updateHistory(name, func(h *history) {
+			h.syncImports(nil)
+			h.expire(w.Now(), h.Mark)
 		})
 	}
 	w.logFailure(ctx, name, err)
 }
 
 // measureNew measures day by day. Each past day moves the mark.
-func (w *Watch) measureNew(ctx context.Context, name string) error {
+func (w *Monitor) measureNew(ctx context.Context, name string) error {
 	m, version := w.Server.Model(name)
 	if m == nil {
 		return nil
@@ -248,12 +248,12 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	g, err := w.gaugeOf(m, version)
+	g, err := w.newScorer(m, version)
 	if err != nil {
 		return err
 	}
 	now := rows.Snapshot().Now()
-	h, known := w.of(name)
+	h, known := w.historyOf(name)
 	if !known {
 		h.Mark = last
 	}
@@ -261,14 +261,14 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 		h.First = h.Mark
 	}
 	if h.Release != version {
-		h.Release, h.Learnt = version, h.Mark
+		h.Release, h.ReleaseMark = version, h.Mark
 	}
-	h.setMetric(g.judge.Figures()[0])
-	h.keepImports(imports)
+	h.setMetric(g.labelTask.Figures()[0])
+	h.syncImports(imports)
 	if h.open != nil && h.open.models() != g.models() { // an erasure has taken some
 		h.closeOpen()
 	}
-	h.followClock(now, last)
+	h.expire(now, last)
 	h.open = nil
 	today := dayOf(now)
 	for d := dayOf(time.Unix(h.Mark.Arrived, 0)); !d.After(today); d = d.Add(day) {
@@ -286,7 +286,7 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 		if d.Before(today) {
 			h.closeOpen()
 		}
-		h.addFigure()
+		h.addPoint()
 		if d.Before(today) && p.Shared.Rows > 0 { // the next day may be interrupted
 			w.replace(name, h)
 		}
@@ -296,7 +296,7 @@ func (w *Watch) measureNew(ctx context.Context, name string) error {
 	return err
 }
 
-func (w *Watch) of(name string) (h history, known bool) {
+func (w *Monitor) historyOf(name string) (h history, known bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	h, known = w.byModel[name]
@@ -305,16 +305,16 @@ func (w *Watch) of(name string) (h history, known bool) {
 
 // replace replaces a model's history with a copy that was measured on. Withhold may have come
 // between.
-func (w *Watch) replace(name string, h history) {
-	w.change(name, func(old *history) {
+func (w *Monitor) replace(name string, h history) {
+	w.updateHistory(name, func(old *history) {
 		h.withhold(old.Withheld)
 		*old = h
 	})
 }
 
-// change changes a model's history, and saves it if its outline differs. If that fails,
+// updateHistory changes a model's history, and saves it if its outline differs. If that fails,
 // the next start measures from the mark before.
-func (w *Watch) change(name string, how func(*history)) {
+func (w *Monitor) updateHistory(name string, how func(*history)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before, known := w.byModel[name]
@@ -322,13 +322,13 @@ func (w *Watch) change(name string, how func(*history)) {
 	how(&h)
 	w.byModel[name] = h
 	w.unsaved = true
-	if !known || h.outline() != before.outline() {
+	if !known || h.saveKey() != before.saveKey() {
 		w.save()
 	}
 }
 
 // save writes the file. The caller holds mu.
-func (w *Watch) save() {
+func (w *Monitor) save() {
 	w.unsaved = false
 	if err := w.file.WriteJSON(w.byModel); err != nil {
 		w.Log.Warn("live quality not saved", "error", err)

@@ -25,8 +25,8 @@ type Later struct {
 
 // Later returns the comparison of the kinds of models that the node has now; nil if too few rows
 // have come.
-func (w *Watch) Later(name string) *Later {
-	h, _ := w.of(name)
+func (w *Monitor) Later(name string) *Later {
+	h, _ := w.historyOf(name)
 	periods := slices.DeleteFunc(slices.Clone(h.all()),
 		func(p Period) bool { return w.Now().Sub(p.Day) > laterDays*day })
 	if len(periods) == 0 {
@@ -34,24 +34,24 @@ func (w *Watch) Later(name string) *Later {
 	}
 	wanted := periods[len(periods)-1].models() // a stopped node has none
 	if m := w.served(name); m != nil {
-		wanted = models{w.Evaluator.PersonalOf(m) != nil, w.Evaluator.AloneOf(m) != nil}
+		wanted = models{w.Evaluator.PersonalModel(m) != nil, w.Evaluator.LocalModel(m) != nil}
 	}
 	var sum Period
 	var others int64
 	for _, p := range periods {
-		if has := p.models(); (has.personal || !wanted.personal) && (has.alone || !wanted.alone) {
+		if has := p.models(); (has.personal || !wanted.personal) && (has.local || !wanted.local) {
 			sum = sum.plus(p)
 		} else {
 			others += p.Shared.Rows
 		}
 	}
 	shared := sum.Shared.Value(h.Metric)
-	if !sum.Shared.Tells() {
+	if !sum.Shared.Sufficient() {
 		return nil
 	}
 	l := &Later{Figure: h.Title, Rows: sum.Shared.Rows, Shared: *shared, LeftOut: others}
-	if wanted.alone {
-		l.Alone = sum.Alone.Value(h.Metric)
+	if wanted.local {
+		l.Alone = sum.Local.Value(h.Metric)
 	}
 	if wanted.personal {
 		l.Personal = sum.Personal.Value(h.Metric)
@@ -60,7 +60,7 @@ func (w *Watch) Later(name string) *Later {
 }
 
 // served returns the release in use of a model, or nil.
-func (w *Watch) served(name string) (m *model.Model) {
+func (w *Monitor) served(name string) (m *model.Model) {
 	if w.Server != nil {
 		m, _ = w.Server.Model(name)
 	}

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// voteErrors is the number of standard errors from which a node calls a model worse.
-	voteErrors = 2
-	// leastMasked is the fewest rows in a band of a masked review. The sum and the squares of fewer
+	// voteZScore is the number of standard errors from which a node calls a model worse.
+	voteZScore = 2
+	// minMaskedBandRows is the fewest rows in a band of a masked review. The sum and the squares of fewer
 	// would give each row's loss. More would blur the ages of small nodes.
-	leastMasked = 3
+	minMaskedBandRows = 3
 )
 
-// Own is the review of one node.
-type Own struct {
+// NodeReview is the review of one node.
+type NodeReview struct {
 	Rows       [Bands]int64 // see Review
 	WindowRows int64
 	NewRows    int64
@@ -28,8 +28,8 @@ type Own struct {
 
 // Scalars returns what the node sends. Under masks, thin bands join older ones: a coordinator sees
 // the sum of a few nodes, and only the largest of them may have rows in a narrow band.
-func (o *Own) Scalars(masked bool) []int64 {
-	t := &totals{ages: make([][Bands]exact, len(o.Ages)), gains: make([]gain, len(o.Gains)),
+func (o *NodeReview) Scalars(masked bool) []int64 {
+	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)), gains: make([]gainTotals, len(o.Gains)),
 		columns: make([]big.Int, len(o.Columns))}
 	t.window.SetInt64(min(o.WindowRows, MaxCount))
 	t.recent.SetInt64(min(o.NewRows, MaxCount))
@@ -38,8 +38,8 @@ func (o *Own) Scalars(masked bool) []int64 {
 	}
 	for i, ages := range o.Ages {
 		if masked {
-			merge(ages[:], eval.Sample.Plus, func(t eval.Sample, _ int) bool {
-				return t.Count >= leastMasked
+			mergeThinBands(ages[:], eval.Sample.Plus, func(t eval.Sample, _ int) bool {
+				return t.Count >= minMaskedBandRows
 			})
 		}
 		for band, tally := range ages {
@@ -55,7 +55,7 @@ func (o *Own) Scalars(masked bool) []int64 {
 	for i, c := range o.Gains {
 		t.gains[i].set(c.Gain)
 		t.gains[i].nodes.SetInt64(min(c.Rows(), 1))
-		if c.Worse(voteErrors, o.MinEffect) {
+		if c.Worse(voteZScore, o.MinEffect) {
 			t.gains[i].worse.SetInt64(1)
 			t.gains[i].worseRows.SetInt64(c.Rows())
 		}
@@ -64,13 +64,13 @@ func (o *Own) Scalars(masked bool) []int64 {
 }
 
 // set rounds a node's sums. It keeps the variance from falling below 0.
-func (e *exact) set(t eval.Sample) {
+func (e *bigMoments) set(t eval.Sample) {
 	if t.Count == 0 {
 		return
 	}
 	e.count.SetInt64(t.Count)
-	big.NewFloat(math.Ldexp(t.Sum, fraction)).Int(&e.sum)
-	big.NewFloat(math.Ldexp(t.Squares, 2*fraction)).Int(&e.squares)
+	big.NewFloat(math.Ldexp(t.Sum, fractionBits)).Int(&e.sum)
+	big.NewFloat(math.Ldexp(t.Squares, 2*fractionBits)).Int(&e.squares)
 	least := new(big.Int).Mul(&e.sum, &e.sum)
 	least.Quo(least.Add(least, big.NewInt(t.Count-1)), &e.count)
 	if e.squares.Cmp(least) < 0 {
@@ -78,9 +78,9 @@ func (e *exact) set(t eval.Sample) {
 	}
 }
 
-// merge moves each band into the next older one until it has enough. So the newest bands never hold
+// mergeThinBands moves each band into the next older one until it has enough. So the newest bands never hold
 // older rows than they should. If the oldest rows are too few, the band before them joins them.
-func merge[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
+func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1
 	for band, own := range bands {

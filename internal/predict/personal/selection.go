@@ -1,0 +1,176 @@
+package personal
+
+import (
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval"
+)
+
+const (
+	// The trees on top count with one of so many steps, this far apart, from 0 on.
+	steps    = 9
+	stepSize = .25
+	// Before any row has spoken, the right step is taken to be normal with this mean and deviation.
+	priorStepMean, priorStepStdDev = .5, .5
+	// Validation rows overrule the training rows if a step raises their loss by so many standard
+	// errors.
+	overruleZScore = 2
+	// halfWeightRows is the number of validation rows at which the own trees get half of their best
+	// weight.
+	halfWeightRows = 100
+	// From so many rows on, the weight shrinks only until their loss is so many standard errors above
+	// the least. That is three standard errors of the weight itself.
+	minTestRows, shrinkageZScore = 20, 1.5
+)
+
+// heldOut has the hits of a model's parts on a row that they have not learnt from.
+type heldOut struct {
+	y   float32
+	top [steps]float32
+	own [5]float32 // by localTreeCounts
+}
+
+// scoreSteps notes the hit of each step. z is scratch memory.
+func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
+	for i := range a.top {
+		stepFrom(z, shared, trees, float32(i)*stepSize)
+		a.top[i] = l.predictionFor(z, a.y)
+	}
+}
+
+// predictHeldOut answers rows by each part. shared has the release's margins.
+func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
+	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
+	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
+	for i, y := range rows.y {
+		a, bins := &all[i], rows.bins(i)
+		a.y = y
+		clear(sum)
+		m.Top.add(sum, bins, len(m.Top.Trees))
+		a.scoreSteps(m.Label, shared[i*k:], sum, z)
+		copy(sum, m.Own.Start)
+		for n := range m.Own.Trees {
+			m.Own.Trees[n].add(sum, bins)
+			if at := slices.Index(counts, n+1); at >= 0 {
+				copy(z, sum)
+				a.own[at] = m.Label.predictionFor(z, y)
+			}
+		}
+	}
+	return all
+}
+
+// stepLosses has the loss of each step, summed over rows.
+type stepLosses struct {
+	rows int
+	sums [steps]float64
+}
+
+func (s *stepLosses) add(l label, a *heldOut) {
+	s.rows++
+	for i, prediction := range a.top {
+		s.sums[i] += l.loss(prediction, a.y)
+	}
+}
+
+// addOutOfFold adds the rows that a booster has not learnt from. It began with the margins shared.
+func (s *stepLosses) addOutOfFold(b *booster, shared []float32) {
+	k := b.label.Margins
+	trees, z := make([]float32, k), make([]float32, k)
+	for i, y := range b.rows.y {
+		if b.isHeldOut(i) {
+			for j := range trees {
+				trees[j] = b.margins[i*k+j] - shared[i*k+j]
+			}
+			a := heldOut{y: y}
+			a.scoreSteps(b.label, shared[i*k:], trees, z)
+			s.add(b.label, &a)
+		}
+	}
+}
+
+// mapStep returns the step with the highest posterior probability.
+func (s *stepLosses) mapStep(l label) int {
+	unit := 1.0 // of the loss, as a negative log likelihood
+	if lowest := slices.Min(s.sums[:]); l.Kind == schemas.Numeric && lowest > 0 {
+		unit = 2 * lowest / float64(s.rows)
+	} else if l.Kind == schemas.Numeric && s.rows > 0 {
+		return slices.Index(s.sums[:], 0)
+	}
+	return argmin(steps, func(i int) float64 {
+		off := (float64(i)*stepSize - priorStepMean) / priorStepStdDev
+		return s.sums[i]/unit + off*off/2
+	})
+}
+
+// selectBlend returns the blend that some validation rows speak for. crossed has the losses of the
+// training rows, each without having been learnt from.
+func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
+	var newest stepLosses
+	y := make([]float32, len(rows))
+	for i := range rows {
+		y[i] = rows[i].y
+		newest.add(m.Label, &rows[i])
+		outOfFold.add(m.Label, &rows[i])
+	}
+	step := outOfFold.mapStep(m.Label)
+	stepped := func(step int) blendPrediction { return func(a *heldOut) float32 { return a.top[step] } }
+	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) { // the training rows are out of date
+		step = argmin(steps, func(i int) float64 { return newest.sums[i] })
+	}
+	b := blend{Step: float32(step) * stepSize}
+	if len(m.Own.Trees) > 0 {
+		b.Trees, b.Weight = m.selectLocalWeight(rows, step, m.Label.effectiveRows(y))
+	}
+	return b
+}
+
+// A blendPrediction returns the hit of some blend.
+type blendPrediction func(*heldOut) float32
+
+// selectLocalWeight returns the number of own trees and their weight, for rows that are worth so much evidence.
+func (m *Model) selectLocalWeight(rows []heldOut, step int, effectiveRows float64) (trees int, weight float32) {
+	mixed := func(own int, weight float32) blendPrediction {
+		return func(a *heldOut) float32 { return a.top[step] + weight*(a.own[own]-a.top[step]) }
+	}
+	const tenths = 10
+	own := argmin(len(localTreeCounts()), func(i int) float64 { return m.loss(rows, mixed(i, 1)) })
+	best := float32(argmin(tenths+1, func(i int) float64 {
+		return m.loss(rows, mixed(own, float32(i)/tenths))
+	})) / tenths
+	weight = best * float32(effectiveRows/(effectiveRows+halfWeightRows))
+	for effectiveRows >= minTestRows && m.isWorse(rows, mixed(own, weight), mixed(own, best), shrinkageZScore) {
+		weight = min(weight+.5/tenths, best)
+	}
+	return localTreeCounts()[own], weight
+}
+
+func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {
+	for i := range rows {
+		sum += m.Label.loss(of(&rows[i]), rows[i].y)
+	}
+	return sum
+}
+
+// isWorse reports whether one blend's loss is above another's by so many standard errors.
+func (m *Model) isWorse(rows []heldOut, one, than blendPrediction, zScore float64) bool {
+	var rise eval.Sample
+	for i := range rows {
+		a := &rows[i]
+		rise.Add(m.Label.loss(one(a), a.y) - m.Label.loss(than(a), a.y))
+	}
+	return rise.MeanAboveZero(zScore)
+}
+
+// argmin returns the first of n choices with the least loss.
+func argmin(n int, loss func(int) float64) (best int) {
+	lowest := math.Inf(1)
+	for i := range n {
+		if l := loss(i); l < lowest {
+			best, lowest = i, l
+		}
+	}
+	return best
+}
