@@ -225,11 +225,13 @@ func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSu
 	}
 	if e.Distance > 0 {
 		out.Figures = append(out.Figures,
-			&choirv1.Figure{Key: gate.AgreementKey, Title: gate.AgreementTitle, Millionths: gate.Agreement(e.Distance)})
+			&choirv1.Figure{Key: gate.AgreementKey, Title: gate.AgreementTitle,
+				Millionths: gate.Agreement(e.Distance)})
 	}
 	if e.MeanRatio > 0 {
 		out.Figures = append(out.Figures,
-			&choirv1.Figure{Key: eval.MeanRatioKey, Title: eval.MeanRatioTitle, Millionths: int64(e.MeanRatio)})
+			&choirv1.Figure{Key: eval.MeanRatioKey, Title: eval.MeanRatioTitle,
+				Millionths: int64(e.MeanRatio)})
 	}
 	return out
 }

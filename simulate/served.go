@@ -22,7 +22,8 @@ func (t *trial) addServed(ctx context.Context, r *Result) error {
 	d := t.data
 	m := &model.Model{Network: t.algorithm.Network, Schema: d.Schema, Statistics: d.Statistics,
 		Params: t.lastModel}
-	if on := t.x.Personalise; on == nil || !*on || d.TrainRows == nil || !personal.SupportsModel(m) {
+	if on := t.x.Personalise; on == nil || !*on || d.TrainRows == nil ||
+		!personal.SupportsModel(m) {
 		return nil
 	}
 	validation, test := t.rowsOfNodes()

@@ -11,19 +11,27 @@
 //
 // # Where two models are compared
 //
-// Thresholds are in standard errors (z).
+// The thresholds z are in standard errors.
 //
-//	decision                  caller in                  test              threshold
-//	node votes on a candidate review/node.go             Comparison        z = 2
-//	node refuses a release    node/internal/acceptance   Comparison        z = 3; 1 after a refusal
-//	try picks a local model   workflow/tryout            Comparison        z = 1
-//	try's verdict             workflow/tryout            ClusteredInterval 95 %, from 5 clusters
-//	personal model's blend    predict/personal           Sample            z = 2; 1.5 for the weight
-//	canary against release    coordinator/.../canary     ProportionHigher  z = 2, from 5 events
-//	recurring job releases    coordinator/state          Moments.Exceeds   z = 0, 1.5, -0.5 or -1
-//	variant against float32   gate, model/task           LossOfAUCWithin   the job's gate
-//	best round, early stop    stopping                   none              the job's minimum gain
-//	live metric degrades      livequality                against medians   z = 4.5; 5.5 for one node
+//   - A node votes against a candidate in a review: [Comparison], z = 2 (internal/eval/review).
+//   - A node refuses a release: Comparison, z = 3, or 1 while a refusal stands
+//     (node/internal/acceptance).
+//   - choir try picks a node's local model: Comparison, z = 1 (internal/workflow/tryout).
+//   - choir try gives its verdict: [ClusteredInterval], 95 %, from 5 clusters
+//     (internal/workflow/tryout).
+//   - A personal model selects its blend: [Sample.MeanAboveZero], z = 2 for the step and 1.5 for
+//     the weight (internal/predict/personal).
+//   - A canary is held back: [ProportionHigher], z = 2, from 5 events
+//     (coordinator/internal/canary).
+//   - A recurring job releases a model: [Moments.Exceeds], z = 0; for a trial 1.5, -0.5 or -1
+//     (coordinator/state, with the margins of internal/eval/review).
+//   - A variant passes its gate: [LossOfAUCWithin] and other limits, without a test
+//     (internal/eval/gate).
+//   - Early stopping picks the best round: a minimum gain, without a test (internal/eval/stopping).
+//   - A live metric has degraded: against each node's median, z = 4.5 for the fleet and 5.5 for
+//     one node (internal/eval/livequality).
+//
+// Each caller of Comparison also requires a rise of the mean loss by 1 %; see review.Loss.MinEffect.
 //
 // The log loss of one row is capped at 64 nat in an Evaluation and a review, at 16.1 in personal
 // models (a probability of 1e-7) and at 13.8 in choir replay (1e-6).

@@ -13,14 +13,15 @@ func equallyWeighted(values ...float64) (rows []RowScore) {
 	return rows
 }
 
-// The expected margins are t.ppf(0.975, n-1) · sem from scipy.stats, of the rows' differences and of
-// the means of five pairs.
+// The expected margins are t.ppf(0.975, n-1) · sem from scipy.stats, of the rows' differences and
+// of the means of five pairs.
 func TestClusteredIntervalMatchesSciPy(t *testing.T) {
 	a := equallyWeighted(1, 1, 1, 0, 1, 1, 1, 0, 0, 1)
 	b := equallyWeighted(0, 0, 1, 0, 0, 0, 1, 0, 1, 1)
 	const ofRows, ofPairs = .4828291119331837, .832933531559338
 	pairs := []int32{0, 0, 1, 1, 2, 2, 3, 3, 4, 4}
-	cancelling, halves := []int32{0, 1, 0, 1, 2, 3, 3, 4, 2, 4}, []int32{0, 0, 1, 1, 0, 0, 1, 1, 1, 1}
+	cancelling := []int32{0, 1, 0, 1, 2, 3, 3, 4, 2, 4}
+	halves := []int32{0, 0, 1, 1, 0, 0, 1, 1, 1, 1}
 	for name, c := range map[string]struct {
 		clusterings [][]int32
 		want        float64

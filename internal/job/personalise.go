@@ -41,7 +41,8 @@ func (d *Description) checkPersonalise(schema *schemas.Schema) error {
 
 // CheckAdaptable returns an error if the job wants personal models of a kind that does not exist.
 func (d *Description) CheckAdaptable(schema *schemas.Schema) error {
-	if d.Personalises() && (!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {
+	if d.Personalises() &&
+		(!personal.SupportsSchema(schema) || !d.FamilyPart().Has(capability.Native)) {
 		return setting.Errorf("personalise", " is true, but only networks and trees for tables with a "+
 			"boolean, category or numeric label can be adapted; leave it out")
 	}

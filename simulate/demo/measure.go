@@ -153,8 +153,8 @@ func (d *demo) measure(ctx context.Context) error {
 			d.result.Trained = slices.Insert(d.result.Trained, 0, judged)
 			d.point(d.cfg.Rounds, v.Evaluation)
 			if p := d.result.Privacy; p != nil {
-				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(), m.Statistics,
-					all[0].Held) // the demo's rows have purchases
+				p.MeanRatio, _ = eval.MeanRatioOfRows(m.Predictor().Predict, m.Network.Outputs(),
+					m.Statistics, all[0].Held) // the demo's rows have purchases
 			}
 			if d.result.HistogramGap, err = sumsGap(m, all[0].Validation); err != nil {
 				return err

@@ -14,7 +14,7 @@ const (
 	minRequests       = 100 // fewest requests for a comparison
 	minOutcomes       = 50  // fewest known outcomes for a comparison
 	minEvents         = 5   // fewest failed requests or wrong predictions for a comparison
-	latencyPercentile = 95  // latency is the time within which this percentage of the answers came
+	latencyPercentile = 95  // of the response times; the latency that is compared
 	// A canary may take this many times as long, because machines differ, and in any case up to
 	// latencyAllowance.
 	latencyFactor    = 2
@@ -26,7 +26,7 @@ const (
 
 // Verdict says whether a canary may go to all nodes.
 type Verdict struct {
-	Worse   string // which figure is worse, and by how much; empty if none is
+	Worse   string // which metric is worse, and by how much; empty if none is
 	Unknown string // why it cannot be told yet; empty if it can
 	NoData  string // why nodes send no counts to compare; empty if they may
 }

@@ -1,7 +1,7 @@
-// Package canary judges releases that some nodes got before the others. Nodes report how their
-// release of the model does. Each coordinator keeps what it was told last by each node; Compare
-// adds up the reports of all coordinators, and says whether the canary does worse than the release
-// before.
+// Package canary evaluates releases that some nodes got before the others. Nodes report how their
+// release of a model performs, and each coordinator keeps the last report of each node. Sum adds up
+// the reports of all coordinators, and Compare tests whether the canary is worse than the previous
+// release.
 package canary
 
 import (
@@ -92,7 +92,8 @@ func plausible(x *choirv1.Serving) bool {
 	}
 	return len(x.Latency) <= latency.Buckets && x.Requests >= 0 && x.Requests <= maxCount &&
 		x.Failed >= 0 && answers == x.Requests-x.Failed &&
-		x.Examples >= 0 && x.Examples <= maxCount>>20 && x.Correct >= 0 && x.Correct <= x.Examples &&
+		x.Examples >= 0 && x.Examples <= maxCount>>20 &&
+		x.Correct >= 0 && x.Correct <= x.Examples &&
 		x.Loss >= 0 && x.Loss <= maxCount
 }
 

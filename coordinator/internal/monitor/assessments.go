@@ -26,7 +26,8 @@ func NewAssessments() *Assessments { return &Assessments{seed: maphash.MakeSeed(
 
 // of is livequality.Assess. Callers share the result, and must not change it.
 func (c *Assessments) of(
-	model string, metric *choirv1.Figure, promised bool, today uint32, nodes []livequality.NodeReport,
+	model string, metric *choirv1.Figure, promised bool, today uint32,
+	nodes []livequality.NodeReport,
 ) livequality.Assessment {
 	var h maphash.Hash
 	h.SetSeed(c.seed)

@@ -88,7 +88,8 @@ func (w *world) release(job string, ago time.Duration) *state.Release {
 func (w *world) enrol(name string) {
 	m := &choirv1.ModelCondition{Model: "buy", Metric: "auc"}
 	for i := range uint32(20) {
-		livequality.AddPoint(m, livequality.DayOf(w.Now)-20+i, livequality.NewScore("auc", .8, 500, 100))
+		livequality.AddPoint(m, livequality.DayOf(w.Now)-20+i,
+			livequality.NewScore("auc", .8, 500, 100))
 	}
 	w.Nodes = append(w.Nodes, Node{NodeStatus: &choirv1.NodeStatus{Name: name, Present: true,
 		LastContactMs: w.ago(0), CertificateExpiresMs: w.ago(-4 * day),

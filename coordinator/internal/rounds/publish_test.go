@@ -143,7 +143,8 @@ func TestGatesJudgeAnswersIfTheJobSaysSo(t *testing.T) {
 				u.Evaluations[2].Loss *= 4
 				if c.judges {
 					same := gate.DistanceBetween(full, full)
-					own := gate.Scalars([]gate.Distance{gate.DistanceBetween(full, hear(-4, -2)), same, same})
+					own := gate.Scalars([]gate.Distance{gate.DistanceBetween(full, hear(-4, -2)),
+						same, same})
 					copy(u.Scalars[len(u.Scalars)-len(own):], own)
 				}
 				for _, node := range []string{"a", "b"} {

@@ -10,19 +10,19 @@ import (
 	"choir.example/model/task"
 )
 
-// HasDistance reports whether the answers for a schema have a distance. Those of a recommender do not:
-// they are an order of a few items among thousands, which its metric judges. s may be nil.
+// HasDistance reports whether the predictions for a schema have a distance. A recommender's do not:
+// they rank a few items among thousands, which its metric covers. s may be nil.
 func HasDistance(s *schemas.Schema) bool { return s != nil && s.LabelColumn().Kind != schemas.ID }
 
 const (
-	// maxRecorded is how many numbers a Listener keeps: 2 MiB.
+	// maxRecorded is how many numbers a Recorder keeps: 2 MiB.
 	maxRecorded = 1 << 19
-	// maxMagnitude is the largest magnitude of an answer, in deviations of the label.
+	// maxMagnitude is the largest magnitude of a prediction, in deviations of the label.
 	maxMagnitude = 64
 )
 
-// Recorder is a predictor that keeps the first answers of another: probabilities, or values and the
-// ends of their windows. It keeps none of a recommender. It is not safe for concurrent use.
+// Recorder is a predictor that keeps the first predictions of another: probabilities, or values and
+// the ends of their windows. It keeps none of a recommender. It is not safe for concurrent use.
 type Recorder struct {
 	task.Predictor
 	width       int
@@ -31,7 +31,7 @@ type Recorder struct {
 	predictions []float32
 }
 
-// NewRecorder returns a listener to a predictor of a model, which has statistics.
+// NewRecorder returns a recorder for a predictor of a model, which has statistics.
 func NewRecorder(m *model.Model, p task.Predictor) *Recorder {
 	l, s := &Recorder{Predictor: p, width: m.Network.Outputs()}, m.Statistics.Schema()
 	if HasDistance(s) {
@@ -69,7 +69,7 @@ func toValues(outputs []float32, stats *schemas.Statistics) {
 	}
 }
 
-// finite puts an answer that is no number far from all others.
+// finite puts a prediction that is no number far from all others.
 func finite(x float64) float32 {
 	if math.IsNaN(x) {
 		return maxMagnitude
@@ -77,18 +77,19 @@ func finite(x float64) float32 {
 	return float32(x)
 }
 
-// Distance holds the sums from which it follows how far a variant's answers are from the full
+// Distance holds the sums from which it follows how far a variant's predictions are from the full
 // model's. The sums of nodes add up.
 type Distance struct {
 	rows          float64
-	sums          []float64 // of the full model's answers, for each output
-	squares       float64   // of the full model's answers
-	squaredErrors float64   // squared differences of the two models' answers
+	sums          []float64 // of the full model's predictions, for each output
+	squares       float64   // of the full model's predictions
+	squaredErrors float64   // squared differences of the two models' predictions
 }
 
-// DistanceBetween compares the answers of two models to the same rows, in the same order.
+// DistanceBetween compares the predictions of two models to the same rows, in the same order.
 func DistanceBetween(full, variant *Recorder) Distance {
-	d := Distance{rows: float64(len(full.predictions) / full.width), sums: make([]float64, full.width)}
+	d := Distance{rows: float64(len(full.predictions) / full.width),
+		sums: make([]float64, full.width)}
 	for i, prediction := range full.predictions {
 		a, b := float64(prediction), float64(maxMagnitude)
 		if i < len(variant.predictions) {
@@ -101,11 +102,12 @@ func DistanceBetween(full, variant *Recorder) Distance {
 	return d
 }
 
-// minVariance keeps rounding from counting against a model whose answers are all the same.
+// minVariance keeps rounding from counting against a model whose predictions are all the same.
 const minVariance = 1e-10
 
-// Unexplained returns the squared differences as a share of the variance of the full model's answers, at
-// most 1. That is 1 − R². It is 1 for any constant variant, however rare the label is.
+// Unexplained returns the squared differences as a share of the variance of the full model's
+// predictions, at most 1. That is 1 − R². It is 1 for any constant variant, however rare the label
+// is.
 func (d Distance) Unexplained() float64 {
 	if d.squaredErrors == 0 {
 		return 0
@@ -117,7 +119,7 @@ func (d Distance) Unexplained() float64 {
 	return min(d.squaredErrors/max(totalSquares, minVariance*d.rows), 1)
 }
 
-// minRows is the number of rows from which the variance of answers means something.
+// minRows is the number of rows from which the variance of predictions means something.
 const minRows = 10
 
 // Millionths returns the share as gates take it: at least 1, or 0 if there are too few rows.

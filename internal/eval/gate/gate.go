@@ -3,14 +3,14 @@
 //
 //   - the label's metric may be worse by the gate, see task.Task.Within;
 //   - the cross entropy may rise by five times the gate, as a share;
-//   - the agreement with the full model's answers may lack five times the gate, and for a student
-//     ten times.
+//   - the agreement with the full model's predictions may fall short by five times the gate, and
+//     for a student ten times.
 //
 // The metric alone sees only the order of the rows or the first class, and nodes serve
 // probabilities. docs/reference/gates.md has the reasons for the factors.
 //
-// Coordinators replay these decisions from their logs. So for given sums, the results of Miss must
-// never change.
+// Coordinators replay these decisions from their logs. So for given sums, the results of Violation
+// must never change.
 package gate
 
 import (
@@ -26,27 +26,27 @@ const (
 	million = 1_000_000 // gates and distances are in millionths
 
 	lossFactor = 5
-	// int8 and pruned variants are copies of the model. A student learns by itself, so its errors come
-	// on top of the model's.
+	// int8 and pruned variants are copies of the model. A student learns by itself, so its errors
+	// come on top of the model's.
 	copyFactor, studentFactor = 5, 10
 
-	// minReferenceLoss is the smallest cross entropy that a rise is a share of, in millionths of a nat. A
-	// model that hardly errs can double its own without answering otherwise.
+	// minReferenceLoss is the smallest cross entropy that a rise is a share of, in millionths of a
+	// nat. A model that hardly errs can double its own without answering otherwise.
 	minReferenceLoss = 50_000
 	// lossAllowance is what the sum over all rows may rise beyond the gate, in nat. If a variant's
-	// probabilities are the true ones, its sum exceeds any other model's by 3 with a chance of at most
-	// e^-3, or 5 %, on any number of rows: Markov's inequality for the likelihood ratio.
+	// probabilities are the true ones, its sum exceeds any other model's by 3 with a chance of at
+	// most e^-3, or 5 %, on any number of rows: Markov's inequality for the likelihood ratio.
 	lossAllowance = 3
 )
 
-// The key and title of the figure that is 1 less the distance.
+// The key and title of the metric that is 1 less the distance.
 const (
 	AgreementKey   = "agreement"
 	AgreementTitle = "agreement with float32"
 )
 
-// Violation says which limit on its answers the named variant misses, or returns "". It does not judge
-// the label's metric. distance is that of Distance.Millionths; 0 is not judged.
+// Violation describes the limit that the named variant's predictions violate, or returns "". It
+// does not check the label's metric. distance is that of Distance.Millionths; 0 is not checked.
 func Violation(
 	labelTask task.Task, name string, full, variant *model.Evaluation, distance uint32, gate int64,
 ) string {
@@ -64,24 +64,25 @@ func Violation(
 	if !hasCrossEntropy(labelTask) || full.Examples == 0 || variant.Examples == 0 {
 		return ""
 	}
-	own, before := meanLoss(variant), meanLoss(full)
+	variantLoss, fullLoss := meanLoss(variant), meanLoss(full)
 	limit := big.NewRat(minReferenceLoss, million)
-	if before.Cmp(limit) > 0 {
-		limit.Set(before)
+	if fullLoss.Cmp(limit) > 0 {
+		limit.Set(fullLoss)
 	}
 	limit.Mul(limit, big.NewRat(lossFactor*gate, million))
-	limit.Add(limit.Add(limit, before), big.NewRat(lossAllowance, variant.Examples))
-	if own.Cmp(limit) <= 0 {
+	limit.Add(limit.Add(limit, fullLoss), big.NewRat(lossAllowance, variant.Examples))
+	if variantLoss.Cmp(limit) <= 0 {
 		return ""
 	}
-	return fmt.Sprintf("cross entropy %s against %s; the gate allows %s", own.FloatString(4),
-		before.FloatString(4), limit.FloatString(4))
+	return fmt.Sprintf("cross entropy %s against %s; the gate allows %s",
+		variantLoss.FloatString(4),
+		fullLoss.FloatString(4), limit.FloatString(4))
 }
 
 // hasCrossEntropy is false for a numeric label, whose loss is the metric already.
 func hasCrossEntropy(labelTask task.Task) bool {
-	figures := labelTask.Figures()
-	return figures[len(figures)-1].Key == "loss"
+	metrics := labelTask.Figures()
+	return metrics[len(metrics)-1].Key == "loss"
 }
 
 func meanLoss(e *model.Evaluation) *big.Rat {

@@ -78,7 +78,8 @@ func TestDistancesOfNodesAddUp(t *testing.T) {
 	sum := make([]int64, l.Len())
 	for _, p := range [][2]float64{{.0001, .0001}, {.0003, .0002}} {
 		full := hear(1, logits(p[0])...)
-		own := Scalars([]Distance{DistanceBetween(full, full), DistanceBetween(full, hear(1, logits(p[1])...))})
+		own := Scalars([]Distance{DistanceBetween(full, full),
+			DistanceBetween(full, hear(1, logits(p[1])...))})
 		if err := l.Check(own, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -130,14 +131,15 @@ func TestLimitsAreExact(t *testing.T) {
 		{schemas.Boolean, nat, nat, 1, 0, ""},
 		{schemas.Boolean, nat, 9000 * nat, million, million, ""},
 	} {
-		got := Violation(task.ByKind(c.kind), model.VariantInt8, sums(c.full), sums(c.variant), c.distance,
-			c.gate)
+		got := Violation(task.ByKind(c.kind), model.VariantInt8, sums(c.full), sums(c.variant),
+			c.distance, c.gate)
 		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}
 	for distance, passes := range map[uint32]bool{100_000: true, 100_001: false} {
-		got := Violation(task.ForClasses(1), model.VariantStudent, sums(0), sums(0), distance, 10_000)
+		got := Violation(task.ForClasses(1), model.VariantStudent, sums(0), sums(0),
+			distance, 10_000)
 		if got == "" != passes {
 			t.Errorf("a student at %d: %q", distance, got)
 		}

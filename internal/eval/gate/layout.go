@@ -72,11 +72,11 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 		return fmt.Errorf("distances of %d scalars, want %d", len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
-		at, least := i%l.scalarsPerModel(), int64(0)
+		at, lowest := i%l.scalarsPerModel(), int64(0)
 		if at >= 2+digits && at < 2+digits*(1+l.Outputs) { // sums of values have a sign
-			least = -nodes * review.MaxDigit
+			lowest = -nodes * review.MaxDigit
 		}
-		if digit < least || digit > nodes*review.MaxDigit {
+		if digit < lowest || digit > nodes*review.MaxDigit {
 			return fmt.Errorf("distances: scalar %d is out of bounds", i)
 		}
 		if at == 0 && (digit > nodes || scalars[i+1] < digit || scalars[i+1] > digit*maxRecorded) {
@@ -87,13 +87,13 @@ func (l Layout) Check(scalars []int64, nodes int64) error {
 }
 
 // Read returns each candidate's distance in a sum of checked scalars, as Distance.Millionths does.
-// It is 0 for full models, and if fewer than least nodes have compared rows, as their figures would
-// not hide each other.
-func (l Layout) Read(scalars []int64, least int64) []uint32 {
+// It is 0 for full models, and if fewer than minNodes nodes have compared rows, because such a sum
+// would not hide them.
+func (l Layout) Read(scalars []int64, minNodes int64) []uint32 {
 	all := make([]uint32, l.Candidates())
 	for m := range l.Models {
 		own := scalars[m*l.scalarsPerModel():]
-		if own[0] < least {
+		if own[0] < minNodes {
 			continue
 		}
 		d := Distance{rows: float64(own[1]), squares: readNumber(own, 0)}

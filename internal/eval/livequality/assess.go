@@ -13,7 +13,7 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// NodeReport is what one node has told of a model. Told must be clean.
+// NodeReport is what one node has reported of a model. Its condition must be sanitized.
 type NodeReport struct {
 	Node      string
 	Condition *choirv1.ModelCondition
@@ -22,29 +22,31 @@ type NodeReport struct {
 // Assessment is how a model does on the fleet.
 type Assessment struct {
 	Curve        []*choirv1.LivePoint // by day, ascending
-	Live         *choirv1.Figure      // of the newest three days with figures; nil without recent ones
+	Live         *choirv1.Figure      // of the newest three days; nil without recent points
 	Rows         uint64               // behind Live
 	Nodes        uint32
 	Degradations []Degradation
 }
 
-// Degradation is a fall in quality that needs a person.
+// Degradation is a loss of quality that raises an alert.
 type Degradation struct {
 	Nodes []string // the affected ones, sorted; never empty
-	Fleet bool     // it shows in the figures of all reporting nodes together
+	Fleet bool     // it shows in the points of all reporting nodes together
 	Text  string   // such as "AUC has fallen from .81 to .55"
 }
 
 const (
 	curveDays = 90
-	// RecentDays is how long a node's last figure stands for it. It spans a weekly import.
+	// RecentDays is how long a node's last point stands for it. It spans a weekly import.
 	RecentDays = 9
 	liveDays   = 3
 )
 
-// Assess sums up the nodes' figures of a metric. If promised is set, the metric has the release's
-// own value.
-func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []NodeReport) (a Assessment) {
+// Assess combines the nodes' points of a metric. If hasValue is set, metric holds the release's
+// validation value.
+func Assess(
+	metric *choirv1.Figure, hasValue bool, today uint32, nodes []NodeReport,
+) (a Assessment) {
 	var all, recent []series
 	for _, n := range nodes {
 		if s := newSeries(n, metric.GetKey(), today); len(s.points) > 0 {
@@ -71,22 +73,23 @@ func Assess(metric *choirv1.Figure, promised bool, today uint32, nodes []NodeRep
 			a.Nodes++
 		}
 	}
+	value := *live.Value(metric.Key)
 	a.Live = &choirv1.Figure{Key: metric.Key, Title: metric.Title, Lower: metric.Lower,
-		Millionths: int64(math.Round(min(*live.Value(metric.Key), 1e12) * 1e6))}
-	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, *live.Value(metric.Key))
-	if promised && (len(a.Degradations) == 0 || !a.Degradations[0].Fleet) {
-		if degradation, found := belowReleaseMetric(metric, recent, *live.Value(metric.Key)); found {
+		Millionths: int64(math.Round(min(value, 1e12) * 1e6))}
+	a.Rows, a.Degradations = uint64(live.Rows), detectDegradations(metric, recent, value)
+	if hasValue && (len(a.Degradations) == 0 || !a.Degradations[0].Fleet) {
+		if degradation, found := belowReleaseMetric(metric, recent, value); found {
 			a.Degradations = []Degradation{degradation}
 		}
 	}
 	return a
 }
 
-// series has a node's figures, oldest first.
+// series has a node's points, oldest first.
 type series struct {
 	node      string
 	points    []point
-	baselines [len(spans)]float64 // see medians
+	baselines [len(spans)]float64 // see baselineMedians
 }
 
 type point struct {
@@ -99,7 +102,7 @@ func (s series) last() point { return s.points[len(s.points)-1] }
 
 func (s series) newest(n int) []point { return s.points[max(len(s.points)-n, 0):] }
 
-// newSeries leaves out the figures of another metric, and those of a clock that is ahead.
+// newSeries leaves out the points of another metric, and those of a clock that is ahead.
 func newSeries(n NodeReport, key string, today uint32) series {
 	m := n.Condition
 	if m.GetMetric() != key {
@@ -139,10 +142,12 @@ func curve(key string, all []series, today uint32) (points []*choirv1.LivePoint)
 	return points
 }
 
-// belowReleaseMetric finds a fall if most nodes' newest figures are far from the release's own. That
-// also finds a model that was never good. The margin is wide, since an AUC over all nodes gains
-// from their different base rates, and one within each node does not.
-func belowReleaseMetric(metric *choirv1.Figure, recent []series, live float64) (_ Degradation, found bool) {
+// belowReleaseMetric finds a degradation if most nodes' newest points are far from the release's
+// validation metric. That also finds a model that was never good. The margin is wide, since an AUC
+// over all nodes gains from their different base rates, and one within each node does not.
+func belowReleaseMetric(
+	metric *choirv1.Figure, recent []series, live float64,
+) (_ Degradation, found bool) {
 	key, atRelease := metric.Key, float64(metric.Millionths)/1e6
 	limit := .7 * atRelease
 	switch {
@@ -151,9 +156,9 @@ func belowReleaseMetric(metric *choirv1.Figure, recent []series, live float64) (
 	case key == "auc":
 		limit = .5 + (atRelease-.5)/3
 	}
-	least := 1 // figures; one stray row can spoil an error, but no share
+	minPoints := 1 // one outlier can spoil an error metric, but not a share
 	if isErrorMetric(key) {
-		least = 3
+		minPoints = 3
 	}
 	var values, last []float64
 	var weight float64
@@ -167,11 +172,11 @@ func belowReleaseMetric(metric *choirv1.Figure, recent []series, live float64) (
 			nodes = append(nodes, s.node)
 		}
 	}
-	middle, promised := eval.Quantile(values, .5), badness(key, atRelease)
-	chance := fleetZScore * unitStdErr(key, promised) / math.Sqrt(weight)
-	far := min(middle, eval.Quantile(last, .5)) > badness(key, limit)
-	if len(values) < least || atRelease <= 0 || !far ||
-		middle-promised < max(minDegradation(key, promised), chance) {
+	median, expected := eval.Quantile(values, .5), badness(key, atRelease)
+	noise := fleetZScore * unitStdErr(key, expected) / math.Sqrt(weight)
+	far := min(median, eval.Quantile(last, .5)) > badness(key, limit)
+	if len(values) < minPoints || atRelease <= 0 || !far ||
+		median-expected < max(minDegradation(key, expected), noise) {
 		return Degradation{}, false
 	}
 	if badness(key, live) <= badness(key, limit) { // a few large nodes do well
@@ -194,7 +199,7 @@ func Format(value float64) string {
 	return strings.TrimPrefix(strconv.FormatFloat(value, 'f', digits, 64), "0")
 }
 
-// detectDegradations tests the whole fleet, and if that has not fallen, each node.
+// detectDegradations tests the whole fleet, and if that has not degraded, each node.
 func detectDegradations(metric *choirv1.Figure, recent []series, live float64) []Degradation {
 	text := func(before, now float64) string {
 		verb := "fallen"
@@ -207,7 +212,7 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 	degraded := map[string]change{}
 	for i := range spans {
 		t := newSpanTest(metric.Key, recent, i)
-		if c, degraded := t.testFleet(); degraded {
+		if c, found := t.testFleet(); found {
 			now := valueOf(metric.Key, c.baseline+c.last)
 			if badness(metric.Key, live) > c.baseline+c.last { // people see that one beside it
 				now = live
@@ -225,5 +230,6 @@ func detectDegradations(metric *choirv1.Figure, recent []series, live float64) [
 		mean.baseline += degraded[name].baseline / float64(len(names))
 		mean.last += degraded[name].last / float64(len(names))
 	}
-	return []Degradation{{Nodes: names, Text: text(mean.baseline, valueOf(metric.Key, mean.baseline+mean.last))}}
+	now := valueOf(metric.Key, mean.baseline+mean.last)
+	return []Degradation{{Nodes: names, Text: text(mean.baseline, now)}}
 }

@@ -103,7 +103,8 @@ func TestASteadyYearRaisesFewAlarms(t *testing.T) {
 			var counts []int
 			for seed := range uint64(tier.Soak.Size(1, 3)) {
 				alarms, before := 0, false
-				w.play(seed, nodes, 365, func(int, int) bool { return false }, func(_ int, falls []Degradation) {
+				never := func(int, int) bool { return false }
+				w.play(seed, nodes, 365, never, func(_ int, falls []Degradation) {
 					if len(falls) > 0 && !before {
 						alarms++
 					}
@@ -162,7 +163,8 @@ func TestAModelThatWasNeverGood(t *testing.T) {
 	}
 	one := &choirv1.ModelCondition{Metric: "accuracy"}
 	AddPoint(one, 100, NewScore("accuracy", .09, 300, 300))
-	a = Assess(&choirv1.Figure{Key: "accuracy", Millionths: 635_000}, true, 100, []NodeReport{{"a", one}})
+	a = Assess(&choirv1.Figure{Key: "accuracy", Millionths: 635_000}, true, 100,
+		[]NodeReport{{"a", one}})
 	if len(a.Degradations) != 1 {
 		t.Errorf("one figure that is beyond doubt: %+v", a)
 	}

@@ -68,13 +68,13 @@ func sanitizeModel(m *choirv1.ModelCondition) *choirv1.ModelCondition {
 func truncate[T any](all []T, n int) []T { return all[:min(len(all), n)] }
 
 func printable(text string) string {
-	const most = 128 // bytes
+	const maxBytes = 128 // bytes
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return -1
-	}, strings.ToValidUTF8(text[:min(len(text), most)], ""))
+	}, strings.ToValidUTF8(text[:min(len(text), maxBytes)], ""))
 }
 
 // IsOverdue reports whether a table that got rows regularly has stopped getting them. A weekend

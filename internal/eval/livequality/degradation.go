@@ -7,25 +7,26 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Shops differ, so each node is compared with the median of its own earlier figures. A fall must be
-// large enough to notice, and beyond chance. Chance is sampling error, or the scatter of the earlier
-// figures if that is larger, as with long tails and busy weekdays.
+// Shops differ, so each node is compared with its own baseline: the median of its earlier points. A
+// degradation must be large enough to notice, and significant. The noise is the sampling error, or
+// the scatter of the earlier points if that is larger, as with long tails and busy weekdays.
 
 const (
-	// A fall needs so many standard errors. Each day tests all nodes, so one node needs more.
+	// The standard errors that a degradation must reach. Each day tests all nodes, so a single node
+	// needs more.
 	fleetZScore = 4.5
 	nodeZScore  = 5.5
-	// maxZScore is the most that one figure counts. So a single stray row raises no alarm.
+	// maxZScore caps what one point adds, so that a single outlier raises no alert.
 	maxZScore = 4
-	// A figure that is worse by so many times minDegradation was an incident. It is no part of the scatter,
-	// or it would hide the next one.
+	// A point that is worse by this multiple of minDegradation was an incident. It is left out of
+	// the scatter, or it would hide the next one.
 	incidentFactor = 4
-	// minBaselinePoints is the number of earlier figures from which a node has a usual level.
+	// minBaselinePoints is the number of earlier points that a baseline needs.
 	minBaselinePoints = 3
 )
 
-// spans are the numbers of newest figures that are tested against the earlier ones. The long ones
-// find a slow fall, and keep a lasting one from becoming usual for some weeks.
+// spans are the numbers of newest points that are tested against the earlier ones. The long ones
+// find a slow degradation, and keep a lasting one from becoming the baseline for some weeks.
 var spans = [...]int{1, 2, 3, 6, 12, 24, 40}
 
 func isErrorMetric(key string) bool { return key == "rmse" }
@@ -45,36 +46,36 @@ func valueOf(key string, badness float64) float64 {
 	return max(-badness, 0)
 }
 
-// minDegradation is the smallest rise of badness that needs a person: a quarter more error, .05 of AUC,
-// or a tenth of a share.
-func minDegradation(key string, usual float64) float64 {
+// minDegradation is the smallest rise of badness that raises an alert: a quarter more error, 0.05
+// of AUC, or a tenth of a share.
+func minDegradation(key string, baseline float64) float64 {
 	switch {
 	case isErrorMetric(key):
 		return math.Log(1.25)
 	case key == "auc":
 		return .05
 	}
-	return max(-usual/10, .02)
+	return max(-baseline/10, .02)
 }
 
 // unitStdErr is the standard error of badness at weight 1. That of an AUC is exact at .5 (Mann and
 // Whitney 1947), and about right elsewhere.
-func unitStdErr(key string, usual float64) float64 {
+func unitStdErr(key string, baseline float64) float64 {
 	if isErrorMetric(key) {
 		return math.Sqrt(.5)
 	}
-	variance := max(-usual*(1+usual), .03)
+	variance := max(-baseline*(1+baseline), .03)
 	if key == "auc" {
 		variance /= 3
 	}
 	return math.Sqrt(variance)
 }
 
-// robustStdDev estimates a standard deviation from the sizes of deviations. It heeds what happens once a
-// week.
+// robustStdDev estimates a standard deviation from absolute deviations. Its quantile is high enough
+// to include weekly effects.
 func robustStdDev(sizes []float64) float64 { return eval.Quantile(sizes, .93) / 1.812 }
 
-// spanTest compares the newest figures of nodes with their earlier ones.
+// spanTest compares the newest points of nodes with their earlier ones.
 type spanTest struct {
 	key            string
 	nodes          []nodeSpan
@@ -92,7 +93,7 @@ type nodeSpan struct {
 // maxSampledNodes is the number of nodes whose scatter stands for all.
 const maxSampledNodes = 256
 
-// baselineMedians returns for each span the median of the figures before it.
+// baselineMedians returns for each span the median of the points before it.
 func (s series) baselineMedians() (all [len(spans)]float64) {
 	sorted := make([]float64, 0, MaxPoints)
 	for i, span := range slices.Backward(spans[:]) {
@@ -117,9 +118,9 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	t := &spanTest{key: key, span: span, nodes: make([]nodeSpan, 0, len(all))}
 	for i := range all {
 		s := &all[i]
-		if at, usual := len(s.points)-span, s.baselines[index]; at >= minBaselinePoints {
-			t.nodes = append(t.nodes, nodeSpan{s.node, s.points[:at], s.points[at:], usual,
-				unitStdErr(key, usual)})
+		if at, baseline := len(s.points)-span, s.baselines[index]; at >= minBaselinePoints {
+			t.nodes = append(t.nodes, nodeSpan{s.node, s.points[:at], s.points[at:], baseline,
+				unitStdErr(key, baseline)})
 		}
 	}
 	var values []float64
@@ -127,12 +128,13 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	for i := 0; i < len(t.nodes); i += len(t.nodes)/maxSampledNodes + 1 {
 		n := &t.nodes[i]
 		for _, f := range n.earlier {
-			off, sum := f.badness-n.baseline, days[f.day]
-			if off > incidentFactor*minDegradation(key, n.baseline) || f.day+MaxPoints < n.newer[span-1].day {
+			deviation, sum := f.badness-n.baseline, days[f.day]
+			if deviation > incidentFactor*minDegradation(key, n.baseline) ||
+				f.day+MaxPoints < n.newer[span-1].day {
 				continue
 			}
-			values = append(values, math.Abs(off)*math.Sqrt(f.Weight)/n.stdErr)
-			days[f.day] = [2]float64{sum[0] + f.Weight*off, sum[1] + f.Weight}
+			values = append(values, math.Abs(deviation)*math.Sqrt(f.Weight)/n.stdErr)
+			days[f.day] = [2]float64{sum[0] + f.Weight*deviation, sum[1] + f.Weight}
 		}
 	}
 	t.overdispersion, values = max(robustStdDev(values), 1), values[:0]
@@ -143,10 +145,10 @@ func newSpanTest(key string, all []series, index int) *spanTest {
 	return t
 }
 
-// change is how the newest figures differ from the usual ones, in badness.
+// change is how the newest points differ from the baseline, in badness.
 type change struct {
 	baseline   float64
-	mean, last float64 // of the span's figures, and of the last ones
+	mean, last float64 // of the span's points, and of the last ones
 
 	weight          float64
 	zSum, zVariance float64 // the sum of standardised deviations, and its variance by chance
@@ -155,9 +157,10 @@ type change struct {
 func (t *spanTest) changeOf(n *nodeSpan) (c change) {
 	var root, earlier float64
 	for _, f := range n.newer {
-		off := f.badness - n.baseline
-		c.mean, c.last, c.weight = c.mean+f.Weight*off, off, c.weight+f.Weight
-		c.zSum += min(max(off*math.Sqrt(f.Weight)/(n.stdErr*t.overdispersion), -maxZScore), maxZScore)
+		deviation := f.badness - n.baseline
+		c.mean, c.last, c.weight = c.mean+f.Weight*deviation, deviation, c.weight+f.Weight
+		z := deviation * math.Sqrt(f.Weight) / (n.stdErr * t.overdispersion)
+		c.zSum += min(max(z, -maxZScore), maxZScore)
 		root += math.Sqrt(f.Weight)
 	}
 	for _, f := range n.earlier {
@@ -168,10 +171,12 @@ func (t *spanTest) changeOf(n *nodeSpan) (c change) {
 	return c
 }
 
-// isDegradation also wants the last figures to be bad, so a fall ends when a release has mended it.
+// isDegradation also requires the last points to be bad, so an alert ends once a release has fixed
+// its cause.
 func (t *spanTest) isDegradation(c change, zScore float64) bool {
-	least := minDegradation(t.key, c.baseline)
-	return c.mean >= least && c.last >= max(least, c.mean*2/3) && c.zSum >= zScore*math.Sqrt(c.zVariance)
+	minRise := minDegradation(t.key, c.baseline)
+	return c.mean >= minRise && c.last >= max(minRise, c.mean*2/3) &&
+		c.zSum >= zScore*math.Sqrt(c.zVariance)
 }
 
 func (t *spanTest) testFleet() (sum change, degraded bool) {
@@ -184,12 +189,13 @@ func (t *spanTest) testFleet() (sum change, degraded bool) {
 	if sum.weight == 0 {
 		return sum, false
 	}
-	sum.baseline, sum.mean, sum.last = sum.baseline/sum.weight, sum.mean/sum.weight, sum.last/sum.weight
+	sum.baseline /= sum.weight
+	sum.mean, sum.last = sum.mean/sum.weight, sum.last/sum.weight
 	unusual := sum.mean >= maxZScore*t.dailyStdDev/math.Sqrt(float64(t.span))
 	return sum, unusual && t.isDegradation(sum, fleetZScore)
 }
 
-// affected returns the sorted nodes whose last figure has worsened by at least half as much as the
+// affected returns the sorted nodes whose last point has worsened by at least half as much as the
 // fleet's. There is always one, because the fleet's change is a weighted mean of theirs.
 func (t *spanTest) affected(fleet change) (nodes []string) {
 	for i := range t.nodes {
@@ -201,7 +207,7 @@ func (t *spanTest) affected(fleet change) (nodes []string) {
 	return nodes
 }
 
-// testNodes adds the nodes that have fallen, unless a shorter span has found them.
+// testNodes adds the nodes that have degraded, unless a shorter span has found them.
 func (t *spanTest) testNodes(degraded map[string]change) {
 	for i := range t.nodes {
 		n := &t.nodes[i]

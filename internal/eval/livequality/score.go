@@ -1,9 +1,10 @@
-// Package livequality says how a served model does on rows that came after it. Nodes sum up scores and
-// tell them rounded; coordinators assess the fleet's, and decide whether quality has fallen.
+// Package livequality monitors a served model on rows that arrived after its release. Nodes sum up
+// scores and report them rounded, as one point per day at most. Coordinators combine the nodes'
+// points and detect degradation.
 //
-//	day := quality.ScoreOf(judge, &evaluation)
+//	day := livequality.ScoreOf(labelTask, &evaluation)
 //	month = month.Plus(day)
-//	auc, known := month.Value(judge.Figures()[0].Key)
+//	auc := month.Value(labelTask.Figures()[0].Key)
 package livequality
 
 import (
@@ -17,7 +18,7 @@ import (
 // releases with different statistics. The zero value has no rows.
 type Score struct {
 	Rows   int64   `json:"rows"`
-	Weight float64 `json:"weight"` // 0 if the rows do not tell
+	Weight float64 `json:"weight"` // 0 if the metric is undefined
 	Sum    float64 `json:"sum"`    // of the weighted metric; for an RMSE, of its square
 }
 
@@ -52,13 +53,13 @@ func (s Score) Plus(o Score) Score {
 	return Score{s.Rows + o.Rows, s.Weight + o.Weight, s.Sum + o.Sum}
 }
 
-// MinRows is the number of outcomes from which a figure is shown, or leaves its node.
+// MinRows is the number of outcomes from which a point is shown, or leaves its node.
 const MinRows = 50
 
 // Sufficient reports whether the score has enough rows. An AUC needs about ten of the rarer label.
 func (s Score) Sufficient() bool { return s.Rows >= MinRows && s.Weight >= 8 }
 
-// Value returns the metric, whose key the caller names; nil if the rows do not tell.
+// Value returns the metric, whose key the caller names; nil if it is undefined.
 func (s Score) Value(key string) *float64 {
 	switch {
 	case s.Weight <= 0:

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// minPublishedBandRows is the fewest rows in a band of a published review, unless it is the only one.
+	// minPublishedBandRows is the fewest rows in a band of a published review, unless it is the
+	// only one.
 	minPublishedBandRows = 10
 
 	// squareBits bounds the Squares of a model over all bands, so that no sum of Moments overflows.
@@ -16,13 +17,13 @@ const (
 	minExponent, maxExponent = eval.GridBits - fractionBits, 32
 )
 
-// Read returns the review that the scalars of so many updates add up to. What fewer than least
-// nodes have contributed to would not hide them. So it returns nil if fewer have validation rows,
-// drops a comparison that fewer have made, and merges the newest bands until so many are in them.
-func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
+// Read returns the review in the summed scalars of some updates. A sum over fewer than minNodes
+// nodes would not hide them. So it returns nil if fewer have validation rows, drops a comparison
+// that fewer have made, and merges the newest bands until they cover that many nodes.
+func (l Layout) Read(scalars []int64, updates, minNodes int64) (*Review, error) {
 	t, err := l.parse(scalars, updates)
-	least = max(least, 1)
-	if err != nil || t.reached[Bands-1].Int64() < least {
+	minNodes = max(minNodes, 1)
+	if err != nil || t.reached[Bands-1].Int64() < minNodes {
 		return nil, err
 	}
 	r := &Review{Nodes: uint32(t.reached[Bands-1].Int64()), Exponent: t.exponent(),
@@ -35,9 +36,9 @@ func (l Layout) Read(scalars []int64, updates, least int64) (*Review, error) {
 			m.Ages = append(m.Ages, t.ages[i][band].toMoments(r.Exponent))
 		}
 		mergeThinBands(m.Ages, eval.Moments.Plus, func(sum eval.Moments, band int) bool {
-			return sum.Count >= minPublishedBandRows && t.reached[band].Int64() >= least
+			return sum.Count >= minPublishedBandRows && t.reached[band].Int64() >= minNodes
 		})
-		if i < len(t.gains) && t.gains[i].nodes.Int64() >= least {
+		if i < len(t.gains) && t.gains[i].nodes.Int64() >= minNodes {
 			g := &t.gains[i]
 			m.Gain, m.Nodes = g.toMoments(r.Exponent), uint32(g.nodes.Int64())
 			m.WorseNodes, m.WorseRows = uint32(g.worse.Int64()), g.worseRows.Int64()
@@ -70,7 +71,8 @@ func (t *totals) exponent() int32 {
 	return int32(max((excess+1)>>1, minExponent))
 }
 
-// toMoments rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below 0.
+// toMoments rounds to a unit: the sum toward 0 and the squares up, so that no variance falls below
+// 0.
 func (e *bigMoments) toMoments(exponent int32) eval.Moments {
 	one := big.NewInt(1)
 	unit := new(big.Int).Lsh(one, uint(fractionBits-eval.GridBits+exponent))

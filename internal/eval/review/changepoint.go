@@ -17,11 +17,11 @@ const (
 	grossFactor, grossSegmentRows, grossZScore = 8, 10, 2.2
 )
 
-// lossChangePoint returns the oldest band since the last step in a model's loss, and the last band if
-// there is none. It splits the rows where the step is clearest, and searches the newer part again:
-// binary segmentation, as in Scott and Knott, "A cluster analysis method for grouping means in the
-// analysis of variance", 1974. A fall counts too: when returns get rare, an old model's loss falls,
-// although it overrates them.
+// lossChangePoint returns the oldest band since the last step in a model's loss, and the last band
+// if there is none. It splits the rows where the step is clearest, and searches the newer part
+// again: binary segmentation, as in Scott and Knott, "A cluster analysis method for grouping means
+// in the analysis of variance", 1974. A fall counts too: when returns get rare, an old model's loss
+// falls, although it overrates them.
 func lossChangePoint(ages []eval.Moments) (band int) {
 	band = Bands - 1
 	for {
@@ -39,7 +39,7 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 	for _, m := range ages {
 		all = all.Plus(m)
 	}
-	clearest := 0.0
+	maxExplained := 0.0
 	for i, m := range ages {
 		newer = newer.Plus(m)
 		older := all.Minus(newer)
@@ -49,18 +49,19 @@ func bestSplit(ages []eval.Moments) (band int, ok bool) {
 		step := newer.Mean() - older.Mean()
 		// the part of the variance that this split explains
 		explained := step * step / (1/float64(newer.Count) + 1/float64(older.Count))
-		if explained > clearest {
-			clearest, band, ok = explained, i, true
+		if explained > maxExplained {
+			maxExplained, band, ok = explained, i, true
 		}
 	}
 	return band, ok
 }
 
-// isSignificantStep reports whether the mean losses of two parts of all rows differ by more than chance.
+// isSignificantStep reports whether the mean losses of two parts of all rows differ by more than
+// chance.
 func isSignificantStep(newer, older, all eval.Moments) bool {
-	rows, errors := int64(minSegmentRows), minStepZScore
+	rows, zScore := int64(minSegmentRows), minStepZScore
 	if newer.Mean() >= grossFactor*older.Mean() {
-		rows, errors = grossSegmentRows, grossZScore
+		rows, zScore = grossSegmentRows, grossZScore
 	}
 	if newer.Count < rows || older.Count < minSegmentRows {
 		return false
@@ -70,5 +71,6 @@ func isSignificantStep(newer, older, all eval.Moments) bool {
 		return max(m.Variance(), all.Variance()) / float64(m.Count)
 	}
 	step := math.Abs(newer.Mean() - older.Mean())
-	return step >= minRelativeStep*all.Mean() && step > errors*math.Sqrt(variance(newer)+variance(older))
+	return step >= minRelativeStep*all.Mean() &&
+		step > zScore*math.Sqrt(variance(newer)+variance(older))
 }

@@ -6,8 +6,8 @@ import (
 	"choir.example/internal/eval"
 )
 
-// gainChangePoint returns the oldest of the newest bands on which a run has gained clearly more than on
-// older ones, if there are such bands. It looks no further than the band last.
+// gainChangePoint returns the oldest of the newest bands on which a run has gained clearly more
+// than on older ones, if there are such bands. It looks no further than the band last.
 //
 // A small fleet's day has too few rows to prove a step in the loss. Each run then fits the new rows
 // a little better, so the step shrinks while their number grows. But that is evidence itself: the
@@ -22,17 +22,18 @@ func gainChangePoint(served, winner Model, last int) (band int, ok bool) {
 	if winner.Gain.Count < minSegmentRows {
 		return 0, false
 	}
-	clearest := minStepZScore
+	bestZScore := minStepZScore
 	for i := range bands {
 		newer = newer.plus(lossPair{served.Ages[i], winner.Ages[i]})
 		older := lossPair{all.served.Minus(newer.served), all.winner.Minus(newer.winner)}
 		step := newer.gain() - older.gain()
-		if !newer.comparable() || !older.comparable() || min(step, newer.gain()) < minRelativeStep*all.served.Mean() {
+		if !newer.comparable() || !older.comparable() ||
+			min(step, newer.gain()) < minRelativeStep*all.served.Mean() {
 			continue
 		}
-		errors := step / math.Sqrt(newer.variance(winner.Gain)+older.variance(winner.Gain))
-		if errors > clearest {
-			clearest, band, ok = errors, i, true
+		zScore := step / math.Sqrt(newer.variance(winner.Gain)+older.variance(winner.Gain))
+		if zScore > bestZScore {
+			bestZScore, band, ok = zScore, i, true
 		}
 	}
 	return band, ok
@@ -56,6 +57,6 @@ func (p lossPair) gain() float64 { return p.served.Mean() - p.winner.Mean() }
 // which dilutes a single large one. But the deviation of a difference is at least the difference of
 // the deviations.
 func (p lossPair) variance(evaluated eval.Moments) float64 {
-	least := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
-	return max(evaluated.Variance(), least*least) / float64(p.served.Count)
+	minStdDev := math.Sqrt(p.served.Variance()) - math.Sqrt(p.winner.Variance())
+	return max(evaluated.Variance(), minStdDev*minStdDev) / float64(p.served.Count)
 }

@@ -64,12 +64,13 @@ func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	}
 }
 
-// worstOutOfRange returns the index of the column with the most values beyond the statistics, or -1.
+// worstOutOfRange returns the index of the column with the most values beyond the statistics, or
+// -1.
 func (r *Review) worstOutOfRange() int {
-	at, most := -1, int64(0)
+	at, maxBeyond := -1, int64(0)
 	for i, c := range r.Columns {
-		if c.Beyond > most {
-			at, most = i, c.Beyond
+		if c.Beyond > maxBeyond {
+			at, maxBeyond = i, c.Beyond
 		}
 	}
 	return at

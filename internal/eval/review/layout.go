@@ -25,8 +25,8 @@ const (
 	// maxRows is the most validation rows of one node, as in an evaluation.
 	maxRows = 1 << 20
 
-	// fractionBits is the bits after the point in a node's sum of losses; their squares have twice as
-	// many. So an error of a millionth of the label's deviation still shows.
+	// fractionBits is the bits after the point in a node's sum of losses; their squares have twice
+	// as many. So an error of a millionth of the label's deviation still shows.
 	fractionBits = 46
 )
 
@@ -85,8 +85,8 @@ type gainTotals struct {
 }
 
 func (l Layout) newTotals() *totals {
-	return &totals{ages: make([][Bands]bigMoments, l.Models), gains: make([]gainTotals, l.Compared()),
-		columns: make([]big.Int, ColumnsLen(l.Schema))}
+	return &totals{ages: make([][Bands]bigMoments, l.Models),
+		gains: make([]gainTotals, l.Compared()), columns: make([]big.Int, ColumnsLen(l.Schema))}
 }
 
 // each visits the numbers in the order in which they travel.
@@ -150,8 +150,8 @@ func (l Layout) parse(scalars []int64, nodes int64) (*totals, error) {
 		return nil, fmt.Errorf("review of %d scalars, want %d", len(scalars), l.Len())
 	}
 	for i, digit := range scalars {
-		if most := nodes * MaxDigit; digit > most || digit < -most {
-			return nil, fmt.Errorf("review: scalar %d is outside ±%d", i, most)
+		if limit := nodes * MaxDigit; digit > limit || digit < -limit {
+			return nil, fmt.Errorf("review: scalar %d is outside ±%d", i, limit)
 		}
 	}
 	t := l.newTotals()
@@ -204,8 +204,8 @@ func (t *totals) check(nodes int64) error {
 	return nil
 }
 
-func inRange(x *big.Int, least, most int64) bool {
-	return x.IsInt64() && x.Int64() >= least && x.Int64() <= most
+func inRange(x *big.Int, low, high int64) bool {
+	return x.IsInt64() && x.Int64() >= low && x.Int64() <= high
 }
 
 // valid reports whether up to so many numbers of at most maxLoss have these sums.
@@ -213,8 +213,8 @@ func (e *bigMoments) valid(rows int64) bool {
 	if !inRange(&e.count, 0, rows) || e.squares.Sign() < 0 {
 		return false
 	}
-	most := new(big.Int).Mul(&e.count, big.NewInt(maxLoss*maxLoss))
-	most.Lsh(most, 2*fractionBits)
+	limit := new(big.Int).Mul(&e.count, big.NewInt(maxLoss*maxLoss))
+	limit.Lsh(limit, 2*fractionBits)
 	square, bound := new(big.Int).Mul(&e.sum, &e.sum), new(big.Int).Mul(&e.count, &e.squares)
-	return e.squares.Cmp(most) <= 0 && square.Cmp(bound) <= 0
+	return e.squares.Cmp(limit) <= 0 && square.Cmp(bound) <= 0
 }

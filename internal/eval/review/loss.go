@@ -23,7 +23,8 @@ const (
 )
 
 // Loss computes a model's loss row by row: the squared error for a numeric label, the logarithm
-// of the item's rank for a recommender, and otherwise the cross entropy. It is not for concurrent use.
+// of the item's rank for a recommender, and otherwise the cross entropy. It is not for concurrent
+// use.
 type Loss struct {
 	labelTask task.Task
 	predictor task.Predictor

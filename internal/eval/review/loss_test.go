@@ -100,7 +100,8 @@ func TestWhatAnOlderModelCannotSayCountsAgainstIt(t *testing.T) {
 	job = modelOf(labelled(`"kind":"category","categories":["a","new","b"]`), 3, rows...)
 	e = model.Evaluation{}
 	loss = must(NewLossAs(old, constant{float32(math.Log(3)), 0}, job.Statistics))
-	wantLosses(t, loss.Evaluate(nil, rows, nil, &e), math.Log(4), eval.MaxCrossEntropy, math.Log(4./3))
+	wantLosses(t, loss.Evaluate(nil, rows, nil, &e),
+		math.Log(4), eval.MaxCrossEntropy, math.Log(4./3))
 	if e.Examples != 3 || e.Correct != 1 {
 		t.Errorf("%d of %d right", e.Correct, e.Examples)
 	}

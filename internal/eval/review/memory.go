@@ -5,7 +5,8 @@ package review
 type Memory struct {
 	Run // the last one that enough nodes have judged
 
-	// rows in the served release's window, as last counted, and when a model was last made anew
+	// rows in the served release's window, as last counted, and when a model was last trained from
+	// scratch
 	ServedRows, AnewRows int64 `json:",omitempty"`
 	SinceAnew            int   `json:",omitempty"` // runs
 

@@ -76,11 +76,11 @@ func (r *Review) Message() *choirv1.Review {
 
 // Check returns an error for a review that Layout.Read does not return for these arguments. It
 // does not read the layout's schema. Coordinators replay it, so its result must never change.
-func (r *Review) Check(l Layout, updates, least int64) error {
+func (r *Review) Check(l Layout, updates, minNodes int64) error {
 	nodes := int64(r.Nodes)
 	switch {
-	case nodes < max(least, 1) || nodes > updates:
-		return fmt.Errorf("it is of %d nodes, want %d to %d", nodes, max(least, 1), updates)
+	case nodes < max(minNodes, 1) || nodes > updates:
+		return fmt.Errorf("it is of %d nodes, want %d to %d", nodes, max(minNodes, 1), updates)
 	case len(r.Models) != l.Models || len(r.Rows) != Bands || len(r.Columns) > MaxColumns:
 		return fmt.Errorf("%d models, %d bands and %d columns, want %d, %d and at most %d",
 			len(r.Models), len(r.Rows), len(r.Columns), l.Models, Bands, MaxColumns)
@@ -102,15 +102,16 @@ func (r *Review) Check(l Layout, updates, least int64) error {
 		if i >= l.Compared() {
 			voters = 0
 		}
-		if err := m.check(updates*maxRows, least, voters); err != nil {
+		if err := m.check(updates*maxRows, minNodes, voters); err != nil {
 			return fmt.Errorf("model %d: %w", i+1, err)
 		}
 	}
 	return nil
 }
 
-// check checks a model with up to so many rows, which no node or from least to most have compared.
-func (m Model) check(rows, least, most int64) error {
+// check validates a model with at most the given rows. Either no node has compared it, or between
+// minNodes and maxNodes have.
+func (m Model) check(rows, minNodes, maxNodes int64) error {
 	if len(m.Ages) != Bands {
 		return fmt.Errorf("%d bands, want %d", len(m.Ages), Bands)
 	}
@@ -125,8 +126,8 @@ func (m Model) check(rows, least, most int64) error {
 		return errors.New("no rows have its gains")
 	}
 	nodes := int64(m.Nodes)
-	if m.WorseNodes > m.Nodes || nodes > min(most, m.Gain.Count) ||
-		m.Gain.Count > 0 && nodes < max(least, 1) {
+	if m.WorseNodes > m.Nodes || nodes > min(maxNodes, m.Gain.Count) ||
+		m.Gain.Count > 0 && nodes < max(minNodes, 1) {
 		return fmt.Errorf("%d of %d nodes call it worse, on %d rows", m.WorseNodes, nodes, m.Gain.Count)
 	}
 	if m.WorseRows < 0 || m.WorseRows > m.Gain.Count || m.WorseRows > 0 && m.WorseNodes == 0 {

@@ -10,8 +10,8 @@ import (
 const (
 	// voteZScore is the number of standard errors from which a node calls a model worse.
 	voteZScore = 2
-	// minMaskedBandRows is the fewest rows in a band of a masked review. The sum and the squares of fewer
-	// would give each row's loss. More would blur the ages of small nodes.
+	// minMaskedBandRows is the fewest rows in a band of a masked review. The sum and the squares of
+	// fewer would give each row's loss. More would blur the ages of small nodes.
 	minMaskedBandRows = 3
 )
 
@@ -29,8 +29,8 @@ type NodeReview struct {
 // Scalars returns what the node sends. Under masks, thin bands join older ones: a coordinator sees
 // the sum of a few nodes, and only the largest of them may have rows in a narrow band.
 func (o *NodeReview) Scalars(masked bool) []int64 {
-	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)), gains: make([]gainTotals, len(o.Gains)),
-		columns: make([]big.Int, len(o.Columns))}
+	t := &totals{ages: make([][Bands]bigMoments, len(o.Ages)),
+		gains: make([]gainTotals, len(o.Gains)), columns: make([]big.Int, len(o.Columns))}
 	t.window.SetInt64(min(o.WindowRows, MaxCount))
 	t.recent.SetInt64(min(o.NewRows, MaxCount))
 	for i, n := range o.Columns {
@@ -71,15 +71,16 @@ func (e *bigMoments) set(t eval.Sample) {
 	e.count.SetInt64(t.Count)
 	big.NewFloat(math.Ldexp(t.Sum, fractionBits)).Int(&e.sum)
 	big.NewFloat(math.Ldexp(t.Squares, 2*fractionBits)).Int(&e.squares)
-	least := new(big.Int).Mul(&e.sum, &e.sum)
-	least.Quo(least.Add(least, big.NewInt(t.Count-1)), &e.count)
-	if e.squares.Cmp(least) < 0 {
-		e.squares.Set(least)
+	minSquares := new(big.Int).Mul(&e.sum, &e.sum)
+	minSquares.Quo(minSquares.Add(minSquares, big.NewInt(t.Count-1)), &e.count)
+	if e.squares.Cmp(minSquares) < 0 {
+		e.squares.Set(minSquares)
 	}
 }
 
-// mergeThinBands moves each band into the next older one until it has enough. So the newest bands never hold
-// older rows than they should. If the oldest rows are too few, the band before them joins them.
+// mergeThinBands moves each band into the next older one until it has enough. So the newest bands
+// never hold older rows than they should. If the oldest rows are too few, the band before them
+// joins them.
 func mergeThinBands[T comparable](bands []T, plus func(T, T) T, enough func(sum T, band int) bool) {
 	var none, carried T
 	kept, oldest := -1, -1

@@ -73,7 +73,8 @@ func (w *world) review(added int) *Review {
 		Models: []Model{{Ages: make([]eval.Moments, Bands)}, {Ages: make([]eval.Moments, Bands)}}}
 	winner, served := &r.Models[0], &r.Models[1]
 	add := func(m *eval.Moments, x float64) {
-		*m = m.Plus(eval.Moments{Count: 1, Sum: int64(x * eval.Grid), Squares: int64(x * x * eval.Grid)})
+		*m = m.Plus(eval.Moments{Count: 1, Sum: int64(x * eval.Grid),
+			Squares: int64(x * x * eval.Grid)})
 	}
 	band := 0
 	for age := range all {

@@ -1,7 +1,8 @@
-// Package review holds what a job learns about its models and rows in an evaluation round, beside
-// the models' figures, and the plan of a recurring job's run that follows from it.
+// Package review has the statistics that nodes report in an evaluation round besides the metrics:
+// each model's loss by row age, its paired gain over the served model, and counts of values that do
+// not fit the schema. From them, Next plans the next run of a recurring job.
 //
-// Each node sums up its own rows, and the sums of all nodes add up exactly, masked or not:
+// Each node sums over its own rows, and the sums of all nodes add up exactly, masked or not:
 //
 //	if r.Models[0].Gain.Exceeds(20) { … } // better than the served model by two standard errors
 package review
@@ -43,7 +44,7 @@ type Model struct {
 	Ages []eval.Moments `json:",omitempty"`
 	// of the served model's loss less this one's, row by row in the judging window
 	Gain       eval.Moments `json:",omitzero"`
-	WorseNodes uint32       `json:",omitempty"` // nodes for which it is clearly worse than the served one
+	WorseNodes uint32       `json:",omitempty"` // nodes on which it is significantly worse
 	WorseRows  int64        `json:",omitempty"` // the rows in Gain that those nodes have
 	Nodes      uint32       `json:",omitempty"` // nodes that compared the two
 }

@@ -36,7 +36,8 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 	}
 	growing := *job
 	growing.Grow = true // so numbers are cut to the model's range
-	o := &schemaAdapter{model: m, predictor: p, job: unit, terms: schemas.NewTerms(&growing, m.Schema),
+	o := &schemaAdapter{model: m, predictor: p, job: unit,
+		terms:       schemas.NewTerms(&growing, m.Schema),
 		outputIndex: outputIndexes(m.Schema.LabelColumn(), job.LabelColumn())}
 	l, err := NewLoss(&model.Model{Network: m.Network, Schema: job, Statistics: unit}, o, unit)
 	if err != nil {
@@ -49,7 +50,7 @@ func NewLossAs(m *model.Model, p task.Predictor, unit *schemas.Statistics) (*Los
 	return l, nil
 }
 
-// schemaAdapter is a model of an older schema that answers in a job's terms.
+// schemaAdapter makes a model of an older schema predict in terms of a job's schema.
 type schemaAdapter struct {
 	model       *model.Model
 	predictor   task.Predictor

@@ -42,7 +42,8 @@ type Config struct {
 	Continue func(finished int) bool
 }
 
-// ForJob returns the configuration for a job with the given algorithm, rounds and rule for stopping.
+// ForJob returns the configuration for a job with the given algorithm, rounds and rule for
+// stopping.
 func ForJob(a *fedavg.Algorithm, rounds uint64, stop stopping.Rule) Config {
 	cfg := Default(a.Network)
 	cfg.Batch, cfg.Pass = a.Batch, a.Local
@@ -72,8 +73,8 @@ type Examples struct {
 	X, Y   []float32
 	Source model.Source // in place of X and Y; may be nil
 
-	// Validate measures a model on the validation rows, and Task reads its sums. If Validate is nil,
-	// all passes run and the last one is kept.
+	// Validate measures a model on the validation rows, and Task reads its sums. If Validate is
+	// nil, all passes run and the last one is kept.
 	Validate func(*model.Predictor) (model.Evaluation, error)
 	Task     task.Task
 }

@@ -1,11 +1,11 @@
-// Package stopping decides from the nodes' evaluations when a training ends, which of its rounds
-// was the best, and whether it ended too soon or went wrong. Coordinators and experiments both use
-// it:
+// Package stopping implements early stopping. From the nodes' evaluations it decides when training
+// ends, which round was the best, and whether training stopped too soon or diverged. Coordinators
+// and experiments both use it:
 //
-//	if rule.Better(judge, latest, best) {
+//	if rule.Better(labelTask, latest, best) {
 //		best = latest
 //	}
-//	done := rule.Ends(judge, curve, worse)
+//	done := rule.Ends(labelTask, curve, worse)
 //
 // Coordinators replay Better, Compare and Ends from their logs. So all compute in integers, and
 // their results for given points must never change.
@@ -21,8 +21,8 @@ import (
 // Rule is the section stop_early of a job.
 type Rule struct {
 	Patience uint32 // in rounds; 0 never stops
-	// smallest gain that counts, in millionths of a figure. With 0 there is no allowance for noise:
-	// the first figure decides, and training ends Patience rounds after the best one.
+	// smallest gain that counts, in millionths of a metric. With 0 there is no allowance for noise:
+	// the first metric decides, and training ends Patience rounds after the best one.
 	MinGain uint32
 }
 
@@ -30,15 +30,15 @@ type Rule struct {
 type Point struct {
 	Round           uint64  // that made the model
 	Nodes, Examples int64   // 0 if nobody evaluated it
-	Values          []int64 // the task's figures in millionths
+	Values          []int64 // the task's metrics in millionths
 	Loss            int64   // mean, in millionths
-	Rarest          int64   // examples of the rarer answer of a yes-or-no label; 0 if unknown
+	Rarest          int64   // examples of the rarer class of a binary label; 0 if unknown
 
 	// in a masked job: the fixed sets whose evaluations it sums, by their first nodes
 	Sets map[string]SetLoss `json:",omitempty"`
 }
 
-// PointOf returns the point of a sum of evaluations, with the figures that follow from it.
+// PointOf returns the point of a sum of evaluations, with the metrics that follow from it.
 func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Point {
 	var yes, no int64
 	for i := range min(len(e.Positives), len(e.Negatives)) {
@@ -49,7 +49,7 @@ func PointOf(round uint64, nodes int64, e *model.Evaluation, values []int64) Poi
 }
 
 // Better reports whether a's model is better than b's. With MinGain the loss decides if the first
-// figures differ by no more than one example can cause, and an evaluation of more than twice the
+// metrics differ by no more than one example can cause, and an evaluation of more than twice the
 // examples outweighs the other.
 func (r Rule) Better(labelTask task.Task, a, b Point) bool {
 	if r.MinGain == 0 || a.Examples == 0 || b.Examples == 0 {
@@ -79,7 +79,7 @@ func (r Rule) Ends(labelTask task.Task, curve []Point, worse uint32) bool {
 		(r.MinGain == 0 && worse >= r.Patience || r.MinGain > 0 && r.stalled(labelTask, curve))
 }
 
-// stalled is false while the first figure or the loss gains MinGain in Patience rounds, by either
+// stalled is false while the first metric or the loss gains MinGain in Patience rounds, by either
 // of two estimates. The means of two windows average out which nodes took part. The steps between
 // rounds with the same examples leave out the jump when a node comes or goes.
 func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
@@ -102,7 +102,7 @@ func (r Rule) stalled(labelTask task.Task, curve []Point) bool {
 	return true
 }
 
-// metric reads one figure of points, with the sign by which more is better.
+// metric reads one metric of points, with the sign by which more is better.
 type metric struct {
 	title string
 	lower bool // less is better
@@ -119,7 +119,7 @@ func (f metric) known(p Point) bool {
 	return len(p.Values) > 0 && f.value(p) != task.Unknown
 }
 
-// maxMagnitude bounds figures, so that sums of their differences cannot overflow.
+// maxMagnitude bounds metrics, so that sums of their differences cannot overflow.
 const maxMagnitude = 1 << 60
 
 func (f metric) signed(p Point) int64 {
@@ -141,7 +141,7 @@ func (f metric) start(curve []Point) int64 {
 	return 0
 }
 
-// mean weighs the points by their examples. ok is false if none has the figure.
+// mean weighs the points by their examples. ok is false if none has the metric.
 func (f metric) mean(points []Point) (mean int64, ok bool) {
 	var sum, weight, term big.Int
 	for _, p := range points {

@@ -117,7 +117,8 @@ func TestBetter(t *testing.T) {
 		{"most nodes against few", point(0, 1000, .8, .5), point(0, 300, .9, .4)},
 		{"than nothing", point(0, 1, .5, 9), Point{}},
 	} {
-		if !usual.Better(labelTask, c.better, c.worse) || usual.Better(labelTask, c.worse, c.better) {
+		if !usual.Better(labelTask, c.better, c.worse) ||
+			usual.Better(labelTask, c.worse, c.better) {
 			t.Error(c.name)
 		}
 	}

@@ -21,7 +21,7 @@ const (
 // DivergenceHint names the keys that keep a training stable.
 const DivergenceHint = "lower local.learning_rate or strategy.server_rate, or set local.clip: 1"
 
-// Note words a trend with its cure, or returns "" for Settled. longer says how to train on.
+// Note describes a trend and its fix, or returns "" for Settled. longer says how to train on.
 func (t Trend) Note(evidence, longer string) string {
 	switch t {
 	case Improving:
@@ -35,11 +35,11 @@ func (t Trend) Note(evidence, longer string) string {
 	return ""
 }
 
-// minImprovingGain is the gain, in millionths of the first figure, that is worth more rounds.
+// minImprovingGain is the gain, in millionths of the first metric, that is worth more rounds.
 const minImprovingGain = 2000
 
-// TrendOf judges the end of a curve, and gives the figures that show it. It compares the means of
-// windows, which are a quarter of the curve and at most ten rounds.
+// TrendOf classifies the end of a curve, and gives the metrics that show it. It compares the means
+// of windows, which are a quarter of the curve and at most ten rounds.
 func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) {
 	rounds := len(curve)
 	curve = slices.DeleteFunc(slices.Clone(curve), func(p Point) bool { return p.Examples == 0 })
@@ -71,7 +71,7 @@ func TrendOf(labelTask task.Task, curve []Point) (trend Trend, evidence string) 
 }
 
 // best returns the best mean of a window of points, and the index of a point in that window which
-// has the figure; -1 if there is none.
+// has the metric; -1 if there is none.
 func (f metric) best(curve []Point, window int) (top int64, at int) {
 	at = -1
 	for end := window; end <= len(curve); end++ {

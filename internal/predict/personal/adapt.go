@@ -21,7 +21,7 @@ const (
 func residualTreeParams() treeParams { return treeParams{depth: 4, penalty: 20, columns: 1} }
 func localTreeParams() treeParams    { return treeParams{depth: 6, penalty: 5, columns: .7} }
 
-// localTreeCounts lists the numbers of own trees among which the validation rows choose.
+// localTreeCounts lists the numbers of local trees among which the validation rows choose.
 func localTreeCounts() []int { return []int{20, 30, 50, 75, 100} }
 
 // ErrNoRows says that there is nothing to adapt to.
@@ -33,8 +33,8 @@ func Adapt(
 	ctx context.Context, release *model.Model, p task.Predictor, training, validation []schemas.Row,
 ) (*Model, error) {
 	e := NewExamples(release, p)
-	most, maxValidation := e.Capacity(maxBytes)
-	e.AddTraining(training[max(len(training)-most, 0):])
+	maxTraining, maxValidation := e.Capacity(maxBytes)
+	e.AddTraining(training[max(len(training)-maxTraining, 0):])
 	e.AddValidation(validation[max(len(validation)-maxValidation, 0):])
 	return e.Adapt(ctx, func() {})
 }
@@ -49,7 +49,7 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		return nil, errors.New("the release's answers for some rows are not numbers")
 	}
 	e.fitBins()
-	train, held := e.train.bin(e.columns), e.validation.bin(e.columns)
+	train, validation := e.train.bin(e.columns), e.validation.bin(e.columns)
 	m := &Model{Label: e.label, Columns: e.columns}
 	grow := func(b *booster, trees int) (all []tree) {
 		for len(all) < trees && ctx.Err() == nil {
@@ -58,31 +58,33 @@ func (e *Examples) Adapt(ctx context.Context, pause func()) (*Model, error) {
 		}
 		return all
 	}
-	onTop := func() *booster {
-		return newBooster(residualTreeParams(), e.label, e.columns, train, slices.Clone(e.train.margins))
+	residualBooster := func() *booster {
+		return newBooster(residualTreeParams(), e.label, e.columns, train,
+			slices.Clone(e.train.margins))
 	}
-	m.Top.Trees = grow(onTop(), residualTrees)
+	m.Residual.Trees = grow(residualBooster(), residualTrees)
 	var outOfFold stepLosses
-	for fold := 0; fold < folds && e.label.effectiveRows(held.y) < minValidationRows; fold++ {
-		b := onTop()
+	for fold := 0; fold < folds && e.label.effectiveRows(validation.y) < minValidationRows; fold++ {
+		b := residualBooster()
 		b.isHeldOut = func(row int) bool { return row%folds == fold }
 		grow(b, residualTrees)
 		outOfFold.addOutOfFold(b, e.train.margins)
 	}
-	if len(e.columns) > 0 && e.label.effectiveRows(held.y) > 0 { // or else they would get no weight
-		m.Own.Start = e.label.baselineMargins(train.y)
-		m.Own.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,
-			slices.Repeat(m.Own.Start, len(train.y))), slices.Max(localTreeCounts()))
+	// Without validation rows, local trees would get no weight.
+	if len(e.columns) > 0 && e.label.effectiveRows(validation.y) > 0 {
+		m.Local.Start = e.label.baselineMargins(train.y)
+		m.Local.Trees = grow(newBooster(localTreeParams(), e.label, e.columns, train,
+			slices.Repeat(m.Local.Start, len(train.y))), slices.Max(localTreeCounts()))
 	}
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	all := m.predictHeldOut(held, e.validation.margins)
+	all := m.predictHeldOut(validation, e.validation.margins)
 	var halves [2][]heldOut
 	for i, half := range e.folds {
 		halves[half] = append(halves[half], all[i])
 	}
 	m.Served = m.selectBlend(all, outOfFold)
-	m.Unchosen = [2]blend{m.selectBlend(halves[1], outOfFold), m.selectBlend(halves[0], outOfFold)}
+	m.ByFold = [2]blend{m.selectBlend(halves[1], outOfFold), m.selectBlend(halves[0], outOfFold)}
 	return m, nil
 }

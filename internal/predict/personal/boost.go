@@ -79,10 +79,10 @@ func newBooster(g treeParams, l label, columns []column, rows *binned, margins [
 // next grows a tree, and adds it to the margins.
 func (b *booster) next() tree {
 	k, n := b.label.Margins, len(b.rows.y)
-	most := b.columnsFor(b.label, len(b.columns))
-	b.used = b.rng.Perm(len(b.columns))[:most]
+	columns := b.columnsFor(b.label, len(b.columns))
+	b.used = b.rng.Perm(len(b.columns))[:columns]
 	slices.Sort(b.used)
-	share := maxTreeWork / float64(n*k*max(most, 1))
+	share := maxTreeWork / float64(n*k*max(columns, 1))
 	sum, p := make([]gradient, k), make([]float32, k)
 	b.order = b.order[:0]
 	for i, y := range b.rows.y {
@@ -241,15 +241,15 @@ func (b *booster) gain(sum, right []gradient) (gain float32) {
 // byValue appends the first bins of a category that have rows, in the order of the values that they
 // would get (Fisher, 1958). Of several margins, the one with most to gain decides.
 func (b *booster) byValue(order []uint8, h []gradient, bins int) []uint8 {
-	k, margin, most := b.label.Margins, 0, float32(0)
+	k, margin, maxGain := b.label.Margins, 0, float32(0)
 	for m := 0; m < k && k > 1; m++ {
 		var gain float32
 		for bin := range bins {
 			s := h[bin*k+m]
 			gain += s.g * s.g / (s.h + b.penalty)
 		}
-		if gain > most {
-			margin, most = m, gain
+		if gain > maxGain {
+			margin, maxGain = m, gain
 		}
 	}
 	var values [binCount]float32

@@ -26,7 +26,7 @@ type dataset struct {
 	margins []float32 // of the release
 }
 
-// NewExamples returns no examples for a release that the package Covers.
+// NewExamples returns no examples for a release that SupportsModel accepts.
 func NewExamples(release *model.Model, p task.Predictor) *Examples {
 	return &Examples{release: release, predictor: p, label: labelOf(release),
 		columns: columnsOf(release.Schema)}
@@ -43,13 +43,14 @@ const (
 func (e *Examples) Bytes(rows int) int64 {
 	const scratch = 1 << 19
 	l, columns := e.label, len(e.columns)
-	return scratch + int64(columns)*4*binCount + residualTreeParams().bytes(l, columns, residualTrees) +
+	return scratch + int64(columns)*4*binCount +
+		residualTreeParams().bytes(l, columns, residualTrees) +
 		localTreeParams().bytes(l, columns, slices.Max(localTreeCounts())) +
 		int64(rows)*int64(5*columns+20*l.Margins+40)
 }
 
-// Capacity returns how many of the newest training and validation rows to add, so that adapting takes
-// at most so many bytes.
+// Capacity returns how many of the newest training and validation rows to add, so that adapting
+// takes at most so many bytes.
 func (e *Examples) Capacity(bytes int64) (training, validation int) {
 	fixed := e.Bytes(0)
 	rows := int(max(min(bytes, maxBytes)-fixed, 0) / (e.Bytes(1) - fixed))
@@ -120,7 +121,7 @@ func Predict(
 	return outputs, y
 }
 
-// Evaluate returns the sums of a release's task over rows. adjust is as in Answer.
+// Evaluate returns the sums of a release's task over rows. adjust is as in Predict.
 func Evaluate(
 	m *model.Model, t task.Task, p task.Predictor, rows []schemas.Row,
 	adjust func([]schemas.Row, []float32),

@@ -59,7 +59,7 @@ const minProbability float32 = 1e-7
 
 func logOf(p float32) float64 { return math.Log(float64(max(p, minProbability))) }
 
-// mix replaces the margins a by those of the weighted mean of two answers. It overwrites b.
+// mix replaces the margins a by those of the weighted mean of two predictions. It overwrites b.
 func (l label) mix(a, b []float32, weightOfB float32) {
 	l.activate(a)
 	l.activate(b)
@@ -75,8 +75,8 @@ func (l label) mix(a, b []float32, weightOfB float32) {
 	}
 }
 
-// predictionFor returns the part of an answer that its loss depends on: the number, or the probability of the
-// true label. It overwrites the margins.
+// predictionFor returns the part of a prediction that its loss depends on: the number, or the
+// probability of the true label. It overwrites the margins.
 func (l label) predictionFor(z []float32, y float32) float32 {
 	l.activate(z)
 	switch {
@@ -133,8 +133,8 @@ func (l label) baseline(y []float32) (b eval.Baseline) {
 	return b
 }
 
-// effectiveRows is the number of rows that labels are worth. Of classes, the rows outside the commonest
-// one count, twice: a thousand rows with three positives tell as little as six.
+// effectiveRows is the number of rows that labels are worth. Of classes, the rows outside the
+// commonest one count, twice: a thousand rows with three positives tell as little as six.
 func (l label) effectiveRows(y []float32) float64 {
 	n := float64(len(y))
 	if l.Kind == schemas.Numeric {

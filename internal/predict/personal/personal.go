@@ -1,12 +1,13 @@
-// Package personal adapts a released model to the rows of one node. It adds a few trees to the
-// release's outputs, and mixes the result with trees that have learnt from the node's rows alone.
-// The weight of those is the best on the validation rows, shrunk where these are few.
+// Package personal adapts a released model to the rows of one node. It adds a few residual trees to
+// the release's outputs, and blends the result with local trees that are trained on the node's rows
+// only. The weight of the local trees is selected on the validation rows, and shrunk if these are
+// few.
 //
 //	e := personal.NewExamples(release, predictor)
 //	e.AddTraining(rows)
 //	e.AddValidation(others)
-//	own, err := e.Adapt(ctx, pause)
-//	own.Adjust(asked, outputs) // outputs are the release's for these rows
+//	adapted, err := e.Adapt(ctx, pause)
+//	adapted.Adjust(requested, outputs) // outputs are the release's for these rows
 //
 // A personal model holds its rows without noise. It must not leave its node.
 package personal
@@ -21,24 +22,24 @@ import (
 // Model changes the outputs of one release. It is safe for concurrent use. Its fields are exported
 // only to be stored.
 type Model struct {
-	Label   label
-	Columns []column
-	Top     forest // on top of the release's outputs
-	Own     forest // from nothing
-	Served  blend  // chosen on all validation rows
-	// for the rows of each Half: what the validation rows of the other half have chosen
-	Unchosen [2]blend
+	Label    label
+	Columns  []column
+	Residual forest `json:"Top"` // added to the release's outputs
+	Local    forest `json:"Own"` // trained from scratch on the node's rows
+	Served   blend  // selected on all validation rows
+	// for the rows of each Fold: the blend that the other fold has selected
+	ByFold [2]blend `json:"Unchosen"`
 }
 
-// blend says how the parts of a model make an answer.
+// blend says how the parts of a model make a prediction.
 type blend struct {
-	Step   float32 // factor of the trees on top
-	Trees  int     // the number of own trees that count
-	Weight float32 // of their answer, from 0 to 1
+	Step   float32 // factor of the residual trees
+	Trees  int     // the number of local trees that count
+	Weight float32 // of their prediction, from 0 to 1
 }
 
-// SupportsSchema reports whether models for a schema can be adapted: those for a table with a boolean,
-// category or numeric label.
+// SupportsSchema reports whether models for a schema can be adapted: those for a table with a
+// boolean, category or numeric label.
 func SupportsSchema(s *schemas.Schema) bool {
 	if s == nil || s.Image != nil || s.ImageInput() != "" {
 		return false
@@ -57,36 +58,35 @@ func (m *Model) Adjust(rows []schemas.Row, outputs []float32) {
 	m.adjust(rows, outputs, func(schemas.Row) blend { return m.Served })
 }
 
-// AdjustCrossValidated is Adjust for measuring on validation rows. Each row is answered as the rows of
-// the other half would have it, so none has a say in its own answer (two-fold cross-validation).
+// AdjustCrossValidated is Adjust for measuring on validation rows. Each row gets the blend that the
+// other fold has selected, so no row influences its own prediction (two-fold cross-validation).
 func (m *Model) AdjustCrossValidated(rows []schemas.Row, outputs []float32) {
-	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.Unchosen[Fold(row)] })
+	m.adjust(rows, outputs, func(row schemas.Row) blend { return m.ByFold[Fold(row)] })
 }
 
 func (m *Model) adjust(rows []schemas.Row, outputs []float32, blendOf func(schemas.Row) blend) {
 	k, width := m.Label.Margins, m.Label.Outputs
 	bins, margins := make([]uint8, len(m.Columns)), make([]float32, 2*k)
-	top, own := margins[:k], margins[k:]
+	residual, local := margins[:k], margins[k:]
 	for i, row := range rows {
 		for j := range m.Columns {
 			c := &m.Columns[j]
 			bins[j] = c.bin(float32(row[c.At]))
 		}
 		b, out := blendOf(row), outputs[i*width:][:width]
-		clear(top)
-		m.Top.add(top, bins, len(m.Top.Trees))
-		stepFrom(top, out, top, b.Step)
+		clear(residual)
+		m.Residual.add(residual, bins, len(m.Residual.Trees))
+		stepFrom(residual, out, residual, b.Step)
 		if b.Weight > 0 {
-			copy(own, m.Own.Start)
-			m.Own.add(own, bins, b.Trees)
-			m.Label.mix(top, own, b.Weight)
+			copy(local, m.Local.Start)
+			m.Local.add(local, bins, b.Trees)
+			m.Label.mix(residual, local, b.Weight)
 		}
-		m.Label.write(out, top)
+		m.Label.write(out, residual)
 	}
 }
 
-// stepFrom writes the margins that are a step from the release's, in the direction of the trees on
-// top.
+// stepFrom writes the release's margins plus step times those of the residual trees.
 func stepFrom(to, shared, trees []float32, step float32) {
 	for i := range to {
 		to[i] = shared[i] + step*trees[i]

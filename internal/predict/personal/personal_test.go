@@ -114,7 +114,8 @@ func (w *world) adapt(t testing.TB, training, validation []schemas.Row) *Model {
 func (w *world) loss(rows []schemas.Row, adjust func([]schemas.Row, []float32)) (mean float64) {
 	out, y := Predict(w.release, w, rows, adjust)
 	for i := range y {
-		mean += w.label.loss(w.label.predictionFor(out[i*w.label.Outputs:][:w.label.Margins], y[i]), y[i])
+		mean += w.label.loss(
+			w.label.predictionFor(out[i*w.label.Outputs:][:w.label.Margins], y[i]), y[i])
 	}
 	return mean / float64(len(y))
 }
@@ -179,7 +180,8 @@ func TestRareLabelsAreLittleEvidence(t *testing.T) {
 		positives += row[5]
 	}
 	// The release is far off, so the own trees are at their best alone.
-	got, most := w.adapt(t, w.rows(4000, rare), validation).Served.Weight, 2*positives/halfWeightRows
+	got := w.adapt(t, w.rows(4000, rare), validation).Served.Weight
+	most := 2 * positives / halfWeightRows
 	if got == 0 || float64(got) > most {
 		t.Errorf("weight %v for %v positives, want up to %v", got, positives, most)
 	}
@@ -212,7 +214,7 @@ func TestNoRowHasASayInItsMeasuredAnswer(t *testing.T) {
 	if len(first) < 70 || len(second) < 70 || with.Served == without.Served ||
 		w.loss(first, with.AdjustCrossValidated) != w.loss(first, without.Adjust) {
 		t.Errorf("halves of %d and %d rows choose %+v, and the second alone %+v", len(first),
-			len(second), with.Unchosen, without.Served)
+			len(second), with.ByFold, without.Served)
 	}
 }
 
@@ -350,7 +352,7 @@ func BenchmarkAdapt(b *testing.B) {
 func BenchmarkAdjust(b *testing.B) {
 	eachBenchmark(b, func(b *testing.B, w *world) {
 		m, rows := w.adapt(b, w.rows(20_000, opposite), w.rows(5000, opposite)), w.rows(1024, opposite)
-		m.Served.Trees = len(m.Own.Trees) // the worst case
+		m.Served.Trees = len(m.Local.Trees) // the worst case
 		out := make([]float32, w.label.Outputs)
 		for i := 0; b.Loop(); i++ {
 			clear(out)

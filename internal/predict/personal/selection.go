@@ -9,38 +9,38 @@ import (
 )
 
 const (
-	// The trees on top count with one of so many steps, this far apart, from 0 on.
+	// The residual trees are scaled by one of this many steps, this far apart, starting at 0.
 	steps    = 9
 	stepSize = .25
-	// Before any row has spoken, the right step is taken to be normal with this mean and deviation.
+	// The step has a normal prior with this mean and standard deviation.
 	priorStepMean, priorStepStdDev = .5, .5
 	// Validation rows overrule the training rows if a step raises their loss by so many standard
 	// errors.
 	overruleZScore = 2
-	// halfWeightRows is the number of validation rows at which the own trees get half of their best
-	// weight.
+	// halfWeightRows is the number of validation rows at which the local trees get half of their
+	// best weight.
 	halfWeightRows = 100
-	// From so many rows on, the weight shrinks only until their loss is so many standard errors above
-	// the least. That is three standard errors of the weight itself.
+	// From minTestRows on, the weight shrinks only until the loss is shrinkageZScore standard
+	// errors above its minimum. That is three standard errors of the weight itself.
 	minTestRows, shrinkageZScore = 20, 1.5
 )
 
-// heldOut has the hits of a model's parts on a row that they have not learnt from.
+// heldOut has each component's prediction for one held-out row; see label.predictionFor.
 type heldOut struct {
-	y   float32
-	top [steps]float32
-	own [5]float32 // by localTreeCounts
+	y        float32
+	residual [steps]float32
+	local    [5]float32 // by localTreeCounts
 }
 
-// scoreSteps notes the hit of each step. z is scratch memory.
+// scoreSteps records the prediction of each step. z is scratch memory.
 func (a *heldOut) scoreSteps(l label, shared, trees, z []float32) {
-	for i := range a.top {
+	for i := range a.residual {
 		stepFrom(z, shared, trees, float32(i)*stepSize)
-		a.top[i] = l.predictionFor(z, a.y)
+		a.residual[i] = l.predictionFor(z, a.y)
 	}
 }
 
-// predictHeldOut answers rows by each part. shared has the release's margins.
+// predictHeldOut predicts rows with each component. shared has the release's margins.
 func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 	k, all := m.Label.Margins, make([]heldOut, len(rows.y))
 	sum, z, counts := make([]float32, k), make([]float32, k), localTreeCounts()
@@ -48,14 +48,14 @@ func (m *Model) predictHeldOut(rows *binned, shared []float32) []heldOut {
 		a, bins := &all[i], rows.bins(i)
 		a.y = y
 		clear(sum)
-		m.Top.add(sum, bins, len(m.Top.Trees))
+		m.Residual.add(sum, bins, len(m.Residual.Trees))
 		a.scoreSteps(m.Label, shared[i*k:], sum, z)
-		copy(sum, m.Own.Start)
-		for n := range m.Own.Trees {
-			m.Own.Trees[n].add(sum, bins)
+		copy(sum, m.Local.Start)
+		for n := range m.Local.Trees {
+			m.Local.Trees[n].add(sum, bins)
 			if at := slices.Index(counts, n+1); at >= 0 {
 				copy(z, sum)
-				a.own[at] = m.Label.predictionFor(z, y)
+				a.local[at] = m.Label.predictionFor(z, y)
 			}
 		}
 	}
@@ -70,7 +70,7 @@ type stepLosses struct {
 
 func (s *stepLosses) add(l label, a *heldOut) {
 	s.rows++
-	for i, prediction := range a.top {
+	for i, prediction := range a.residual {
 		s.sums[i] += l.loss(prediction, a.y)
 	}
 }
@@ -105,8 +105,8 @@ func (s *stepLosses) mapStep(l label) int {
 	})
 }
 
-// selectBlend returns the blend that some validation rows speak for. crossed has the losses of the
-// training rows, each without having been learnt from.
+// selectBlend returns the best blend for some validation rows. outOfFold has the cross-validated
+// losses of the training rows.
 func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 	var newest stepLosses
 	y := make([]float32, len(rows))
@@ -116,35 +116,44 @@ func (m *Model) selectBlend(rows []heldOut, outOfFold stepLosses) blend {
 		outOfFold.add(m.Label, &rows[i])
 	}
 	step := outOfFold.mapStep(m.Label)
-	stepped := func(step int) blendPrediction { return func(a *heldOut) float32 { return a.top[step] } }
-	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) { // the training rows are out of date
+	stepped := func(step int) blendPrediction {
+		return func(a *heldOut) float32 { return a.residual[step] }
+	}
+	if m.isWorse(rows, stepped(step), stepped(0), overruleZScore) { // outdated training rows
 		step = argmin(steps, func(i int) float64 { return newest.sums[i] })
 	}
 	b := blend{Step: float32(step) * stepSize}
-	if len(m.Own.Trees) > 0 {
+	if len(m.Local.Trees) > 0 {
 		b.Trees, b.Weight = m.selectLocalWeight(rows, step, m.Label.effectiveRows(y))
 	}
 	return b
 }
 
-// A blendPrediction returns the hit of some blend.
+// A blendPrediction returns the prediction of some blend.
 type blendPrediction func(*heldOut) float32
 
-// selectLocalWeight returns the number of own trees and their weight, for rows that are worth so much evidence.
-func (m *Model) selectLocalWeight(rows []heldOut, step int, effectiveRows float64) (trees int, weight float32) {
-	mixed := func(own int, weight float32) blendPrediction {
-		return func(a *heldOut) float32 { return a.top[step] + weight*(a.own[own]-a.top[step]) }
+// selectLocalWeight returns the number of local trees and their weight.
+func (m *Model) selectLocalWeight(
+	rows []heldOut, step int, effectiveRows float64,
+) (trees int, weight float32) {
+	mixed := func(local int, weight float32) blendPrediction {
+		return func(a *heldOut) float32 {
+			return a.residual[step] + weight*(a.local[local]-a.residual[step])
+		}
 	}
 	const tenths = 10
-	own := argmin(len(localTreeCounts()), func(i int) float64 { return m.loss(rows, mixed(i, 1)) })
+	local := argmin(len(localTreeCounts()), func(i int) float64 {
+		return m.loss(rows, mixed(i, 1))
+	})
 	best := float32(argmin(tenths+1, func(i int) float64 {
-		return m.loss(rows, mixed(own, float32(i)/tenths))
+		return m.loss(rows, mixed(local, float32(i)/tenths))
 	})) / tenths
 	weight = best * float32(effectiveRows/(effectiveRows+halfWeightRows))
-	for effectiveRows >= minTestRows && m.isWorse(rows, mixed(own, weight), mixed(own, best), shrinkageZScore) {
+	for effectiveRows >= minTestRows &&
+		m.isWorse(rows, mixed(local, weight), mixed(local, best), shrinkageZScore) {
 		weight = min(weight+.5/tenths, best)
 	}
-	return localTreeCounts()[own], weight
+	return localTreeCounts()[local], weight
 }
 
 func (m *Model) loss(rows []heldOut, of blendPrediction) (sum float64) {

@@ -65,7 +65,8 @@ var (
 	metricsByKind = map[schemas.Kind][]metric{
 		schemas.Boolean:  {logLoss, {"auc", "AUC", ofValues(eval.AUC)}},
 		schemas.Category: {logLoss, {"accuracy", "accuracy", ofRanks(eval.HitRate, 1)}},
-		schemas.Numeric:  {{"rmse", "RMSE", ofValues(eval.RMSE)}, {"mae", "MAE", ofValues(eval.MAE)}},
+		schemas.Numeric: {{"rmse", "RMSE", ofValues(eval.RMSE)},
+			{"mae", "MAE", ofValues(eval.MAE)}},
 		schemas.ID: {{"hr@10", "HR@10", ofRanks(eval.HitRate, topK)},
 			{"ndcg@10", "NDCG@10", ofRanks(eval.NDCG, topK)}},
 	}

@@ -111,7 +111,8 @@ func (t *trial) evaluate(labelTask task.Task) *Model {
 		m.sharedScores = append(m.sharedScores, with)
 		if mine := t.personal[i]; mine != nil {
 			m.personalised = true
-			served, unchosen = modelPredictor(p, mine.Adjust), modelPredictor(p, mine.AdjustCrossValidated)
+			served = modelPredictor(p, mine.Adjust)
+			unchosen = modelPredictor(p, mine.AdjustCrossValidated)
 			with = m.test(n, served)
 		}
 		if m.local[i] == nil {

@@ -24,7 +24,7 @@ type Basis struct {
 	// the release's version; 0 if an earlier program has fetched it, and knew no basis
 	Release uint64 `json:"release,omitempty"`
 
-	since review.Window // replaces both windows; see Learnt
+	since review.Window // replaces both windows; see ForPersonalModel
 }
 
 // BasisOf returns the basis that a coordinator names for a release.
@@ -34,8 +34,9 @@ func BasisOf(r *choirv1.Release) (Basis, error) {
 	return b, cmp.Or(b.Train.Check(), b.Validation.Check())
 }
 
-// ForPersonalModel returns the basis of a personal model that is trained now. It may use the validation rows
-// that a private job has read, because noise has kept the release from learning them by heart.
+// ForPersonalModel returns the basis of a personal model that is trained now. It may use the
+// validation rows that a private job has read, because noise has kept the release from learning
+// them by heart.
 func (b Basis) ForPersonalModel(now time.Time) Basis {
 	b.Private = false
 	if b.Days > 0 {
@@ -44,8 +45,8 @@ func (b Basis) ForPersonalModel(now time.Time) Basis {
 	return b
 }
 
-// freshPeriod is how long a row counts after its arrival, whatever a coordinator says of a change. It
-// spans the pause between two weekly imports.
+// freshPeriod is how long a row counts after its arrival, whatever a coordinator says of a change.
+// It spans the pause between two weekly imports.
 const freshPeriod = 8 * 24 * time.Hour
 
 // FollowsDrift reports whether the job has found a change, and forgotten the rows before it.

@@ -1,8 +1,9 @@
-// Package acceptance says how models do on a node's own rows: whether a release does clearly worse
-// than the one in use, and how good a model is that was trained on these rows alone.
+// Package acceptance evaluates models on a node's own rows. It refuses a release that is
+// significantly worse than the one in use, and compares the release in use with a local model,
+// which is trained on this node's rows only.
 //
 //	err := evaluator.CheckWorse(released, version, basis)
-//	alone, figure, err := compare.Alone(ctx, job, spec, rows, pause)
+//	local, metric, err := acceptance.TrainLocal(ctx, job, spec, rows, pause)
 package acceptance
 
 import (
@@ -19,15 +20,15 @@ const (
 	// minZScore is how many standard errors a loss must reach. So of a thousand nodes only a few
 	// refuse a release that is as good as the one before.
 	minZScore = 3
-	// refusedZScore is that while a refusal stands. The refused release is tested again with each new
-	// row, and a recurring job sends a like one each night. None of them must pass by chance.
+	// refusedZScore is that while a refusal stands. The refused release is tested again with each
+	// new row, and a recurring job sends a like one each night. None of them must pass by chance.
 	refusedZScore = 1
 	// minRows is the size of the smallest window. It can show a gross loss.
 	minRows = 5
 	// maxRows is the number of newest rows on which releases are compared. Their losses are kept.
 	maxRows = 1 << 16
-	// maxUnencodedRows is that number while the background is far behind with their texts. A release
-	// does not wait for the owner's hours, so its check must stay a matter of seconds.
+	// maxUnencodedRows is that number while the background is far behind with their texts. A
+	// release does not wait for the owner's hours, so its check must stay a matter of seconds.
 	maxUnencodedRows = 256
 )
 
@@ -67,17 +68,17 @@ func fromMillionths(millionths int64) *float64 {
 func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measurement, err error) {
-	most := maxRows
+	limit := maxRows
 	if rows.IsFarBehind(m.Schema) || rows.IsFarBehind(old.Schema) {
-		most = maxUnencodedRows
+		limit = maxUnencodedRows
 	}
-	rows.Limit(store.Validation, most)
+	rows.Limit(store.Validation, limit)
 	oldRows, terms, newLoss := rows, m, review.NewLossAs
 	if !review.Comparable(m.Schema, old.Schema) { // it reads what the rows of the new one lack
 		if oldRows, err = rows.As(old.Schema); err != nil {
 			return before, now, err
 		}
-		oldRows.Limit(store.Validation, most)
+		oldRows.Limit(store.Validation, limit)
 		oldRows.Common(rows)
 		terms, newLoss = old, review.NewLoss
 	}
@@ -95,15 +96,15 @@ func measureBoth(
 }
 
 // clearlyWorse reports whether a model's loss is above another's on the same rows, by more than
-// chance explains, and the figure that people see confirms it. It returns what shows that.
+// chance explains, and the metric that people see confirms it. It returns what shows that.
 func (r measurement) clearlyWorse(
-	than measurement, errors float64,
+	than measurement, zScore float64,
 ) (title string, before, now float64, worse bool) {
 	if len(r.losses) != len(than.losses) {
 		return // they are not of the same rows
 	}
 	c := eval.Compare(than.losses, r.losses)
-	if !c.Worse(errors, r.minEffect) {
+	if !c.Worse(zScore, r.minEffect) {
 		return
 	}
 	if r.value == nil || than.value == nil || r.metric.Key != than.metric.Key {
@@ -120,6 +121,6 @@ func (r measurement) clearlyWorse(
 	if r.metric.Key == "auc" {
 		p = .5
 	}
-	chance := errors / minZScore * eval.ProportionStdErr(p, float64(c.Rows()))
-	return r.metric.Title, before, now, before-now > chance
+	noise := zScore / minZScore * eval.ProportionStdErr(p, float64(c.Rows()))
+	return r.metric.Title, before, now, before-now > noise
 }

@@ -68,7 +68,8 @@ func TestClearlyWorse(t *testing.T) {
 		"no row at all":   {0, .9, .1, 0, 0},
 		"equally perfect": {400, 1, 1, 0, 0},
 	} {
-		for outputs, labelTask := range map[int]task.Task{1: task.ForClasses(1), 3: task.ForClasses(3)} {
+		for _, outputs := range []int{1, 3} {
+			labelTask := task.ForClasses(outputs)
 			rng, refused := rand.New(rand.NewPCG(1, uint64(outputs))), 0
 			trials := trials
 			if c.rows > 1000 {

@@ -46,8 +46,8 @@ type Evaluator struct {
 	Log      *slog.Logger
 	// returns the personal model of a release in use, or nil; may be nil
 	Personal func(release *model.Model) *personal.Model
-	// is called before a release is served, and before a model that belongs to it is replaced; may be
-	// nil
+	// is called before a release is served, and before a model that belongs to it is replaced; may
+	// be nil
 	BeforeChange func(release *model.Model)
 
 	results        *results
@@ -61,7 +61,8 @@ func (e *Evaluator) Open(dir string, box *seal.Box) {
 	e.local = &localModels{dir: dir, byName: map[string]localModel{}}
 }
 
-// NotifyChange announces that the release in use, or a model that belongs to it, is about to change.
+// NotifyChange announces that the release in use, or a model that belongs to it, is about to
+// change.
 func (e *Evaluator) NotifyChange(release *model.Model) {
 	if e.BeforeChange != nil && release != nil {
 		e.BeforeChange(release)
@@ -113,7 +114,8 @@ func (e *Evaluator) SetLargest(model string, size Size) {
 	}
 }
 
-// RecordServing notes the basis of the release that is about to be served, and whether any rows judge it.
+// RecordServing records the basis of the release that is about to be served, and whether the node
+// has rows to evaluate it on.
 func (e *Evaluator) RecordServing(m *model.Model, b Basis) {
 	var why string
 	if rows, err := e.RowsFor(m.Schema, b); err == nil {
@@ -168,9 +170,11 @@ func (e *Evaluator) CheckWorse(m *model.Model, version uint64, b Basis) error {
 }
 
 // whyWorse says how much worse a model does than the one in use. It is empty unless that is so many
-// standard errors. tells is false if the node cannot read its rows, or has too few. After a change
-// that tells, too: the rows behind an earlier refusal no longer count.
-func (e *Evaluator) whyWorse(m *model.Model, b Basis, margin float64) (why string, conclusive bool) {
+// standard errors. conclusive is false if the node cannot read its rows, or has too few. After a
+// change that is conclusive, too: the rows behind an earlier refusal no longer count.
+func (e *Evaluator) whyWorse(
+	m *model.Model, b Basis, margin float64,
+) (why string, conclusive bool) {
 	old, version := e.Server.Model(m.Name)
 	inUse := e.results.get(m.Name).Basis
 	if old == nil || b.ReplacesPlain && !inUse.ReplacesPlain {
@@ -272,18 +276,20 @@ func (e *Evaluator) trainLocal(ctx context.Context, name string) error {
 	if err != nil || from == known.TrainingDigest {
 		return err
 	}
-	var alone *model.Model
-	var figure *float64
+	var local *model.Model
+	var metric *float64
 	if err = short; err == nil {
-		alone, figure, err = TrainLocal(ctx, &job, spec, rows, e.Pauser(ctx))
+		local, metric, err = TrainLocal(ctx, &job, spec, rows, e.Pauser(ctx))
 	}
 	if stopped := cmp.Or(rows.Err(), context.Cause(ctx)); stopped != nil {
 		return stopped
 	}
 	release, _ := e.Server.Model(name)
 	e.NotifyChange(release)
-	kept := e.saveLocal(name, alone, rows.Snapshot())
-	e.updateResult(name, func(w *savedResult) { w.TrainingDigest, w.Local, w.TooLarge = from, figure, !kept })
+	saved := e.saveLocal(name, local, rows.Snapshot())
+	e.updateResult(name, func(w *savedResult) {
+		w.TrainingDigest, w.Local, w.TooLarge = from, metric, !saved
+	})
 	e.Log.Info("trained a model alone", "model", name)
 	return err
 }

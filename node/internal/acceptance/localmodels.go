@@ -17,7 +17,8 @@ import (
 // that file's key with any row.
 const (
 	localModelPrefix = "alone-"
-	// maxLocalModelBytes is the size of the largest such model in bytes. It does not count against memory.
+	// maxLocalModelBytes is the size of the largest such model in bytes. It does not count against
+	// memory.
 	maxLocalModelBytes = 16 << 20
 )
 
@@ -36,7 +37,8 @@ type localModel struct {
 
 func (k *localModels) file(name string, source *store.Snapshot) (sealedfile.File, error) {
 	box, err := source.Box(localModelPrefix)
-	return sealedfile.In(k.dir, localModelPrefix+hex.EncodeToString([]byte(name))+".choir", box), err
+	fileName := localModelPrefix + hex.EncodeToString([]byte(name)) + ".choir"
+	return sealedfile.In(k.dir, fileName, box), err
 }
 
 // saveLocal replaces the model that was trained alone. It reports false if such a model cannot be

@@ -16,32 +16,33 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// localTrainingBudget is how long a model trains alone, without the pauses, before its last pass begins. It
-// is enough for a small network to stop improving, and short beside a job's rounds.
+// localTrainingBudget is the training time, without pauses, after which no further pass begins. It
+// is enough for a small network to converge, and short beside a job's rounds.
 const localTrainingBudget = 30 * time.Second
 
-// TrainLocal trains a job's baseline on the rows of one node. It returns the best pass, and a figure on
-// the validation rows; nil if they do not tell. For that figure, each half of them is answered by
-// the pass that is best on the other half. It calls pause before each step.
+// TrainLocal trains a job's model on the rows of one node. It returns the best pass, and its metric
+// on the validation rows; nil if that is undefined. The metric is cross-validated: each fold is
+// predicted by the pass that is best on the other fold. It calls pause before each step.
 func TrainLocal(
-	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader, pause func(),
+	ctx context.Context, job *jobspec.Job, spec *choirv1.JobSpec, rows *examples.Reader,
+	pause func(),
 ) (*model.Model, *float64, error) {
 	sums, _, err := rows.Statistics(math.MaxInt64)
 	if err != nil {
 		return nil, nil, err
 	}
-	own, err := schemas.NewStatistics(job.Schema, sums)
+	stats, err := schemas.NewStatistics(job.Schema, sums)
 	if err != nil {
 		return nil, nil, err
 	}
 	m := &model.Model{Variant: model.VariantFloat32, Network: job.Network, Schema: job.Schema,
-		Statistics: own, Params: job.Initial(own, spec.Seed)}
+		Statistics: stats, Params: job.Initial(stats, spec.Seed)}
 	labelTask, err := task.OfModel(m)
 	if err != nil {
 		return nil, nil, err
 	}
 	var work fedavg.Work
-	if err := rows.Train(own, &work, job.Counts(1)); err != nil {
+	if err := rows.Train(stats, &work, job.Counts(1)); err != nil {
 		return nil, nil, err
 	}
 	start, paused := time.Now(), time.Duration(0)
@@ -56,11 +57,12 @@ func TrainLocal(
 	_, err = standalone.Train(ctx, cfg, m.Params, standalone.Examples{
 		X: work.X, Y: work.Y, Source: work.Source, Task: labelTask,
 		Validate: func(p *model.Predictor) (model.Evaluation, error) {
-			halves, err := evaluateFolds(rows, func(rows []schemas.Row, has [][]int32) model.Evaluation {
-				return task.EvaluateByBatch(labelTask, p, job.Network.Outputs(), own, rows, has...)
-			})
-			best.observe(halves)
-			return sumFolds(halves), err
+			evaluate := func(rows []schemas.Row, has [][]int32) model.Evaluation {
+				return task.EvaluateByBatch(labelTask, p, m.Network.Outputs(), stats, rows, has...)
+			}
+			folds, err := evaluateFolds(rows, evaluate)
+			best.observe(folds)
+			return sumFolds(folds), err
 		}})
 	if err != nil {
 		return nil, nil, err
@@ -80,22 +82,22 @@ func evaluateFolds(
 		var rows [2][]schemas.Row
 		var has [2][][]int32
 		for i, row := range all {
-			half := personal.Fold(row)
-			rows[half] = append(rows[half], row)
+			fold := personal.Fold(row)
+			rows[fold] = append(rows[fold], row)
 			if allHas != nil {
-				has[half] = append(has[half], allHas[i])
+				has[fold] = append(has[fold], allHas[i])
 			}
 		}
-		for half := range sums {
-			sums[half].Add(evaluate(rows[half], has[half]))
+		for fold := range sums {
+			sums[fold].Add(evaluate(rows[fold], has[fold]))
 		}
 	})
 	return sums, err
 }
 
-func sumFolds(halves [2]model.Evaluation) (sum model.Evaluation) {
-	sum.Add(halves[0])
-	sum.Add(halves[1])
+func sumFolds(folds [2]model.Evaluation) (sum model.Evaluation) {
+	sum.Add(folds[0])
+	sum.Add(folds[1])
 	return sum
 }
 
@@ -107,10 +109,11 @@ type crossSelection struct {
 }
 
 // observe takes a pass. Of equal ones the later counts.
-func (c *crossSelection) observe(halves [2]model.Evaluation) {
-	for half := range halves {
-		if values := task.Values(c.labelTask, &halves[half]); !task.Better(c.labelTask, c.best[half], values) {
-			c.best[half], c.heldOut[half] = values, halves[1-half]
+func (c *crossSelection) observe(folds [2]model.Evaluation) {
+	for fold := range folds {
+		values := task.Values(c.labelTask, &folds[fold])
+		if !task.Better(c.labelTask, c.best[fold], values) {
+			c.best[fold], c.heldOut[fold] = values, folds[1-fold]
 		}
 	}
 }

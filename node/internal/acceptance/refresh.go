@@ -26,15 +26,16 @@ const (
 	RestFactor = 100
 )
 
-// checkpoint is what the figure of a model was last measured on.
+// checkpoint is what the metric of a model was last measured on.
 type checkpoint struct {
 	version   uint64
 	rows      TableVersion
 	personal  weak.Pointer[personal.Model] // it must not outlast an erasure here
-	notBefore time.Time                    // until when new rows alone are no reason to measure again
+	notBefore time.Time                    // new rows cause no measurement before then
 }
 
-// TableVersion stands for the contents of a table. It changes with them, and is zero without a table.
+// TableVersion stands for the contents of a table. It changes with them, and is zero without a
+// table.
 type TableVersion struct {
 	table    *store.Store
 	revision uint64
@@ -62,7 +63,7 @@ func (e *Evaluator) TableOf(m *model.Model) *store.Store {
 	return table
 }
 
-// Run keeps the figures of the releases in use up to date, and compares them with models that it
+// Run keeps the metrics of the releases in use up to date, and compares them with models that it
 // trains alone, until ctx ends. It works only when the schedule lets the node train.
 func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 	checkpoints := map[string]checkpoint{}
@@ -127,7 +128,8 @@ func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, e
 	version, evaluatedRows, err := e.measureServed(name)
 	rest = time.Now().Add(RestFactor * time.Since(start))
 	known := e.results.get(name)
-	moved := 4*max(evaluatedRows-known.ValidationRows, known.ValidationRows-evaluatedRows) > known.ValidationRows
+	change := evaluatedRows - known.ValidationRows
+	moved := 4*max(change, -change) > known.ValidationRows
 	if err != nil || known.isDone(version) && !moved || evaluatedRows+known.ValidationRows == 0 {
 		return rest, err
 	}
@@ -135,12 +137,14 @@ func (e *Evaluator) refresh(ctx context.Context, name string) (rest time.Time, e
 		err = e.trainLocal(ctx, name)
 	}
 	if ctx.Err() == nil && !errors.Is(err, store.ErrErased) && !errors.Is(err, errYielded) {
-		e.updateResult(name, func(w *savedResult) { w.ComparedRelease, w.ValidationRows = version, evaluatedRows })
+		e.updateResult(name, func(w *savedResult) {
+			w.ComparedRelease, w.ValidationRows = version, evaluatedRows
+		})
 	}
 	return rest, err
 }
 
-// measureServed notes the figure of the release in use. It returns on how many rows that is.
+// measureServed notes the metric of the release in use. It returns on how many rows that is.
 func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows int, _ error) {
 	m, version := e.Server.Model(name)
 	if m == nil { // it was recalled meanwhile
@@ -166,7 +170,8 @@ func (e *Evaluator) measureServed(name string) (version uint64, evaluatedRows in
 	}
 	why := known.Basis.whyNotEvaluated(rows)
 	note := func(w *savedResult) {
-		w.Metric, w.Release, w.Federated, w.Personal = served.metric.Title, version, served.value, own
+		w.Metric, w.Release = served.metric.Title, version
+		w.Federated, w.Personal = served.value, own
 		w.setNotEvaluated(why)
 	}
 	was := known.String() + known.NotEvaluated
@@ -188,7 +193,7 @@ func (e *Evaluator) PersonalModel(m *model.Model) *personal.Model {
 	return e.Personal(m)
 }
 
-// measurePersonal returns the figure of a release's personal model; nil without one, or if the rows
+// measurePersonal returns the metric of a release's personal model; nil without one, or if the rows
 // do not tell.
 func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*float64, error) {
 	own := e.PersonalModel(m)
@@ -201,7 +206,8 @@ func (e *Evaluator) measurePersonal(m *model.Model, from *examples.Reader) (*flo
 	}
 	var sum model.Evaluation
 	err = from.Validation(func(rows []schemas.Row, _ [][]int32) {
-		sum.Add(personal.Evaluate(m, labelTask, e.Server.Predictor(m), rows, own.AdjustCrossValidated))
+		sum.Add(personal.Evaluate(m, labelTask, e.Server.Predictor(m), rows,
+			own.AdjustCrossValidated))
 	})
 	if values := task.Values(labelTask, &sum); values != nil {
 		return fromMillionths(values[0]), err

@@ -25,11 +25,13 @@ type Result struct {
 	Personal  *float64 `json:"personal,omitempty"` // metric of the release as adapted to those rows
 	// newest release that does worse here and is therefore not served
 	Refused *RefusedRelease `json:"refused,omitempty"`
-	// why the node's validation rows do not judge the model's releases, with the cure
+	// why the node's validation rows cannot evaluate the model's releases, with the fix
 	NotEvaluated string `json:"unjudged,omitempty"`
 }
 
-func (w Result) isEmpty() bool { return w.Federated == nil && w.Refused == nil && w.NotEvaluated == "" }
+func (w Result) isEmpty() bool {
+	return w.Federated == nil && w.Refused == nil && w.NotEvaluated == ""
+}
 
 // RefusedRelease is a release that a node does not serve.
 type RefusedRelease struct {
@@ -42,18 +44,18 @@ const resultsFile = "worth"
 // savedResult is a Result with what the node needs to find out more.
 type savedResult struct {
 	Result
-	Job             []byte `json:"job,omitempty"`     // specification of the job that trains the model
-	TrainingDigest  string `json:"trained,omitempty"` // digest of the rows and settings behind Alone
-	TooLarge        bool   `json:"unkept,omitempty"`  // the model behind Alone cannot be kept
-	ComparedRelease uint64 `json:"done,omitempty"`    // release that was compared with Alone
-	ValidationRows  int    `json:"judged,omitempty"`  // number of validation rows at that comparison
+	Job             []byte `json:"job,omitempty"`     // spec of the job that trains the model
+	TrainingDigest  string `json:"trained,omitempty"` // of the rows and settings behind Local
+	TooLarge        bool   `json:"unkept,omitempty"`  // the model behind Local cannot be kept
+	ComparedRelease uint64 `json:"done,omitempty"`    // release that was compared with Local
+	ValidationRows  int    `json:"judged,omitempty"`  // at that comparison
 	Largest         Size   `json:"largest,omitzero"`  // see Evaluator.Largest
 
 	Basis        Basis `json:"basis,omitzero"` // of the release in use
 	RefusedBasis Basis `json:"refused_basis,omitzero"`
 }
 
-// setNotEvaluated drops the figures if there is a reason, because their rows no longer count.
+// setNotEvaluated drops the metrics if there is a reason, because their rows no longer count.
 func (w *savedResult) setNotEvaluated(why string) {
 	w.NotEvaluated = why
 	if why != "" {

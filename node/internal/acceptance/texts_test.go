@@ -68,7 +68,8 @@ func TestComparisonEncodesFewTexts(t *testing.T) {
 		}
 		return len(now.losses)
 	}
-	if n := compared(hashes, e.Schema); n != maxUnencodedRows || e.Texts.Load() > 2*maxUnencodedRows {
+	if n := compared(hashes, e.Schema); n != maxUnencodedRows ||
+		e.Texts.Load() > 2*maxUnencodedRows {
 		t.Errorf("%d rows were compared, and %d texts encoded", n, e.Texts.Load())
 	}
 	if n := compared(e.Add(t, 2), hashes); n != maxUnencodedRows {

@@ -91,7 +91,8 @@ func reviewOf(stats *schemas.Statistics, rows []schemas.Row, nodes int) *review.
 	for node := range nodes {
 		counts := &review.ColumnCounts{Columns: make([]review.ColumnCount, len(layout.Schema.Columns))}
 		NewBeyond(stats, counts).Add(rows[node*len(rows)/nodes : (node+1)*len(rows)/nodes])
-		own := review.NodeReview{Ages: make([][review.Bands]eval.Sample, 1), Columns: counts.Integers()}
+		own := review.NodeReview{Ages: make([][review.Bands]eval.Sample, 1),
+			Columns: counts.Integers()}
 		own.Ages[0][0].Add(1)
 		for i, x := range own.Scalars(false) {
 			sum[i] += x
@@ -195,7 +196,8 @@ func TestTheMisfitStaysAmongManyColumns(t *testing.T) {
 		counts.Columns = append(counts.Columns, review.ColumnCount{LeftOutValues: 900})
 	}
 	counts.Columns[20] = review.ColumnCount{Beyond: 500}
-	own := review.NodeReview{Ages: make([][review.Bands]eval.Sample, 1), Columns: counts.Integers()}
+	own := review.NodeReview{Ages: make([][review.Bands]eval.Sample, 1),
+		Columns: counts.Integers()}
 	own.Ages[0][0].Add(1)
 	got := fedtest.Must(layout.Read(own.Scalars(false), 1, 1))
 	if column, _ := got.Misfit(); column != "c20" || len(got.Columns) != review.MaxColumns {

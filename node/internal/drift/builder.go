@@ -9,18 +9,19 @@ import (
 	"choir.example/internal/eval"
 )
 
-// Prices follow the season, and the weather is the same for a whole day. So the rows that a release
-// has learnt from are cut into runs of neighbours, and new rows must differ from the whole by far
-// more than most runs do.
+// Prices follow the season, and the weather is the same for a whole day. So the training rows are
+// split into blocks of consecutive rows, and new rows must differ from the whole by far more than
+// most blocks do.
 const (
 	blockRows = 64
 	maxBlocks = 64
-	// minReferenceRows is the number of own rows that make a reference. With fewer, the federation's
-	// statistics do.
+	// minReferenceRows is the number of own rows that make a reference. With fewer, the
+	// federation's statistics do.
 	minReferenceRows = 4 * blockRows
-	// margin is how much more than nine runs in ten a column must drift.
+	// margin is how far above the blocks' 90th percentile a column's drift must be.
 	margin = .3
-	// federationThreshold is the drift from the federation that needs a person. Shops differ by less.
+	// federationThreshold is the drift from the federation that raises an alert. Shops differ by
+	// less.
 	federationThreshold = .85
 
 	maxEdges  = 16
@@ -31,7 +32,7 @@ const (
 type Builder struct {
 	stats   *schemas.Statistics
 	watched []int
-	stride  int // it keeps one run of so many
+	stride  int // it keeps one block in stride
 	rows    int // that were added
 	values  []float64
 }
@@ -57,8 +58,8 @@ func (b *Builder) Reference() *Reference {
 	r := &Reference{}
 	for i, at := range b.watched {
 		c := &schema.Columns[at]
-		ref := columnReference{name: c.Name, numeric: c.Kind == schemas.Numeric, boolean: c.Kind == schemas.Boolean,
-			label: c.Name == schema.Label}
+		ref := columnReference{name: c.Name, numeric: c.Kind == schemas.Numeric,
+			boolean: c.Kind == schemas.Boolean, label: c.Name == schema.Label}
 		if len(b.values) >= minReferenceRows*width {
 			ref.fitRows(c, b.values[i:], width)
 			if ref.label && ref.boolean {
@@ -72,7 +73,7 @@ func (b *Builder) Reference() *Reference {
 	return r
 }
 
-// fitRows takes every so many values.
+// fitRows takes the column's values, which lie stride apart.
 func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride int) {
 	var present []float64
 	for i := 0; i < len(values); i += stride {
@@ -101,11 +102,12 @@ func (r *columnReference) fitRows(c *schemas.Column, values []float64, stride in
 		drift, _ := r.distance(shares)
 		distances, missingShares = append(distances, drift), append(missingShares, shares[0])
 	}
-	r.threshold, r.missingThreshold = eval.UpperQuantile(distances, .9)+margin, eval.UpperQuantile(missingShares, .9)+margin
+	r.threshold = eval.UpperQuantile(distances, .9) + margin
+	r.missingThreshold = eval.UpperQuantile(missingShares, .9) + margin
 }
 
-// groupCategories gives the commonest categories a bin each. Bin 1 has the others, and the last bin those
-// that have never occurred.
+// groupCategories gives the commonest categories a bin each. Bin 1 has the others, and the last bin
+// those that have never occurred.
 func (r *columnReference) groupCategories(counts []float64) {
 	order := make([]int, len(counts))
 	for i := range order {
@@ -125,8 +127,8 @@ func (r *columnReference) groupCategories(counts []float64) {
 	}
 }
 
-// fitStatistics takes the federation's statistics of so many rows. Without quantiles, numbers are told
-// apart only beyond three deviations.
+// fitStatistics takes the federation's statistics, which cover the given number of rows. Without
+// quantiles, only numbers beyond three standard deviations count as different.
 func (r *columnReference) fitStatistics(c *schemas.Column, seen schemas.Seen, rows int64) {
 	r.threshold, r.missingThreshold = federationThreshold, math.Inf(1)
 	if rows <= 0 || seen.Values <= 0 || !r.numeric && seen.Shares == nil {

@@ -1,5 +1,5 @@
-// Package drift compares the columns of new rows and requests with the rows that a release has
-// learnt from.
+// Package drift detects data drift: it compares the columns of new rows and requests with the rows
+// that a release was trained on.
 //
 //	b := drift.NewBuilder(release.Statistics, rows)
 //	if b.Wants() { // for each row that the release has learnt from, oldest first
@@ -27,15 +27,15 @@ type Column struct {
 	Unknown    float64 `json:"unknown,omitempty"`      // categories and ids that the release lacks
 	OutOfRange float64 `json:"out_of_range,omitempty"` // numbers beyond the release's schema
 	Drift      float64 `json:"drift,omitempty"`        // from 0 to 1
-	// if the drift needs a person: missing, unknown, higher, lower or shares
+	// if the drift raises an alert: missing, unknown, higher, lower or shares
 	How string `json:"how,omitempty"`
 }
 
 // Sample has the values of the watched columns in some rows, in terms of the release's schema.
 type Sample struct {
 	Values []float64 // row after row
-	// for each column, the share of values that were unknown or out of range. The former are missing
-	// in Values, and the latter at an end of the range.
+	// for each column, the share of values that were unknown or out of range. The former are
+	// missing in Values, and the latter at an end of the range.
 	Invalid []float64
 	Enough  bool // whether a drift can be named
 }
@@ -64,12 +64,13 @@ type Reference struct {
 type columnReference struct {
 	name                    string
 	numeric, boolean, label bool
-	edges                   []float64 // of a number's bins, ascending; a value at an edge has a bin of its own
-	groups                  []uint8   // the bin of each category
-	shares                  []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
-	threshold               float64   // the drift from which it needs a person
-	missingThreshold        float64   // the same for the share of missing and unknown values
-	minorityShare           float64   // share of the rarer value of a boolean label; 0 for other columns
+
+	edges            []float64 // of a number's bins, ascending; each edge is a bin, too
+	groups           []uint8   // the bin of each category
+	shares           []float64 // by bin; nil if they are unknown. Bin 0 has the missing values.
+	threshold        float64   // the drift from which it raises an alert
+	missingThreshold float64   // the same for the share of missing and unknown values
+	minorityShare    float64   // share of the rarer value of a boolean label; 0 for other columns
 }
 
 // edgeTolerance is how far the edges of statistics may lie from the values that are at them.
@@ -137,13 +138,15 @@ func (r *columnReference) distance(shares []float64) (drift float64, how string)
 // value drifts little, but leaves no metric that could fall.
 func (r *columnReference) needsAlert(c Column, shares []float64, rows int) bool {
 	const unlikely = 1e-5
-	stuck := slices.Max(shares) > 1-.5/float64(rows) && math.Pow(1-r.minorityShare, float64(rows)) < unlikely
-	return c.Drift >= r.threshold && !r.isDailyConstant(shares) || shares[0] >= r.missingThreshold ||
-		c.OutOfRange >= .5 || stuck
+	stuck := slices.Max(shares) > 1-.5/float64(rows) &&
+		math.Pow(1-r.minorityShare, float64(rows)) < unlikely
+	return c.Drift >= r.threshold && !r.isDailyConstant(shares) ||
+		shares[0] >= r.missingThreshold || c.OutOfRange >= .5 || stuck
 }
 
-// isDailyConstant reports whether values may describe the day, such as a holiday or the weather: a flag,
-// or one ordinary value in all rows. Runs show that only if the table is in the order of time.
+// isDailyConstant reports whether values may describe the day, such as a holiday or the weather: a
+// flag, or one ordinary value in all rows. Runs show that only if the table is in the order of
+// time.
 func (r *columnReference) isDailyConstant(shares []float64) bool {
 	const common = .05
 	top := slices.Index(shares, slices.Max(shares))

@@ -96,8 +96,8 @@ func watchedOffsets(s *schemas.Schema) (places []int) {
 	return places
 }
 
-// project returns the values of a row, which are valid until the next call. It counts in odd those that
-// the release does not know. odd may be nil.
+// project returns the values of a row, which are valid until the next call. It counts in invalid
+// those that the release does not know. invalid may be nil.
 func (p *projection) project(row schemas.Row, invalid []float64) []float64 {
 	p.terms.Into(p.converted, row) // a row that the release would leave out counts all the more
 	for k, i := range p.watched {
@@ -202,8 +202,8 @@ func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	if m == nil {
 		return nil
 	}
-	asked := w.Server.Asked(m, watchedOffsets(m.Schema), livequality.MinRows, maxSampleRows)
-	if len(asked.Values) == 0 {
+	requested := w.Server.Asked(m, watchedOffsets(m.Schema), livequality.MinRows, maxSampleRows)
+	if len(requested.Values) == 0 {
 		return nil
 	}
 	rows, _, err := w.rowsFor(m)
@@ -215,15 +215,15 @@ func (w *Monitor) compareRequests(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	s := drift.Sample{Values: asked.Values, Enough: asked.Requests >= livequality.MinRows}
+	s := drift.Sample{Values: requested.Values, Enough: requested.Requests >= livequality.MinRows}
 	for _, i := range drift.Watched(m.Schema) {
-		s.Invalid = append(s.Invalid, asked.Odd[m.Schema.Columns[i].Name])
+		s.Invalid = append(s.Invalid, requested.Odd[m.Schema.Columns[i].Name])
 	}
-	now := Columns{dayOf(asked.Last), true, asked.Rows, s.Enough, ref.Compare(&s, true)}
+	now := Columns{dayOf(requested.Last), true, requested.Rows, s.Enough, ref.Compare(&s, true)}
 	w.updateHistory(name, func(h *history) {
 		// The server forgets requests after a day, and at a restart. The first few end no finding.
 		conclusive := func(c Columns) bool { return c.Requests && c.Enough }
-		if conclusive(now) || !slices.ContainsFunc(h.newestColumns(asked.Last), conclusive) {
+		if conclusive(now) || !slices.ContainsFunc(h.newestColumns(requested.Last), conclusive) {
 			h.setColumns(now)
 		}
 	})

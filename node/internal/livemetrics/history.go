@@ -24,11 +24,11 @@ type history struct {
 	Release      uint64        `json:"release"` // that one's version
 	Columns      []Columns     `json:"columns,omitempty"`
 	Points       []point       `json:"figures,omitempty"`  // oldest first
-	Pending      point         `json:"pending,omitzero"`   // the closed periods that no figure has
-	LastPointDay time.Time     `json:"told,omitzero"`      // day of the last figure, even a dropped one
-	Withheld     uint64        `json:"withheld,omitempty"` // no figure has rows of releases up to this one
+	Pending      point         `json:"pending,omitzero"`   // the closed periods that no point has
+	LastPointDay time.Time     `json:"told,omitzero"`      // even if that point was dropped
+	Withheld     uint64        `json:"withheld,omitempty"` // the last release without points
 
-	// Today's rows after the mark, up to openEnd. They are measured anew at each change.
+	// Today's rows after the mark, up to openEnd. They are measured again at each change.
 	open    *Period
 	openEnd examples.Mark
 }
@@ -36,11 +36,11 @@ type history struct {
 // saveKey changes a few times a day, whenever something is to be saved that cannot be measured
 // again.
 func (h *history) saveKey() (o struct {
-	mark                               examples.Mark
-	release, withheld                  uint64
-	periods, figures, columns, drifted int
+	mark                              examples.Mark
+	release, withheld                 uint64
+	periods, points, columns, drifted int
 }) {
-	o.mark, o.release, o.periods, o.figures = h.Mark, h.Release, len(h.Periods), len(h.Points)
+	o.mark, o.release, o.periods, o.points = h.Mark, h.Release, len(h.Periods), len(h.Points)
 	o.columns, o.withheld = len(h.Columns), h.Withheld
 	for _, of := range h.Columns {
 		for _, c := range of.Columns {
@@ -116,13 +116,14 @@ func (h *history) expire(now time.Time, last examples.Mark) {
 		h.FutureMark = examples.Mark{}
 	}
 	if h.Mark.Arrived > horizon {
-		h.Mark, h.FutureMark = last, slices.MaxFunc([]examples.Mark{h.Mark, h.FutureMark}, examples.Mark.Compare)
+		marks := []examples.Mark{h.Mark, h.FutureMark}
+		h.Mark, h.FutureMark = last, slices.MaxFunc(marks, examples.Mark.Compare)
 	}
 	h.moveMark(examples.EndOf(oldest))
 	h.drop(oldest.After)
 	h.Columns = slices.DeleteFunc(h.Columns,
 		func(c Columns) bool { return now.Sub(c.Day) > driftRetentionDays*day })
-	if h.LastPointDay.Unix() > horizon { // it would block all further figures
+	if h.LastPointDay.Unix() > horizon { // it would block all further points
 		h.Points = slices.DeleteFunc(h.Points, func(f point) bool { return f.Day.After(now) })
 		h.LastPointDay = dayOf(now)
 	}

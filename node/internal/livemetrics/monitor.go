@@ -1,10 +1,10 @@
-// Package livemetrics measures the models that a node serves, by day, on the rows that came after them:
-// feedback and imports. No model has learnt from such a row, or was chosen by it. It also compares
-// the columns of those rows, and of requests, with the rows that the release has learnt from.
+// Package livemetrics measures the models that a node serves, by day, on feedback and imported rows
+// that arrived after them. No model was trained or selected on such a row. It also checks those
+// rows, and prediction requests, for drift from the release's training data.
 //
-//	w := live.Open(dir, box, deps)
+//	w := livemetrics.Open(dir, box, deps)
 //	go w.Run(ctx)
-//	w.Settle(release) // before a model replaces the one in use
+//	w.Flush(release) // before a model replaces the one in use
 //
 // It saves sums and shares, and no values.
 package livemetrics
@@ -34,7 +34,8 @@ import (
 const (
 	file         = "live"
 	pollInterval = 5 * time.Second // how often to look for new rows
-	// requestPollInterval is the same for requests, which wait while the server gives a sample of them.
+	// requestPollInterval is the same for requests, which wait while the server gives a sample of
+	// them.
 	requestPollInterval = 30 * time.Second
 	day                 = 24 * time.Hour
 	retentionDays       = 90
@@ -42,7 +43,7 @@ const (
 	flushTimeout = 10 * time.Second
 )
 
-// Deps are the collaborators of a Watch.
+// Deps are the collaborators of a Monitor.
 type Deps struct {
 	Server    *inference.Server // nil: it measures nothing
 	Evaluator *acceptance.Evaluator
@@ -120,24 +121,26 @@ func (w *Monitor) Refresh(ctx context.Context) {
 	for _, used := range w.Server.InUse() {
 		w.refresh(ctx, used.Name)
 	}
-	maps.DeleteFunc(w.states, func(name string, _ *modelState) bool { return w.served(name) == nil })
+	maps.DeleteFunc(w.states,
+		func(name string, _ *modelState) bool { return w.served(name) == nil })
 }
 
 func (w *Monitor) refresh(ctx context.Context, name string) {
-	l, rows, start, today := w.stateOf(name), w.Evaluator.TableVersion(name), time.Now(), dayOf(w.Now())
+	l, rows := w.stateOf(name), w.Evaluator.TableVersion(name)
+	start, today := time.Now(), dayOf(w.Now())
 	if from := l.reference.from; from != nil && from.Err() != nil {
 		l.reference = reference{} // it has values of rows that are gone
 	}
 	changed := l.rows != rows || !l.day.Equal(today)
-	asked := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
-	if !changed && !asked || start.Before(l.notBefore) {
+	requested := start.Sub(l.requestsCompared) >= requestPollInterval && w.Server.WasAsked(name)
+	if !changed && !requested || start.Before(l.notBefore) {
 		return
 	}
 	lowpriority.Run(func() {
 		if changed {
 			w.update(ctx, name)
 		}
-		if asked {
+		if requested {
 			l.requestsCompared = start
 			w.logFailure(ctx, name, w.compareRequests(ctx, name))
 		}

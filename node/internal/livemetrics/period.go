@@ -56,15 +56,17 @@ type scorer struct {
 }
 
 func (w *Monitor) newScorer(m *model.Model, version uint64) (g scorer, err error) {
-	g = scorer{release: m, version: version, predictor: &checkedPredictor{Predictor: w.Server.Predictor(m)},
-		personal: w.Evaluator.PersonalModel(m), local: w.Evaluator.LocalModel(m), pause: w.Server.Pauser()}
+	g = scorer{release: m, version: version, pause: w.Server.Pauser(),
+		predictor: &checkedPredictor{Predictor: w.Server.Predictor(m)},
+		personal:  w.Evaluator.PersonalModel(m), local: w.Evaluator.LocalModel(m)}
 	g.labelTask, err = task.OfModel(m)
 	return g, err
 }
 
 func (g *scorer) models() models { return models{g.personal != nil, g.local != nil} }
 
-// checkedPredictor is a predictor that notices if a trainer's program has given no answers, and asks no more.
+// checkedPredictor is a predictor that notices if a trainer's program has given no predictions, and
+// asks no more.
 type checkedPredictor struct {
 	task.Predictor
 	err error
@@ -83,7 +85,7 @@ func (c *checkedPredictor) Predict(x, outputs []float32) {
 func (g *scorer) measure(
 	ctx context.Context, from *examples.Reader, after examples.Mark, d time.Time,
 ) (p Period, err error) {
-	var shared, own, alone model.Evaluation
+	var shared, adapted, local model.Evaluation
 	localTask, localPredictor := g.labelTask, task.Predictor(nil)
 	if g.local != nil {
 		if localTask, err = task.OfModel(g.local); err != nil {
@@ -93,20 +95,21 @@ func (g *scorer) measure(
 	m := g.release
 	err = from.Arrivals(after, d.Add(day), maxRows, func(rows []schemas.Row, has [][]int32) error {
 		g.pause()
-		shared.Add(task.EvaluateByBatch(g.labelTask, g.predictor, m.Network.Outputs(), m.Statistics, rows,
-			has...))
+		shared.Add(task.EvaluateByBatch(g.labelTask, g.predictor, m.Network.Outputs(),
+			m.Statistics, rows, has...))
 		if g.personal != nil {
-			own.Add(personal.Evaluate(m, g.labelTask, g.predictor, rows, g.personal.Adjust))
+			adapted.Add(personal.Evaluate(m, g.labelTask, g.predictor, rows, g.personal.Adjust))
 		}
 		if g.local != nil {
 			if localPredictor == nil {
 				localPredictor = g.local.Predictor()
 			}
-			alone.Add(task.EvaluateByBatch(localTask, localPredictor, g.local.Network.Outputs(),
+			local.Add(task.EvaluateByBatch(localTask, localPredictor, g.local.Network.Outputs(),
 				g.local.Statistics, rows, has...))
 		}
 		return cmp.Or(g.predictor.err, ctx.Err())
 	})
 	return Period{Day: d, Release: g.version, Shared: livequality.ScoreOf(g.labelTask, &shared),
-		Personal: livequality.ScoreOf(g.labelTask, &own), Local: livequality.ScoreOf(localTask, &alone)}, err
+		Personal: livequality.ScoreOf(g.labelTask, &adapted),
+		Local:    livequality.ScoreOf(localTask, &local)}, err
 }

@@ -18,7 +18,7 @@ type point struct {
 	Release uint64            `json:"release"` // that was served then
 }
 
-// pendingWith returns the pending figure with a period's rows. Those that have no say in the
+// pendingWith returns the pending point with a period's rows. Those that have no say in the
 // metric, such as a day with one label, do not count towards the fifty.
 func (h *history) pendingWith(p Period) point {
 	if p.Shared.Weight == 0 || p.Release <= h.Withheld {
@@ -27,7 +27,7 @@ func (h *history) pendingWith(p Period) point {
 	return point{p.Day, h.Pending.Score.Plus(p.Shared), p.Release}
 }
 
-// Withhold keeps the figures of a model's releases up to a version on the node for good.
+// Withhold keeps the points of a model's releases up to a version on the node permanently.
 func (w *Monitor) Withhold(name string, version uint64) {
 	if h, known := w.historyOf(name); !known || version <= h.Withheld {
 		return
@@ -41,7 +41,7 @@ func (h *history) withhold(version uint64) {
 	}
 }
 
-// addPoint makes a figure of the rows that none has, if they are enough, and their day has none.
+// addPoint makes a point of the rows that none has, if they are enough, and their day has none.
 func (h *history) addPoint() {
 	next := h.Pending
 	if h.open != nil {

@@ -86,15 +86,15 @@ func (q Quality) Lines(all bool) (lines []string) {
 }
 
 func (d Day) String() string {
-	figures := "too few to tell"
+	metrics := "too few to tell"
 	if d.Shared != nil {
-		figures = "shared " + livequality.Format(*d.Shared)
+		metrics = "shared " + livequality.Format(*d.Shared)
 	}
 	if d.Shared != nil && d.Personal != nil {
-		figures += ", personal " + livequality.Format(*d.Personal)
+		metrics += ", personal " + livequality.Format(*d.Personal)
 	}
 	return fmt.Sprintf("%s, release %d, %s: %s", d.Day.Format(time.DateOnly), d.Release,
-		format.Count(d.Rows, "row"), figures)
+		format.Count(d.Rows, "row"), metrics)
 }
 
 func (c Columns) lines(model string, all bool) []string {

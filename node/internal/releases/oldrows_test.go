@@ -45,7 +45,8 @@ func TestOldRowsDoNotJudgeAChange(t *testing.T) {
 		s.release(t, n, after, 3)
 		serves(t, n, after, 3)
 		for range 2 { // at once, and after a look
-			if r := result(t, n); r.Federated != nil || !strings.Contains(r.NotEvaluated, "rows are older") {
+			if r := result(t, n); r.Federated != nil ||
+				!strings.Contains(r.NotEvaluated, "rows are older") {
 				t.Errorf("the status has %v, %q", r, r.NotEvaluated)
 			}
 			look(t, n)
@@ -100,7 +101,8 @@ func TestTheStatusSaysThatAPrivateReleaseIsUnchecked(t *testing.T) {
 		}
 		s.release(t, n, bad, 2)
 		serves(t, n, bad, 2)
-		if r := result(t, n); r.Federated != nil || !strings.Contains(r.NotEvaluated, "--part validation") {
+		if r := result(t, n); r.Federated != nil ||
+			!strings.Contains(r.NotEvaluated, "--part validation") {
 			t.Errorf("the status has %v, %q", r, r.NotEvaluated)
 		}
 		storetest.Import(t, n.Store(), store.Validation, fedtest.Members(50))

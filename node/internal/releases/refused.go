@@ -63,7 +63,9 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 }
 
 // compareAgain is retry, with its record and its warning.
-func (f *Follower) compareAgain(ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.TableVersion) {
+func (f *Follower) compareAgain(
+	ctx context.Context, ref *choirv1.ReleaseRef, rows acceptance.TableVersion,
+) {
 	start := time.Now()
 	err := f.retry(ctx, ref)
 	if err == nil || transport.IsFinal(err) && !isAwaiting(err) {

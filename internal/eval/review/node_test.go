@@ -55,9 +55,12 @@ func TestHowOftenANodeCallsAModelWorse(t *testing.T) {
 		share       float64
 		least, most float64
 	}{
-		{"AUC .68 against .79, 40 rows", fires(minEntropyRise, 40, scores(auc79, auc68, .58)), .25, 1},
-		{"AUC .68 against .79, 400 rows", fires(minEntropyRise, 400, scores(auc79, auc68, .58)), .95, 1},
-		{"RMSE 189 against 2.8, 10 rows", fires(minSquaredErrorRise, 10, errs(2.8, 189, 0)), .995, 1},
+		{"AUC .68 against .79, 40 rows", fires(minEntropyRise, 40, scores(auc79, auc68, .58)),
+			.25, 1},
+		{"AUC .68 against .79, 400 rows", fires(minEntropyRise, 400, scores(auc79, auc68, .58)),
+			.95, 1},
+		{"RMSE 189 against 2.8, 10 rows", fires(minSquaredErrorRise, 10, errs(2.8, 189, 0)),
+			.995, 1},
 		{"the same with a long tail", fires(minSquaredErrorRise, 10, errs(2.8, 189, 1)), .98, 1},
 		{"equal AUC, 5 rows", fires(minEntropyRise, 5, scores(auc79, auc79, .9)), 0, .04},
 		{"equal AUC, 40 rows", fires(minEntropyRise, 40, scores(auc79, auc79, .9)), 0, .04},
