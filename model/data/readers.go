@@ -82,7 +82,8 @@ type Format string
 const (
 	FormatCSV   = Format(readers.FormatCSV)   // a table: CSV, Parquet or a workbook, see CSV.Read
 	FormatJSONL = Format(readers.FormatJSONL) // one JSON object in each line, see ReadJSONL
-	FormatText  = Format(readers.FormatText)  // a label, a tab and a text in each line, see ReadText
+	// a label, a tab and a text in each line, see ReadText
+	FormatText = Format(readers.FormatText)
 )
 
 // Read calls each for every row of a file in this format; an empty format is detected.

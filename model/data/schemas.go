@@ -63,7 +63,8 @@ const (
 	InputsPiecewise = schemas.InputsPiecewise // a number is ramps between its quantiles
 	InputsBins      = schemas.InputsBins      // a column is the number of a bin, for trees
 	InputsRaw       = schemas.InputsRaw       // a column is its value, for imported networks
-	InputsRawNaN    = schemas.InputsRawNaN    // the same with NaN if it is missing, for imported trees
+	// the same with NaN if it is missing, for imported trees
+	InputsRawNaN = schemas.InputsRawNaN
 )
 
 // Parts of a time, for Column.Part.

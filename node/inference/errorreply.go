@@ -27,7 +27,7 @@ var reasons = []struct {
 	err  error
 }{
 	{"DISK_FULL", store.ErrDiskFull},
-	{"DOUBT", validate.ErrDoubt},
+	{"DOUBT", validate.ErrRejected},
 	{"TOTALS", validate.ErrTotals},
 	{"DECIMAL_COMMA", validate.ErrDecimalComma},
 	{"THOUSANDS", validate.ErrThousands},

@@ -154,7 +154,7 @@ var rowRefusals = []struct {
 		"make room on the node, and send the batch again"},
 	{store.ErrNotStored, http.StatusServiceUnavailable,
 		"send the batch again later; choir node status names damage"},
-	{validate.ErrDoubt, 0, "correct the batch; if it is right as it is, add ?as_is"},
+	{validate.ErrRejected, 0, "correct the batch; if it is right as it is, add ?as_is"},
 	{validate.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
 	{validate.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
 	{validate.ErrDecimalComma, 0, "add ?numbers=1249,5"},

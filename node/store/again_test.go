@@ -130,7 +130,7 @@ func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
 			s := visitTable(t, "id")
 			wantVisit(t, s, data.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
 			for _, wrong := range []string{"", "+02:00"} {
-				if _, err := visit(t, s, data.CSV{Zone: wrong}, 1, at); !errors.Is(err, validate.ErrDoubt) {
+				if _, err := visit(t, s, data.CSV{Zone: wrong}, 1, at); !errors.Is(err, validate.ErrRejected) {
 					t.Errorf("%s in zone %q: %v", at, wrong, err)
 				}
 			}
@@ -156,7 +156,7 @@ func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
 	wantVisit(t, s, dayFirst, 1, "01/01/2026", "1 Jan 1 00:00")
 	wantVisit(t, s, data.CSV{}, 2, "01/02/2026", "2 Feb 1 00:00") // a monthly export
 	wantVisit(t, s, data.CSV{}, 3, "07/04/2026", "3 Apr 7 00:00")
-	if _, err := visit(t, s, data.CSV{}, 4, "04/08/2026"); !errors.Is(err, validate.ErrDoubt) {
+	if _, err := visit(t, s, data.CSV{}, 4, "04/08/2026"); !errors.Is(err, validate.ErrRejected) {
 		t.Errorf("August after 7 April: %v", err)
 	}
 	wantVisit(t, s, monthFirst, 4, "04/08/2026", "4 Apr 8 00:00")
@@ -170,7 +170,7 @@ func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
 		s = visitTable(t) // a daily export, whose swapped date looks like a monthly one
 		for i, day := range days {
 			_, err := visit(t, s, []data.CSV{dayFirst, {}, {}}[i], i, day+"/2026")
-			if doubted := errors.Is(err, validate.ErrDoubt); doubted != (i == 2) {
+			if doubted := errors.Is(err, validate.ErrRejected); doubted != (i == 2) {
 				t.Errorf("%s of %v: %v", day, days, err)
 			}
 		}
@@ -181,7 +181,7 @@ func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
 		_, err := visit(t, s, dayFirst, i, day+"/2026")
 		must(t, err)
 	}
-	if _, err := visit(t, s, data.CSV{}, 9, "05/06/2026"); !errors.Is(err, validate.ErrDoubt) {
+	if _, err := visit(t, s, data.CSV{}, 9, "05/06/2026"); !errors.Is(err, validate.ErrRejected) {
 		t.Errorf("June after three files of 5 May: %v", err)
 	}
 }

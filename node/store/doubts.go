@@ -73,14 +73,14 @@ func (s *Store) reviewFile() *validate.Review {
 }
 
 // past returns what the newest imports show of each column, and the number of rows that it read.
-func (sn *Snapshot) past() (all map[string]*validate.Past, read int) {
-	schema, all := sn.Schema(), map[string]*validate.Past{}
+func (sn *Snapshot) past() (all map[string]*validate.History, read int) {
+	schema, all := sn.Schema(), map[string]*validate.History{}
 	if schema == nil {
 		return all, 0
 	}
 	for k := range schema.Columns {
 		c := &schema.Columns[k]
-		all[c.Name] = &validate.Past{}
+		all[c.Name] = &validate.History{}
 		if schema.Grow && c.Kind == schemas.Numeric {
 			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
 		}
@@ -92,7 +92,7 @@ func (sn *Snapshot) past() (all map[string]*validate.Past, read int) {
 			continue
 		}
 		for name, past := range all {
-			past.Import(r.Notes[name])
+			past.StartImport(r.Notes[name])
 		}
 		for _, b := range sample[r.ID] {
 			if len(numbers) == 0 || sn.read(b, &rows) != nil { // damage must not stop an import
@@ -210,7 +210,7 @@ func (c *change) settle(review *validate.Review) {
 		if len(r.Doubts) == 0 {
 			continue
 		}
-		left, codes, settled := r.splitWarnings(numberColumns(c.schema, c.shape), review.Settles)
+		left, codes, settled := r.splitWarnings(numberColumns(c.schema, c.shape), review.Confirms)
 		notes := validate.Notes{}
 		for _, w := range settled {
 			note := r.Notes[w.Column]
@@ -238,11 +238,11 @@ func (r *reviewed) keepDoubts(src *Source, now time.Time) {
 	var codes []reasons.Warning
 	pending := map[string]validate.Pending{}
 	for _, d := range src.CSV.Review.Warned {
-		if d.Kind == validate.Spelling || len(kept) == most { // those quote values
+		if d.Kind == validate.Notation || len(kept) == most { // those quote values
 			continue
 		}
-		d.Cure = ""
-		kept, codes = append(kept, d.In(src.Name)), append(codes, d.ID())
+		d.Hint = ""
+		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
 			if r.shows(now) && old.Small == p.Small { // earlier batches are still wrong
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
@@ -292,7 +292,7 @@ func (s *Store) doubts() (all []string) {
 // memory only, and ends with any erasure.
 type stream struct {
 	mu      sync.Mutex
-	past    map[string]*validate.Past
+	past    map[string]*validate.History
 	recent  map[string][]float64 // replaced, never changed
 	imports int                  // number of them when past was read
 	left    int                  // rows until it is read again

@@ -57,7 +57,7 @@ func (f *till) passes(file string, asIs bool) Imported {
 func (f *till) refuses(file, want string) {
 	f.t.Helper()
 	before := f.named("t").Revision()
-	if _, err := f.take(file, false); !errors.Is(err, validate.ErrDoubt) ||
+	if _, err := f.take(file, false); !errors.Is(err, validate.ErrRejected) ||
 		!strings.Contains(err.Error(), want) || f.named("t").Revision() != before {
 		f.t.Fatalf("%v, want %q and no change", err, want)
 	}

@@ -86,23 +86,23 @@ func (m *movedTimes) see(n int, before, after schemas.Row) {
 
 // doubtKey returns a doubt if the file gives other times to most rows that it replaces. A file that
 // leaves more rows as they are has a sound key, and only corrects some. Its line is that of news.
-func (u *upsert) doubtKey() []validate.Doubt {
+func (u *upsert) doubtKey() []validate.Warning {
 	m := &u.moved
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
 		return nil
 	}
 	if m.swapped == m.rows {
-		return []validate.Doubt{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
-			What: fmt.Sprintf("the file swaps day and month in %s", format.Count(m.rows, "stored row")),
-			Cure: "say with --dates how it is written"}}
+		return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
+			Message: fmt.Sprintf("the file swaps day and month in %s", format.Count(m.rows, "stored row")),
+			Hint:    "say with --dates how it is written"}}
 	}
 	key, have := strings.Join(u.index.Columns, ", "), "have"
 	if m.rows == 1 {
 		have = "has"
 	}
-	return []validate.Doubt{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
-		What: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key (%s) may "+
+	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
+		Message: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key (%s) may "+
 			"be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have, key),
-		Cure: "if its times or the stored ones are local times that name no zone, say which with " +
+		Hint: "if its times or the stored ones are local times that name no zone, say which with " +
 			"--zone; if its keys start again, give key: true to a further column, such as " + m.column}}
 }

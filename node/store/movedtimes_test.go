@@ -37,7 +37,7 @@ func TestAKeyThatStartsAgainIsDoubted(t *testing.T) {
 		}
 		before := s.Revision()
 		done, err := s.Import(t.Context(), file(3, 10, "yes"), Source{Name: "b.csv"})
-		if said := fmt.Sprint(err, done.Skipped.Warnings); errors.Is(err, validate.ErrDoubt) != grow ||
+		if said := fmt.Sprint(err, done.Skipped.Warnings); errors.Is(err, validate.ErrRejected) != grow ||
 			(s.Revision() == before) != grow || !strings.Contains(said, "b.csv:2: column at: 10 of the 10") {
 			t.Errorf("grow %v: %s", grow, said)
 		}

@@ -14,7 +14,7 @@ import (
 type news []newsColumn
 
 type newsColumn struct {
-	validate.News
+	validate.Changes
 	name  string
 	at    int  // its place in a row
 	pixel bool // of an image
@@ -42,25 +42,25 @@ func (all news) replace(n int, before, after schemas.Row) {
 }
 
 // judge returns the doubts about the news. As in a whole file, pixels count only if most are odd.
-func (all news) judge(review *validate.Review, asIs bool) (found []validate.Doubt) {
+func (all news) judge(review *validate.Review, asIs bool) (found []validate.Warning) {
 	judgePixels := len(review.Held) > 0 || all.mostPixelsAreOdd(review.Past)
 	for i := range all {
 		if all[i].pixel && !judgePixels {
 			continue
 		}
-		if d := review.JudgeNews(all[i].name, &all[i].News, asIs); d != nil {
+		if d := review.CheckChanges(all[i].name, &all[i].Changes, asIs); d != nil {
 			found = append(found, *d)
 		}
 	}
 	return found
 }
 
-func (all news) mostPixelsAreOdd(past map[string]*validate.Past) bool {
+func (all news) mostPixelsAreOdd(past map[string]*validate.History) bool {
 	trial, pixels, odd := validate.Review{Past: past}, 0, 0
 	for i := range all {
 		if all[i].pixel {
 			pixels++
-			if trial.JudgeNews(all[i].name, &all[i].News, false) != nil {
+			if trial.CheckChanges(all[i].name, &all[i].Changes, false) != nil {
 				odd++
 			}
 		}
@@ -77,7 +77,7 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 	if review == nil {
 		return nil
 	}
-	var all []validate.Doubt
+	var all []validate.Warning
 	if u := f.keyed; u != nil {
 		all = u.doubtKey()
 		if !u.mostlyNew() {
@@ -101,7 +101,7 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 }
 
 // findLines turns the numbers of rows in doubts about news into lines of the file.
-func (u *upsert) findLines(all []validate.Doubt) error {
+func (u *upsert) findLines(all []validate.Warning) error {
 	if len(all) == 0 {
 		return nil
 	}

@@ -165,7 +165,7 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 func (u *upsert) repeatCure() string {
 	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
-			return fmt.Sprintf("column %s: %s; %s", d.Column, d.What, d.Cure)
+			return fmt.Sprintf("column %s: %s; %s", d.Column, d.Message, d.Hint)
 		}
 	}
 	return "give key: true to a further column that tells such rows apart, or remove the copies"

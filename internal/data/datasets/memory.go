@@ -11,7 +11,7 @@ import (
 // memory. It names the widest column, and what makes rows narrower.
 func CheckMemory(s *schemas.Schema, rows int) error {
 	need := 4 * int64(rows) * int64(s.Features())
-	ok, most := memory.Fits(need)
+	ok, available := memory.Fits(need)
 	if ok {
 		return nil
 	}
@@ -21,19 +21,19 @@ func CheckMemory(s *schemas.Schema, rows int) error {
 			widest, width = c, schemas.WidthOf(s, c)
 		}
 	}
-	cure := "ignore some columns"
+	hint := "ignore some columns"
 	switch {
 	case width == 1:
 	case widest.Kind == schemas.Image:
-		cure = "make image smaller in the schema"
+		hint = "make image smaller in the schema"
 	case widest.Kind == schemas.Category:
-		cure = "give columns with many categories kind: id, which is one feature"
+		hint = "give columns with many categories kind: id, which is one feature"
 	case widest.Kind == schemas.Numeric:
-		cure = "set inputs: standard, in which a number is one feature"
+		hint = "set inputs: standard, in which a number is one feature"
 	case widest.Length > 0:
-		cure = "lower its length"
+		hint = "lower its length"
 	}
 	return fmt.Errorf("%d rows of %d features need %.1f GB of memory, and %.1f GB are left; "+
 		"column %s has %d features: %s, or use fewer rows", rows, s.Features(), float64(need)/1e9,
-		float64(most)/1e9, widest.Name, width, cure)
+		float64(available)/1e9, widest.Name, width, hint)
 }

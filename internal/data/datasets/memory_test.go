@@ -19,9 +19,11 @@ func TestRowsThatCannotFitAreRefused(t *testing.T) {
 	for i := range 1000 {
 		words = append(words, strconv.Itoa(i))
 	}
-	s := &schemas.Schema{Name: "wide", Unit: "row", Label: "y", Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}}
+	s := &schemas.Schema{Name: "wide", Unit: "row", Label: "y",
+		Columns: []schemas.Column{{Name: "y", Kind: schemas.Boolean}}}
 	for _, name := range words[:60] {
-		s.Columns = append(s.Columns, schemas.Column{Name: "c" + name, Kind: schemas.Category, Categories: words})
+		s.Columns = append(s.Columns, schemas.Column{Name: "c" + name, Kind: schemas.Category,
+			Categories: words})
 	}
 	if err := datasets.CheckMemory(s, 1000); err != nil {
 		t.Error(err)

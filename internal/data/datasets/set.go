@@ -82,7 +82,9 @@ func Tabular(
 }
 
 // Sets returns the parts as examples, standardised by the statistics of the training part.
-func (p Parts) Sets(s *schemas.Schema) (train, validation, test Set, stats *schemas.Statistics, err error) {
+func (p Parts) Sets(
+	s *schemas.Schema,
+) (train, validation, test Set, stats *schemas.Statistics, err error) {
 	all := len(p.Train) + len(p.Validation) + len(p.Held)
 	if len(p.Train) == 0 {
 		return Set{}, Set{}, Set{}, nil,

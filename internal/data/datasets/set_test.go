@@ -62,7 +62,11 @@ func TestTabular(t *testing.T) {
 	}
 	parts := datasets.Split(s, rows, 1)
 	want, _ := stats.Matrix(parts.Held)
-	if !slices.Equal(test.X, want) || !bytes.Equal(stats.Encode(), func() []byte { st, _ := schemas.NewStatistics(s, schemas.Collect(s, parts.Train)); return st.Encode() }()) {
+	if !slices.Equal(test.X, want) || !bytes.Equal(stats.Encode(), func() []byte {
+		st,
+			_ := schemas.NewStatistics(s, schemas.Collect(s, parts.Train))
+		return st.Encode()
+	}()) {
 		t.Error("the test part is not standardised by what is learnt from")
 	}
 	if _, _, _, _, err := datasets.Tabular(s, rows[:1], 1); err == nil {

@@ -17,7 +17,7 @@ type Parts struct {
 // Split divides rows 70/10/20 by the seed, with the same shares for every class of a boolean or
 // category label. It does not change rows; the parts share their memory.
 func Split(s *schemas.Schema, rows []schemas.Row, seed uint64) Parts {
-	return inTenths(s, rows, seed, 7, 8)
+	return splitByTenths(s, rows, seed, 7, 8)
 }
 
 // SplitFor is Split for callers with separate test rows: 90 % are for training and 10 % for
@@ -26,14 +26,14 @@ func SplitFor(s *schemas.Schema, rows, test []schemas.Row, seed uint64) Parts {
 	if test == nil {
 		return Split(s, rows, seed)
 	}
-	p := inTenths(s, rows, seed, 9, 10)
+	p := splitByTenths(s, rows, seed, 9, 10)
 	p.Held = test
 	return p
 }
 
-// inTenths divides rows. validate and hold are the tenths at which the validation part and the held
-// part begin.
-func inTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
+// splitByTenths divides rows. validate and hold are the tenths at which the validation part and the
+// held part begin.
+func splitByTenths(s *schemas.Schema, rows []schemas.Row, seed uint64, validate, hold int) Parts {
 	rng := rand.New(rand.NewPCG(seed, 0x73706c6974))
 	var p Parts
 	for _, class := range classes(s, rows) {

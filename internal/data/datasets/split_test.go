@@ -75,8 +75,8 @@ func TestSplitForOtherRows(t *testing.T) {
 		len(p.Held) != 50 || &p.Held[0] != &test[0] {
 		t.Errorf("%d, %d and %d rows", len(p.Train), len(p.Validation), len(p.Held))
 	}
-	if a, b := datasets.SplitFor(s, rows, nil, 3), datasets.Split(s, rows, 3); len(a.Train) != len(b.Train) ||
-		len(a.Held) != len(b.Held) {
+	if a, b := datasets.SplitFor(s, rows, nil, 3),
+		datasets.Split(s, rows, 3); len(a.Train) != len(b.Train) || len(a.Held) != len(b.Held) {
 		t.Errorf("without rows to test with: %d and %d rows, want %d and %d", len(a.Train), len(a.Held),
 			len(b.Train), len(b.Held))
 	}

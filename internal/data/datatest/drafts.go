@@ -32,7 +32,8 @@ func DraftOf(t *testing.T, text string, how readers.CSV) *infer.Draft {
 // label must fit.
 func DraftFor(t *testing.T, text string, want infer.DraftOptions) *infer.Draft {
 	t.Helper()
-	d, err := infer.FromFile(readers.Format(""), strings.NewReader(text), "shop.csv", readers.CSV{}, want)
+	d, err := infer.FromFile(readers.Format(""), strings.NewReader(text), "shop.csv",
+		readers.CSV{}, want)
 	if err != nil {
 		t.Fatalf("draft of %.200q: %v", text, err)
 	}

@@ -77,10 +77,11 @@ func RowBytes(values ...float64) (b []byte) {
 
 // ReadAll reads CSV with default settings.
 func ReadAll(s *schemas.Schema, text string) (rows []schemas.Row, lines []int, err error) {
-	err = readers.ReadCSV(strings.NewReader(text), "v.csv", s, func(line int, row schemas.Row) error {
-		rows, lines = append(rows, row), append(lines, line)
-		return nil
-	})
+	err = readers.ReadCSV(strings.NewReader(text), "v.csv", s,
+		func(line int, row schemas.Row) error {
+			rows, lines = append(rows, row), append(lines, line)
+			return nil
+		})
 	return rows, lines, err
 }
 
@@ -93,7 +94,8 @@ func RowsOf(r io.Reader, s *schemas.Schema, how readers.CSV) (rows []schemas.Row
 	return rows, err
 }
 
-// ShoppersCopy is samples.Shoppers for tests of other things. It unpacks the file once, and returns copies.
+// ShoppersCopy is samples.Shoppers for tests of other things. It unpacks the file once, and returns
+// copies.
 func ShoppersCopy() (*schemas.Schema, []schemas.Row, []int, error) {
 	read := readShoppers()
 	rows := make([]schemas.Row, len(read.rows))
@@ -114,7 +116,9 @@ var readShoppers = sync.OnceValue(func() (read struct {
 })
 
 // ReadColumn reads quoted values as the column x, and returns the last row.
-func ReadColumn(t *testing.T, column string, how readers.CSV, values ...string) (schemas.Row, error) {
+func ReadColumn(
+	t *testing.T, column string, how readers.CSV, values ...string,
+) (schemas.Row, error) {
 	t.Helper()
 	s := SchemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[`+column+
 		`,{"name":"y","kind":"boolean"}]}`)

@@ -87,13 +87,14 @@ func (o OddForms) String() string {
 
 // Changes returns notes for the user on how a table's dialect has changed.
 func Changes(before, after Dialect) []string {
-	return slices.DeleteFunc([]string{after.news(before), after.oddNews(before)},
+	return slices.DeleteFunc([]string{after.changeNote(before), after.conflictNote(before)},
 		func(note string) bool { return note == "" })
 }
 
-// news says in a line what has changed since an earlier dialect; it may be empty. A first separator
-// and a first decimal point are no news, because files are read that way without a memory.
-func (d Dialect) news(earlier Dialect) string {
+// changeNote says in a line what has changed since an earlier dialect; it may be empty. A first
+// separator and a first decimal point are no news, because files are read that way without a
+// memory.
+func (d Dialect) changeNote(earlier Dialect) string {
 	var all []string
 	before := earlier.flags()
 	for i, f := range d.flags() {
@@ -113,8 +114,8 @@ func (d Dialect) news(earlier Dialect) string {
 	return "the table remembers for later files: " + strings.Join(all, "; ")
 }
 
-// oddNews says in a line in which forms a file is the first to differ; it may be empty.
-func (d Dialect) oddNews(earlier Dialect) string {
+// conflictNote says in a line in which forms a file is the first to differ; it may be empty.
+func (d Dialect) conflictNote(earlier Dialect) string {
 	if d.Odd == earlier.Odd || d.Odd == (OddForms{}) {
 		return ""
 	}

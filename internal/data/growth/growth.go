@@ -1,5 +1,5 @@
-// Package growth extends a table's schema by the new categories, ids and ranges that arrive with its
-// rows. Growth stays on the node: a job's schema never grows.
+// Package growth extends a table's schema by the new categories, ids and ranges that arrive with
+// its rows. Growth stays on the node: a job's schema never grows.
 //
 // Package model/data has aliases of its types, so their exported methods and fields are public.
 package growth
@@ -36,13 +36,13 @@ type Growth struct {
 	unknown      []int                // by column: values that count as missing
 	nulls        []nullWords          // by column
 	nullInRow    bool                 // whether any of them is pending
-	steps        []step               // since keep
+	changes      []change             // since keep
 	grown        bool                 // before those steps
 	absent       []int                // see Absent
 }
 
-// step is a column before it took a value.
-type step struct {
+// change is a column before it took a value.
+type change struct {
 	k       int
 	was     schemas.Column
 	unknown bool // the value counted as missing, and the column stayed
@@ -77,7 +77,7 @@ func (g *Growth) Schema() *schemas.Schema { return g.schema }
 
 // Changed reports whether the schema has grown.
 func (g *Growth) Changed() bool {
-	return g.grown || slices.ContainsFunc(g.steps, func(s step) bool { return !s.unknown })
+	return g.grown || slices.ContainsFunc(g.changes, func(s change) bool { return !s.unknown })
 }
 
 // Absent returns the indexes of the columns that the row which a reader has just passed on did not
@@ -88,17 +88,18 @@ func (g *Growth) Absent() []int { return g.absent }
 func (g *Growth) Set(row schemas.Row, column string, v any) error {
 	k := schemas.ColumnIndex(g.schema, column)
 	if k < 0 || len(row) != g.places[len(g.schema.Columns)] {
-		return fmt.Errorf("the row has no column %s of schema %s", schemas.Quoted(column), g.schema.Name)
+		return fmt.Errorf("the row has no column %s of schema %s", schemas.Quoted(column),
+			g.schema.Name)
 	}
-	defer g.keep()
+	defer g.commit()
 	return g.read(k, v, row[g.places[k]:g.places[k+1]])
 }
 
-// keep ends a row that counts.
-func (g *Growth) keep() {
+// commit ends a row that counts.
+func (g *Growth) commit() {
 	g.endNulls(true)
-	if len(g.steps) > 0 {
-		g.grown, g.steps = g.Changed(), g.steps[:0]
+	if len(g.changes) > 0 {
+		g.grown, g.changes = g.Changed(), g.changes[:0]
 	}
 }
 
@@ -118,10 +119,10 @@ func (g *Growth) endNulls(counts bool) {
 	g.nullInRow = false
 }
 
-// undo takes back what was read since keep.
-func (g *Growth) undo() {
+// rollback takes back what was read since keep.
+func (g *Growth) rollback() {
 	g.endNulls(false)
-	for _, s := range slices.Backward(g.steps) {
+	for _, s := range slices.Backward(g.changes) {
 		c := &g.schema.Columns[s.k]
 		if s.unknown {
 			g.unknown[s.k]--
@@ -137,12 +138,12 @@ func (g *Growth) undo() {
 		*c = s.was
 		c.Categories = spare
 	}
-	g.steps = g.steps[:0]
+	g.changes = g.changes[:0]
 }
 
-// change returns column k for an edit that undo can take back.
-func (g *Growth) change(k int) *schemas.Column {
-	g.steps = append(g.steps, step{k: k, was: g.schema.Columns[k]})
+// edit returns column k for an edit that undo can take back.
+func (g *Growth) edit(k int) *schemas.Column {
+	g.changes = append(g.changes, change{k: k, was: g.schema.Columns[k]})
 	return &g.schema.Columns[k]
 }
 
@@ -158,7 +159,7 @@ func (g *Growth) read(k int, v any, into []float64) (err error) {
 		into[0], err = g.word(k, text)
 		return err
 	}
-	if err = schemas.FromJSON(&g.schema.Columns[k], v, into); err != nil && g.stretch(k, v, into) {
+	if err = schemas.FromJSON(&g.schema.Columns[k], v, into); err != nil && g.widen(k, v, into) {
 		return nil
 	}
 	return err
@@ -228,7 +229,7 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	if !utf8.ValidString(text) { // it may be a known word in Windows-1252, but is no new one
 		var into [1]float64
 		err := schemas.FromText(c, text, into[:])
-		return into[0], recounted(c, text, err)
+		return into[0], withoutPlaceholders(c, text, err)
 	}
 	text = schemas.Composed(text)
 	if x, known := words[text]; known {
@@ -247,19 +248,21 @@ func (g *Growth) word(k int, text string) (float64, error) {
 	case schemas.IsMissingWord(text) && !c.Required:
 		g.nulls[k].pending, g.nullInRow = text, true
 		return math.NaN(), nil
-	case len(text) < schemas.MaxWordBytes && g.room(c) > 0:
+	case len(text) < schemas.MaxWordBytes && g.capacity(c) > 0:
 		return g.add(k, text), nil
 	case schemas.IsOptional(g.schema, c):
 		return g.countUnknown(k), nil
 	case len(text) >= schemas.MaxWordBytes:
-		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", schemas.Quoted(text), len(text))
+		return 0, fmt.Errorf("%s has %d bytes, too many for a new value", schemas.Quoted(text),
+			len(text))
 	}
 	return 0, fmt.Errorf("%s is not one of its %d values, and it can list no more",
 		schemas.Quoted(text), len(schemas.WithoutPlaceholders(c.Categories)))
 }
 
-// recounted returns a column's error about a value without counting its placeholders as words.
-func recounted(c *schemas.Column, v any, err error) error {
+// withoutPlaceholders returns a column's error about a value without counting its placeholders as
+// words.
+func withoutPlaceholders(c *schemas.Column, v any, err error) error {
 	if err == nil || !slices.ContainsFunc(c.Categories, schemas.IsPlaceholder) {
 		return err
 	}
@@ -291,13 +294,13 @@ func isNoNumber(class string) bool {
 }
 
 func (g *Growth) countUnknown(k int) (missing float64) {
-	g.steps = append(g.steps, step{k: k, was: g.schema.Columns[k], unknown: true})
+	g.changes = append(g.changes, change{k: k, was: g.schema.Columns[k], unknown: true})
 	g.unknown[k]++
 	return math.NaN()
 }
 
-// room returns how many more words a column may list.
-func (g *Growth) room(c *schemas.Column) int {
+// capacity returns how many more words a column may list.
+func (g *Growth) capacity(c *schemas.Column) int {
 	if c.Kind == schemas.ID {
 		return schemas.MaxNames - len(c.Categories)
 	}
@@ -313,7 +316,7 @@ func (g *Growth) room(c *schemas.Column) int {
 
 // add appends a word to the list of column k, and returns its value.
 func (g *Growth) add(k int, word string) float64 {
-	c := g.change(k)
+	c := g.edit(k)
 	x, word := valueOf(c, len(c.Categories)), strings.Clone(word)
 	if schemas.Folds(g.schema, c) {
 		word = strings.Join(strings.Fields(word), " ")
@@ -332,15 +335,16 @@ func (g *Growth) add(k int, word string) float64 {
 // raiseHistories lets the histories of a column hold all its ids.
 func (g *Growth) raiseHistories(of *schemas.Column) {
 	for k := range g.schema.Columns {
-		if c := &g.schema.Columns[k]; c.Kind == schemas.Sequence && c.Of == of.Name && c.Max < of.Max {
-			g.change(k).Max = of.Max
+		if c := &g.schema.Columns[k]; c.Kind == schemas.Sequence && c.Of == of.Name &&
+			c.Max < of.Max {
+			g.edit(k).Max = of.Max
 		}
 	}
 }
 
-// stretch reads a value that column k has refused, if a wider range takes it. It reports whether it
+// widen reads a value that column k has refused, if a wider range takes it. It reports whether it
 // did.
-func (g *Growth) stretch(k int, v any, into []float64) bool {
+func (g *Growth) widen(k int, v any, into []float64) bool {
 	c := g.schema.Columns[k]
 	switch {
 	case !g.schema.Grow, schemas.Named(&c), c.Of != "":
@@ -378,15 +382,15 @@ func (g *Growth) cover(k int, values []float64) {
 	for _, x := range values {
 		switch {
 		case x > c.Max && c.Kind == schemas.Numeric:
-			_, g.change(k).Max = schemas.PaddedRange(was.Min, x)
+			_, g.edit(k).Max = schemas.PaddedRange(was.Min, x)
 		case x > c.Max:
-			g.change(k).Max = min(schemas.RoundUp(x), schemas.MaxID)
+			g.edit(k).Max = min(schemas.RoundUp(x), schemas.MaxID)
 			g.raiseHistories(c)
 		case x < c.Min && c.Kind == schemas.Numeric:
-			g.change(k).Min, _ = schemas.PaddedRange(x, was.Max)
+			g.edit(k).Min, _ = schemas.PaddedRange(x, was.Max)
 			c.LongTail = c.LongTail && c.Min >= 0 // jobs have their own
 		case x < c.Min && c.Kind == schemas.ID:
-			g.change(k).Min = 1
+			g.edit(k).Min = 1
 		}
 	}
 }
@@ -394,7 +398,9 @@ func (g *Growth) cover(k int, values []float64) {
 // Rebase starts again from another schema, for rows that g has read: some of them may have been
 // dropped since, and the first schema may have gained or lost words elsewhere. adopt converts such
 // a row in place, and lets next take its values.
-func (g *Growth) Rebase(onto *schemas.Schema) (next *Growth, adopt func(schemas.Row) error, err error) {
+func (g *Growth) Rebase(
+	onto *schemas.Schema,
+) (next *Growth, adopt func(schemas.Row) error, err error) {
 	if onto != g.from && (onto.Grow != g.from.Grow || onto.Label != g.from.Label ||
 		!slices.EqualFunc(onto.Columns, g.from.Columns, extends)) {
 		return nil, nil, errors.New("the schema has changed meanwhile")
@@ -403,7 +409,7 @@ func (g *Growth) Rebase(onto *schemas.Schema) (next *Growth, adopt func(schemas.
 	copy(next.unknown, g.unknown)
 	copy(next.nulls, g.nulls)
 	return next, func(row schemas.Row) error {
-		defer next.keep()
+		defer next.commit()
 		for k := range g.schema.Columns {
 			if err := next.adopt(g.schema, k, row[g.places[k]:g.places[k+1]]); err != nil {
 				return fmt.Errorf("column %s: %w", g.schema.Columns[k].Name, err)
@@ -460,16 +466,17 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 	return err
 }
 
-// refusal is MarkStrict for the error about a value of column k, if growth would take the value.
-func (g *Growth) refusal(k int, v any, err error) error {
+// strictError is MarkStrict for the error about a value of column k, if growth would take the
+// value.
+func (g *Growth) strictError(k int, v any, err error) error {
 	if g == nil || g.schema.Grow || err == nil {
 		return err
 	}
 	g.schema.Grow = true
-	cured := g.read(k, v, make([]float64, g.places[k+1]-g.places[k])) == nil
-	g.undo()
+	accepted := g.read(k, v, make([]float64, g.places[k+1]-g.places[k])) == nil
+	g.rollback()
 	g.schema.Grow = false
-	if !cured {
+	if !accepted {
 		return err
 	}
 	return MarkStrict(g, err)

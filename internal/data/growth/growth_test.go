@@ -22,19 +22,23 @@ import (
 func growing(columns ...schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true, Columns: columns}
 	if schemas.ColumnIndex(s, "y") < 0 {
-		s.Columns = append(slices.Clip(s.Columns), schemas.Column{Name: "y", Kind: schemas.Boolean, Required: true})
+		s.Columns = append(slices.Clip(s.Columns),
+			schemas.Column{Name: "y", Kind: schemas.Boolean, Required: true})
 	}
 	s.Complete()
 	return s
 }
 
 var (
-	grownKind  = schemas.Column{Name: "x", Kind: schemas.Category, Categories: []string{"shoes", "t shirt"}}
+	grownKind = schemas.Column{Name: "x", Kind: schemas.Category,
+		Categories: []string{"shoes", "t shirt"}}
 	grownCount = schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 7}
 )
 
 // grownFrom reads a file, and checks that its rows fit the grown schema and that s has stayed.
-func grownFrom(t *testing.T, s *schemas.Schema, how readers.CSV, file string) (*growth.Growth, string, validate.Skipped, error) {
+func grownFrom(
+	t *testing.T, s *schemas.Schema, how readers.CSV, file string,
+) (*growth.Growth, string, validate.Skipped, error) {
 	t.Helper()
 	before, g := s.Digest(), growth.New(s)
 	how.Growth = g
@@ -70,17 +74,22 @@ func TestNewValuesGrowASchema(t *testing.T) {
 			`new in x: "Shoes"`},
 		{with(grownKind, func(c *schemas.Column) { c.Open = true }), `"skis"|"SHOES"`, "2 0",
 			`new in x: "skis"`},
-		{with(grownKind, func(c *schemas.Column) { c.Categories = numberedWords(1023) }), `"a"|"b"|"A"|"c"`,
-			"1023 NaN 1023 NaN", `new in x: "a"; 2 values of x count as unknown (its list is full at 1024)`},
+		{with(grownKind, func(c *schemas.Column) { c.Categories = numberedWords(1023) }),
+			`"a"|"b"|"A"|"c"`, "1023 NaN 1023 NaN",
+			`new in x: "a"; 2 values of x count as unknown (its list is full at 1024)`},
 		{grownKind, `"` + strings.Repeat("long ", 60) + `"`, "NaN",
 			"1 value of x counts as unknown (too long for a category)"},
-		{schemas.Column{Kind: schemas.ID, Categories: []string{"a", "b"}}, `"A"|"b"|"A"`, "3 2 3", `new in x: "A"`},
-		{schemas.Column{Kind: schemas.ID, Min: 10, Max: 100}, `101|3`, "101 3", "x now ranges from 1 to 200"},
+		{schemas.Column{Kind: schemas.ID, Categories: []string{"a", "b"}}, `"A"|"b"|"A"`, "3 2 3",
+			`new in x: "A"`},
+		{schemas.Column{Kind: schemas.ID, Min: 10, Max: 100}, `101|3`, "101 3",
+			"x now ranges from 1 to 200"},
 		{grownCount, `8|8.5|"$8"`, "8 8.5 8", "x now ranges from 0 to 9"},
-		{schemas.Column{Kind: schemas.Numeric, Min: 100, Max: 200}, `95`, "95", "x now ranges from 0 to 200"},
+		{schemas.Column{Kind: schemas.Numeric, Min: 100, Max: 200}, `95`, "95",
+			"x now ranges from 0 to 200"},
 		{schemas.Column{Kind: schemas.Numeric, Max: 400, LongTail: true}, `-12.5`, "-12.5",
 			"x now ranges from -100 to 400"},
-		{schemas.Column{Kind: schemas.Sequence, Length: 2, Max: 10}, `"3 17"`, "3 17", "x now ranges from 0 to 20"},
+		{schemas.Column{Kind: schemas.Sequence, Length: 2, Max: 10}, `"3 17"`, "3 17",
+			"x now ranges from 0 to 20"},
 		{schemas.Column{Kind: schemas.Boolean}, `2|1`, "NaN 1",
 			"1 value of x counts as unknown (neither true nor false)"},
 	} {
@@ -99,7 +108,8 @@ func TestNewValuesGrowASchema(t *testing.T) {
 			if c.column.Open {
 				continue
 			}
-			if _, err := readers.Format("").Check(strings.NewReader(file), "f", s, readers.CSV{}); err != nil {
+			if _, err := readers.Format("").Check(strings.NewReader(file), "f", s,
+				readers.CSV{}); err != nil {
 				t.Errorf("%.80q, checked: %v", file, err)
 			}
 			_, err = readers.Format("").Read(strings.NewReader(file), "f", s, readers.CSV{},
@@ -108,7 +118,8 @@ func TestNewValuesGrowASchema(t *testing.T) {
 				t.Errorf("%.80q, without a Growth: %v, want a bad row", file, err)
 			}
 			s.Grow = false
-			if g, _, _, err := grownFrom(t, s, readers.CSV{}, file); !errors.Is(err, growth.ErrStrict) || g.Changed() {
+			if g, _, _, err := grownFrom(t, s, readers.CSV{}, file); !errors.Is(err,
+				growth.ErrStrict) || g.Changed() {
 				t.Errorf("%.80q, without grow: %v", file, err)
 			}
 		}
@@ -116,7 +127,8 @@ func TestNewValuesGrowASchema(t *testing.T) {
 }
 
 func TestGrowthIsNoCureForBadValues(t *testing.T) {
-	full := schemas.Column{Name: "x", Kind: schemas.Category, Categories: numberedWords(1024), Key: true}
+	full := schemas.Column{Name: "x", Kind: schemas.Category, Categories: numberedWords(1024),
+		Key: true}
 	id := schemas.Column{Name: "n", Kind: schemas.ID, Min: 1, Max: 9}
 	for _, c := range []struct {
 		s    *schemas.Schema
@@ -143,7 +155,8 @@ func TestGrowthIsNoCureForBadValues(t *testing.T) {
 }
 
 func TestRowsThatAreLeftOutGrowNothing(t *testing.T) {
-	s := growing(grownKind, grownCount, schemas.Column{Name: "y", Kind: schemas.Category, Categories: []string{"a"}})
+	s := growing(grownKind, grownCount, schemas.Column{Name: "y", Kind: schemas.Category,
+		Categories: []string{"a"}})
 	file := "x,n,y\nhats,bad,a\nHats,50,\ncaps,60,NULL\nskis,1,A\nHATS,2,a\n"
 	g, rows, skipped, err := grownFrom(t, s, readers.CSV{SkipBad: 1}, file)
 	const say = `new in x: "skis", "HATS"; new class of the label y: "A"`
@@ -152,7 +165,8 @@ func TestRowsThatAreLeftOutGrowNothing(t *testing.T) {
 		t.Errorf("%v: %s, %+v; %s", err, rows, skipped, g.Grown())
 	}
 	s.Grow = false
-	if _, _, _, err := grownFrom(t, s, readers.CSV{}, "x,n,y\nshoes,1,\n"); !errors.Is(err, growth.ErrStrict) {
+	if _, _, _, err := grownFrom(t, s, readers.CSV{}, "x,n,y\nshoes,1,\n"); !errors.Is(err,
+		growth.ErrStrict) {
 		t.Errorf("without grow: %v", err)
 	}
 }
@@ -163,8 +177,12 @@ func TestHistoriesFollowAGrowingCatalogue(t *testing.T) {
 		schemas.Column{Name: "past", Kind: schemas.Sequence, Length: 2, Max: 2, Of: "y", By: "who"})
 	g := growth.New(s)
 	var rows []schemas.Row
-	_, err := readers.CSV{Growth: g}.Read(strings.NewReader("who,y\nu1,c\nu2,d\nu2,a\n"), "f", s,
-		func(_ int, row schemas.Row) error { rows = append(rows, row); return g.Schema().Check(row) })
+	_, err := readers.CSV{Growth: g}.Read(strings.NewReader("who,y\nu1,c\nu2,d\nu2,a\n"),
+		"f", s, func(_ int, row schemas.Row) error {
+			rows = append(rows,
+				row)
+			return g.Schema().Check(row)
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +222,8 @@ func TestColumnsMayComeAndGo(t *testing.T) {
 		{`{"id":"A","x":"shoes","n":3,"y":1}`, `"who" of schema shop is missing`},
 		{"id,who,x,n\n", `"y" of schema shop is missing`},
 	} {
-		s := growing(count, kind, schemas.Column{Name: "id", Key: true}, schemas.Column{Name: "who", Owner: true})
+		s := growing(count, kind, schemas.Column{Name: "id", Key: true},
+			schemas.Column{Name: "who", Owner: true})
 		_, rows, skipped, err := grownFrom(t, s, readers.CSV{}, c.file)
 		got := fmt.Sprint(err)
 		if err == nil {
@@ -214,8 +233,9 @@ func TestColumnsMayComeAndGo(t *testing.T) {
 			t.Errorf("%q: %s, want %s", c.file, got, c.want)
 		}
 		s.Grow = false
-		if _, _, _, strict := grownFrom(t, s, readers.CSV{}, c.file); strings.Contains(c.file, ",y") &&
-			errors.Is(strict, growth.ErrStrict) != (err == nil && !strings.HasSuffix(got, "[] []")) {
+		if _, _, _, strict := grownFrom(t, s, readers.CSV{},
+			c.file); strings.Contains(c.file, ",y") && errors.Is(strict,
+			growth.ErrStrict) != (err == nil && !strings.HasSuffix(got, "[] []")) {
 			t.Errorf("%q, without grow: %v", c.file, strict)
 		}
 	}
@@ -223,11 +243,14 @@ func TestColumnsMayComeAndGo(t *testing.T) {
 
 func TestTypedFilesHaveAliasesAndFurtherColumns(t *testing.T) {
 	for _, name := range []string{"orders-pandas.parquet", "orders-pandas.xlsx"} {
-		s := growing(grownCount, schemas.Column{Name: "y", Kind: schemas.Boolean, Aliases: []string{"PAID"}})
+		s := growing(grownCount, schemas.Column{Name: "y", Kind: schemas.Boolean,
+			Aliases: []string{"PAID"}})
 		file := string(typedSample(t, name))
 		d := datatest.DraftOf(t, file, readers.CSV{})
-		number := slices.IndexFunc(d.Schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Numeric })
-		if _, _, _, err := grownFrom(t, s, readers.CSV{}, file); !errors.Is(err, validate.ErrUnknownColumn) {
+		number := slices.IndexFunc(d.Schema.Columns,
+			func(c schemas.Column) bool { return c.Kind == schemas.Numeric })
+		if _, _, _, err := grownFrom(t, s, readers.CSV{}, file); !errors.Is(err,
+			validate.ErrUnknownColumn) {
 			t.Errorf("%s, without the alias: %v", name, err)
 		}
 		s.Columns[0].Aliases, s.Columns[0].Max = []string{d.Schema.Columns[number].Name}, .5
@@ -242,8 +265,8 @@ func TestTypedFilesHaveAliasesAndFurtherColumns(t *testing.T) {
 func TestPlainKeepsNewValuesAndAbsentColumns(t *testing.T) {
 	s := growing(grownKind, grownCount)
 	var out bytes.Buffer
-	_, _, err := readers.FormatCSV.Plain(strings.NewReader("x,y\nskis,1\n"), "f", s, readers.CSV{Growth: growth.New(s)},
-		&out)
+	_, _, err := readers.FormatCSV.Plain(strings.NewReader("x,y\nskis,1\n"), "f", s,
+		readers.CSV{Growth: growth.New(s)}, &out)
 	g, rows, _, again := grownFrom(t, s, readers.CSV{}, out.String())
 	if err != nil || again != nil || rows != "[[2 NaN 1]]" || !slices.Equal(g.Absent(), []int{1}) {
 		t.Errorf("%v, %v: %s from %s", err, again, rows, &out)
@@ -257,7 +280,8 @@ func BenchmarkGrowth(b *testing.B) {
 		fmt.Fprintf(&file, "w%d,w%d,%.2f,%d\n", i%3, i%40, math.Mod(float64(i)*.37, 7), i%2)
 	}
 	s := growing(schemas.Column{Name: "x", Kind: schemas.Category, Categories: numberedWords(3)},
-		schemas.Column{Name: "z", Kind: schemas.Category, Categories: numberedWords(40)}, grownCount)
+		schemas.Column{Name: "z", Kind: schemas.Category, Categories: numberedWords(40)},
+		grownCount)
 	for _, s.Grow = range []bool{false, true} {
 		b.Run(fmt.Sprint("grow=", s.Grow), func(b *testing.B) {
 			for b.Loop() {

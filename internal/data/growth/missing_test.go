@@ -20,8 +20,8 @@ func TestWordsForMissingValuesAreReported(t *testing.T) {
 	const file = "x,y\nNone,1\nNA,0\nNone,0\nnil,\n"
 	const say = `3 values of x count as unknown ("None", "NA": ` + nullCure + ")"
 	var plain bytes.Buffer
-	if _, _, err := readers.FormatCSV.Plain(strings.NewReader(file), "f", s, readers.CSV{Growth: growth.New(s)},
-		&plain); err != nil {
+	if _, _, err := readers.FormatCSV.Plain(strings.NewReader(file), "f", s,
+		readers.CSV{Growth: growth.New(s)}, &plain); err != nil {
 		t.Fatal(err)
 	}
 	for _, file := range []string{file, plain.String()} {
@@ -31,7 +31,8 @@ func TestWordsForMissingValuesAreReported(t *testing.T) {
 			t.Errorf("%q: %v: %s; %s", file, err, rows, next.Grown())
 		}
 	}
-	err := readers.ReadCSV(strings.NewReader(file), "f", s, func(int, schemas.Row) error { return nil })
+	err := readers.ReadCSV(strings.NewReader(file), "f", s,
+		func(int, schemas.Row) error { return nil })
 	if err != nil {
 		t.Errorf("without a Growth: %v", err)
 	}
@@ -52,12 +53,15 @@ func TestAClassIsNotTakenForAnOpenOutcome(t *testing.T) {
 		{"mild", "NULL", "", "open"},
 		{"1", "NA", "", "open"},
 	} {
-		s := growing(grownCount, schemas.Column{Name: "y", Kind: schemas.Category, Categories: []string{c.class}})
-		_, rows, skipped, err := grownFrom(t, s, readers.CSV{Missing: c.missing}, "n,y\n1,"+c.word+"\n")
+		s := growing(grownCount, schemas.Column{Name: "y", Kind: schemas.Category,
+			Categories: []string{c.class}})
+		_, rows, skipped, err := grownFrom(t, s, readers.CSV{Missing: c.missing},
+			"n,y\n1,"+c.word+"\n")
 		if !map[string]bool{
-			"refused": errors.Is(err, validate.ErrMissingWord) && strings.Contains(err.Error(), "a new class"),
-			"open":    err == nil && skipped.NoOutcome == 1,
-			"stored":  rows == "[[1 0]]",
+			"refused": errors.Is(err, validate.ErrMissingWord) &&
+				strings.Contains(err.Error(), "a new class"),
+			"open":   err == nil && skipped.NoOutcome == 1,
+			"stored": rows == "[[1 0]]",
 		}[c.want] {
 			t.Errorf("%+v: %v, %s, %+v", c, err, rows, skipped)
 		}
@@ -87,7 +91,8 @@ func TestPlaceholdersAreNoWords(t *testing.T) {
 	s.Grow = false
 	refuses("caps", "its 2 categories")
 
-	s = growing(schemas.Column{Name: "x", Kind: schemas.ID, Categories: []string{"a", schemas.Placeholder(0), "b"}})
+	s = growing(schemas.Column{Name: "x", Kind: schemas.ID,
+		Categories: []string{"a", schemas.Placeholder(0), "b"}})
 	all, err := infer.ToShare(s, s, func(func(schemas.Row)) error { return nil })
 	if err != nil || all.Validate() != nil || strings.Join(all.Columns[0].Categories, " ") != "a b" {
 		t.Errorf("all words are %+v, %v", all, err)

@@ -9,13 +9,13 @@ import (
 // public through the alias in package model/data.
 
 // Commit keeps what the schema has gained for the current row.
-func Commit(g *Growth) { g.keep() }
+func Commit(g *Growth) { g.commit() }
 
 // Rollback takes back what the schema has gained for the current row.
-func Rollback(g *Growth) { g.undo() }
+func Rollback(g *Growth) { g.rollback() }
 
 // Pending reports whether the current row has changed anything.
-func Pending(g *Growth) bool { return len(g.steps) > 0 }
+func Pending(g *Growth) bool { return len(g.changes) > 0 }
 
 // SetAbsent sets what Growth.Absent returns.
 func SetAbsent(g *Growth, columns []int) { g.absent = columns }
@@ -33,7 +33,7 @@ func ReadValue(g *Growth, k int, v any, into []float64) error { return g.read(k,
 // growth would accept the value. g may be nil.
 func ReadStrict(g *Growth, s *schemas.Schema, k int, v any, into []float64) error {
 	c := &s.Columns[k]
-	return g.refusal(k, v, recounted(c, v, schemas.FromJSON(c, v, into)))
+	return g.strictError(k, v, withoutPlaceholders(c, v, schemas.FromJSON(c, v, into)))
 }
 
 // MarkStrict wraps ErrStrict around an error that Grow in the schema would avoid. g may be nil.

@@ -61,7 +61,7 @@ func (g *Growth) whyUnknown(c *schemas.Column) string {
 	switch {
 	case c.Kind == schemas.Boolean:
 		return "neither true nor false"
-	case g.room(c) > 0:
+	case g.capacity(c) > 0:
 		return "too long for a category"
 	}
 	why := fmt.Sprintf("its list is full at %d", len(c.Categories))

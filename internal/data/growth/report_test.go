@@ -11,7 +11,8 @@ func TestAFullListCountsItsBlankedPlaces(t *testing.T) {
 	for len(names) < schemas.MaxCategories {
 		names = append(names, schemas.Placeholder(len(names)))
 	}
-	schema := &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Category, Categories: names}}}
+	schema := &schemas.Schema{Columns: []schemas.Column{{Name: "x", Kind: schemas.Category,
+		Categories: names}}}
 	got := (&Growth{schema: schema}).whyUnknown(&schema.Columns[0])
 	if want := "its list is full at 1024, with 1022 places of removed values"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -50,8 +50,8 @@ type Refusal struct {
 const (
 	// rememberedDays are eight weeks.
 	rememberedDays = 56
-	// fewestDays with arrivals make a habit.
-	fewestDays = 4
+	// minDays with arrivals make a habit.
+	minDays = 4
 )
 
 // Arrive notes that rows came. If the clock has gone back, it forgets the days that lie ahead.
@@ -84,7 +84,7 @@ func (r Record) StillRefused() bool { return r.Refusal.Kind != "" && r.Refusal.f
 // UsualGap returns the second-longest gap between days with arrivals, in the eight weeks before the
 // last one. The longest may be a holiday. It is 0 with fewer than four such days.
 func (r Record) UsualGap() time.Duration {
-	if bits.OnesCount64(r.days) < fewestDays {
+	if bits.OnesCount64(r.days) < minDays {
 		return 0
 	}
 	var gaps []int

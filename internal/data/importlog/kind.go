@@ -39,7 +39,7 @@ func KindOf(err error) Kind {
 	switch {
 	case errors.As(err, &given):
 		return given
-	case errors.Is(err, validate.ErrDoubt), errors.Is(err, validate.ErrTotals):
+	case errors.Is(err, validate.ErrRejected), errors.Is(err, validate.ErrTotals):
 		return LooksWrong
 	case errors.Is(err, validate.ErrMissingColumn), errors.Is(err, validate.ErrUnknownColumn):
 		return OtherColumns

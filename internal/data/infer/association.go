@@ -21,7 +21,7 @@ type target struct {
 }
 
 // newTarget reads the label from its column, whose kind is decided.
-func newTarget(label *observed) *target {
+func newTarget(label *profile) *target {
 	t := &target{class: make([]int, len(label.sample)), value: make([]float64, len(label.sample))}
 	if label.column.Kind == schemas.Numeric {
 		numbers := label.sampled(schemas.Numeric)
@@ -94,24 +94,24 @@ func numberGroups(numbers []float64) []int {
 	return groups
 }
 
-// leastEvidence is the number of rows below which a sample shows nothing.
-const leastEvidence = 20
+// minSampleRows is the number of rows below which a sample shows nothing.
+const minSampleRows = 20
 
 // explainedBy returns the share of the label's variance that a column explains: R² of ranks, or the
 // Brier skill score for classes. It also tries whether the column has a value at all, which is all
 // that can be learnt from the date of a refund.
-func (t *target) explainedBy(o *observed) float64 {
-	if t.rows < leastEvidence {
+func (t *target) explainedBy(p *profile) float64 {
+	if t.rows < minSampleRows {
 		return 0
 	}
-	groups := wordGroups(o.sample)
+	groups := wordGroups(p.sample)
 	present := make([]int, len(groups))
 	for i, group := range groups {
 		present[i] = min(group, 1)
 	}
-	switch o.column.Kind {
+	switch p.column.Kind {
 	case schemas.Numeric:
-		groups = numberGroups(o.sampled(schemas.Numeric))
+		groups = numberGroups(p.sampled(schemas.Numeric))
 	case schemas.Time, schemas.Text: // equal texts have equal labels
 		groups = present
 	}
@@ -183,10 +183,10 @@ func (t *target) jumps(numbers []float64) bool {
 // chance explains. A trend, a bend and a step have no such peak, and a band has one.
 func jagged(levels []level) bool {
 	const (
-		leastRows = 10
-		margin    = 2 // by chance, about 1 % of the levels are so many standard errors from both
+		minRows = 10
+		margin  = 2 // by chance, about 1 % of the levels are so many standard errors from both
 	)
-	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < leastRows })
+	levels = slices.DeleteFunc(levels, func(l level) bool { return l.rows < minRows })
 	var rows, within float64
 	for _, l := range levels {
 		rows, within = rows+l.rows-1, within+l.square-l.sum*l.sum/l.rows

@@ -18,49 +18,49 @@ const (
 	longestCycle = 24  // hours; days of the month are too many to learn one by one
 )
 
-// codes makes a numeric column a category if its name or its values say that it holds codes.
-func (o *observed) codes(rows int, label *target) {
-	h := o.header
-	if o.column.Kind != schemas.Numeric || !o.whole || o.units() || o.rounded || h.Measure ||
-		len(o.words) < 3 {
+// detectCodes makes a numeric column a category if its name or its values say that it holds codes.
+func (p *profile) detectCodes(rows int, label *target) {
+	h := p.header
+	if p.column.Kind != schemas.Numeric || !p.whole || p.hasUnits() || p.rounded || h.Measure ||
+		len(p.words) < 3 {
 		return
 	}
-	if len(o.words)*rowsPerCode > o.values {
-		if (h.ID && !h.Code || h.Item) && len(o.words) > fewIDs {
-			o.identify(rows)
+	if len(p.words)*rowsPerCode > p.values {
+		if (h.ID && !h.Code || h.Item) && len(p.words) > fewIDs {
+			p.asHashedID(rows)
 		}
 		return
 	}
-	if !h.ID && !h.Class && !(h.Cycle && o.high <= longestCycle) {
-		numbers := o.sampled(schemas.Numeric)
+	if !h.ID && !h.Class && !(h.Cycle && p.high <= longestCycle) {
+		numbers := p.sampled(schemas.Numeric)
 		counts := frequencies(numbers)
 		if smooth(counts) || !h.Code && !h.Item && !scattered(counts) && !label.jumps(numbers) {
 			return
 		}
 	}
-	switch short := o.low >= -1 && o.high <= shortCode; {
-	case short && o.high-o.low < 3*float64(len(o.words)):
-		o.listRange()
-	case (short || (h.Code || h.Item) && len(o.words) <= manyCodes) && o.list(rows):
-	case h.ID && !h.Code, h.Item, h.Code && o.high-o.low < 3*float64(len(o.words)):
-		o.identify(rows)
+	switch short := p.low >= -1 && p.high <= shortCode; {
+	case short && p.high-p.low < 3*float64(len(p.words)):
+		p.listRange()
+	case (short || (h.Code || h.Item) && len(p.words) <= manyCodes) && p.asCategory(rows):
+	case h.ID && !h.Code, h.Item, h.Code && p.high-p.low < 3*float64(len(p.words)):
+		p.asHashedID(rows)
 	default:
-		o.note = "if these are codes, not measured numbers, list them as categories"
+		p.note = "if these are codes, not measured numbers, list them as categories"
 		return
 	}
-	o.note = join("numbers are taken for codes", o.note)
+	p.note = joinNotes("numbers are taken for codes", p.note)
 }
 
 // listRange lists all whole numbers from the least to the largest. That does not show which are
 // rare, and takes in those that only other files have.
-func (o *observed) listRange() {
-	o.column = schemas.Column{Name: o.name, Kind: schemas.Category}
-	for x := int(o.low); x <= int(o.high); x++ {
-		o.column.Categories = append(o.column.Categories, strconv.Itoa(x))
+func (p *profile) listRange() {
+	p.column = schemas.Column{Name: p.name, Kind: schemas.Category}
+	for x := int(p.low); x <= int(p.high); x++ {
+		p.column.Categories = append(p.column.Categories, strconv.Itoa(x))
 	}
-	for word := range o.words {
-		if !slices.Contains(o.column.Categories, schemas.WithoutPoint(word)) {
-			o.column.Open = true // for NA and the like
+	for word := range p.words {
+		if !slices.Contains(p.column.Categories, schemas.WithoutPoint(word)) {
+			p.column.Open = true // for NA and the like
 		}
 	}
 }
@@ -107,12 +107,12 @@ func scattered(counts map[float64]float64) bool {
 }
 
 // longTail reports whether few large values would dwarf the others, unless the logarithm is taken.
-func (o *observed) longTail() bool {
+func (p *profile) longTail() bool {
 	const skewed = 2 // that of an exponential distribution
-	if o.low < 0 || o.high <= 10 || o.values < leastEvidence {
+	if p.low < 0 || p.high <= 10 || p.values < minSampleRows {
 		return false
 	}
-	numbers := sortedNumbers(o.sampled(schemas.Numeric))
+	numbers := sortedNumbers(p.sampled(schemas.Numeric))
 	plain := skewness(numbers)
 	for i, x := range numbers {
 		numbers[i] = math.Log1p(x)

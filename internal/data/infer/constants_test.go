@@ -36,7 +36,8 @@ func TestDraftOfOneDayKeepsItsDate(t *testing.T) {
 		{"until", "9999-12-31", ""},
 		{"x", "20260304", ""},
 	} {
-		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(withColumns(c.names, c.values)), "f", readers.CSV{})
+		d, err := infer.FromReader(readers.FormatCSV,
+			strings.NewReader(withColumns(c.names, c.values)), "f", readers.CSV{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +54,8 @@ func TestDraftOfOneDayKeepsItsDate(t *testing.T) {
 }
 
 func TestDraftSaysHowToAddConstantColumns(t *testing.T) {
-	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(withColumns("holiday,weather", "0,rain")), "f", readers.CSV{})
+	d, err := infer.FromReader(readers.FormatCSV,
+		strings.NewReader(withColumns("holiday,weather", "0,rain")), "f", readers.CSV{})
 	if err != nil {
 		t.Fatal(err)
 	}

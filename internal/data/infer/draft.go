@@ -1,9 +1,9 @@
 // Package infer drafts a schema from the rows of files: the kind and range of each column, the
 // label, the key and the owner.
 //
-// It reads a file as an import would, and keeps a profile of each column (profile.go). From these it
-// chooses kinds (kind.go), the label (label.go) and features (features.go). The files named joint
-// draft one schema for the files of several nodes.
+// It reads a file as an import would, and keeps a profile of each column (profile.go). From these
+// it chooses kinds (kind.go), the label (label.go) and features (features.go). The files named
+// joint draft one schema for the files of several nodes.
 //
 // A schema reaches every node, so a draft lists no value that may be personal (personal.go).
 package infer
@@ -32,8 +32,9 @@ type Draft struct {
 	Ignored []Ignored         // the columns in the schema's Ignore, with reasons
 	Parts   []schemas.Column  // more columns that could be derived from the time column
 
-	How      readers.CSV // how the file must be read: the caller's settings, and those that were found
-	Warnings []string    // what a person must know before using the schema
+	// how the file must be read: the caller's settings, and those that were found
+	How      readers.CSV
+	Warnings []string // what a person must know before using the schema
 
 	// Suggestions that the schema does not follow: the columns that seem to identify a row, and an
 	// ignored one that seems to say whose it is. Either may be empty.
@@ -57,33 +58,33 @@ type Ignored struct {
 	As   *schemas.Column // how it could be included; nil if it cannot
 }
 
-// FromReader reads a whole file and drafts a schema for it. The file can then be read with this schema
-// and the same how. A value with two possible readings is an error here as well. Memory is bounded
-// for files of any length. The schema lists no values that look personal, and rare ones only of
-// the label.
+// FromReader reads a whole file and drafts a schema for it. The file can then be read with this
+// schema and the same how. A value with two possible readings is an error here as well. Memory is
+// bounded for files of any length. The schema lists no values that look personal, and rare ones
+// only of the label.
 func FromReader(f readers.Format, r io.Reader, name string, how readers.CSV) (*Draft, error) {
-	d := &drafting{name: name, how: how, byName: map[string]int{}}
+	d := &drafter{name: name, how: how, byName: map[string]int{}}
 	if err := d.read(f, r); err != nil {
 		return nil, err
 	}
 	return d.draft()
 }
 
-// FromFile is FromReader with options. Where the whole file shows its encoding, or how it writes numbers
-// and dates, it reads it again with that setting, if r can seek. The file must be read with
+// FromFile is FromReader with options. Where the whole file shows its encoding, or how it writes
+// numbers and dates, it reads it again with that setting, if r can seek. The file must be read with
 // the draft's How.
 func FromFile(
 	f readers.Format, r io.ReadSeeker, name string, how readers.CSV, want DraftOptions,
 ) (*Draft, error) {
-	d, err := observe(f, r, drafting{name: name, how: how, want: want})
+	d, err := profileFile(f, r, drafter{name: name, how: how, options: want})
 	if err != nil {
 		return nil, err
 	}
 	return d.draft()
 }
 
-// observe reads a file until its settings are complete. blank has seen no rows.
-func observe(f readers.Format, r io.ReadSeeker, blank drafting) (*drafting, error) {
+// profileFile reads a file until its settings are complete. blank has seen no rows.
+func profileFile(f readers.Format, r io.ReadSeeker, blank drafter) (*drafter, error) {
 	how := blank.how
 	start, stuck := r.Seek(0, io.SeekCurrent)
 	rewind := func() bool {
@@ -111,39 +112,39 @@ func observe(f readers.Format, r io.ReadSeeker, blank drafting) (*drafting, erro
 	}
 }
 
-// drafting holds what is known about a file.
-type drafting struct {
-	name    string
-	how     readers.CSV
-	want    DraftOptions
-	comma   rune // 0 for JSON
-	columns []*observed
-	byName  map[string]int
-	rows    int
-	line    int // of the present row
-	sampler sampler
-	skipped validate.Skipped
-	taped   bool // whether its columns keep all their values
-	objects bool // whether it is JSON
+// drafter holds what is known about a file.
+type drafter struct {
+	name        string
+	how         readers.CSV
+	options     DraftOptions
+	separator   rune // 0 for JSON
+	columns     []*profile
+	byName      map[string]int
+	rows        int
+	line        int // of the present row
+	sampler     sampler
+	skipped     validate.Skipped
+	keepsValues bool // whether its columns keep all their values
+	isJSON      bool // whether it is JSON
 
 	// In the file of a chain: where each row stands, and the cells that are not looked at.
-	lines  []int
-	folder parse.Locator
-	hidden []*strays
-	spoilt int // rows that an import leaves out for such cells
+	lines       []int
+	locator     parse.Locator
+	outliers    []*outliers
+	outlierRows int // rows that an import leaves out for such cells
 }
 
 // read observes all rows.
-func (d *drafting) read(f readers.Format, r io.Reader) (err error) {
-	p := readers.NewParser(d.how)
-	p.Clues = &parse.EncodingSample{}
-	defer func() { err = p.Clues.Explain(err) }()
+func (d *drafter) read(f readers.Format, r io.Reader) (err error) {
+	parser := readers.NewParser(d.how)
+	parser.Sample = &parse.EncodingSample{}
+	defer func() { err = parser.Sample.Explain(err) }()
 	switch f, r = f.Detect(r); f {
 	case readers.FormatCSV:
-		err = d.readTable(p, r)
+		err = d.readTable(parser, r)
 	case readers.FormatJSONL:
-		d.objects = true
-		err = d.readObjects(p, r)
+		d.isJSON = true
+		err = d.readObjects(parser, r)
 	default:
 		err = fmt.Errorf("draft a schema of %s: format %q has no names of columns, want csv or jsonl",
 			d.name, f)
@@ -151,37 +152,38 @@ func (d *drafting) read(f readers.Format, r io.Reader) (err error) {
 	if err == nil && d.rows == 0 {
 		return fmt.Errorf("%s has no rows", d.name)
 	}
-	for _, o := range d.columns {
-		o.resize(min(d.rows, d.sampleRoom()))
+	for _, p := range d.columns {
+		p.resize(min(d.rows, d.sampleSize()))
 	}
 	return err
 }
 
 // draft turns this into a schema.
-func (d *drafting) draft() (*Draft, error) {
-	if err := d.decide(); err != nil {
+func (d *drafter) draft() (*Draft, error) {
+	if err := d.inferKinds(); err != nil {
 		return nil, err
 	}
-	label, err := d.label()
+	label, err := d.chooseLabel()
 	if err != nil {
 		return nil, err
 	}
-	out := &Draft{Schema: &schemas.Schema{Name: d.title(), Unit: "row", Label: label.name, Grow: true},
-		Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
-	for _, o := range d.columns {
-		if o != label && d.want.Label == "" && o.couldBePredicted(d.rows) {
-			out.Labels = append(out.Labels, o.name)
+	out := &Draft{Schema: &schemas.Schema{Name: d.schemaName(), Unit: "row", Label: label.name,
+		Grow: true}, Rows: d.rows, Skipped: d.skipped, How: d.how, Notes: map[string]string{}}
+	for _, p := range d.columns {
+		if p != label && d.options.Label == "" && p.canBeLabel(d.rows) {
+			out.Labels = append(out.Labels, p.name)
 		}
 	}
-	if len(label.column.Categories) > 0 && !label.saysItem() && (label.withheld || label.suspect()) {
-		const doubt = "a label lists all its values; make sure that none is a person's name or id"
-		label.note = join("warning: "+doubt, label.note)
-		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, doubt))
+	if len(label.column.Categories) > 0 && !label.namesItems() &&
+		(label.withheld || label.mayBePersonal()) {
+		const warning = "a label lists all its values; make sure that none is a person's name or id"
+		label.note = joinNotes("warning: "+warning, label.note)
+		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", label.name, warning))
 	}
-	if !d.recommender(label, out) {
-		d.features(label, out)
+	if !d.draftRecommender(label, out) {
+		d.chooseFeatures(label, out)
 	}
-	d.giveZone(out)
+	d.setZone(out)
 	out.Schema.Complete()
 	if out.Schema.Features() == 0 {
 		return nil, fmt.Errorf("%s: no column is left to predict %s from%s", d.name, label.name,
@@ -190,50 +192,50 @@ func (d *drafting) draft() (*Draft, error) {
 	if err := out.Schema.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: cannot draft a schema: %w", d.name, err)
 	}
-	out.Key, out.Owner = d.key(out.Schema), d.owner(out.Schema)
-	if err := d.review(out); err != nil {
+	out.Key, out.Owner = d.suggestKey(out.Schema), d.suggestOwner(out.Schema)
+	if err := d.validateFile(out); err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-// decide chooses the kinds of the columns, and what of them is personal.
-func (d *drafting) decide() error {
-	if err := d.decideEach(); err != nil {
+// inferKinds chooses the kinds of the columns, and what of them is personal.
+func (d *drafter) inferKinds() error {
+	if err := d.inferEachKind(); err != nil {
 		return err
 	}
-	d.protectPeople()
+	d.hidePrivateValues()
 	return nil
 }
 
-// decideEach chooses the kind of each column by its own values.
-func (d *drafting) decideEach() error {
-	nodes, err := d.named(d.want.NodesBy)
+// inferEachKind chooses the kind of each column by its own values.
+func (d *drafter) inferEachKind() error {
+	nodes, err := d.findColumn(d.options.NodesBy)
 	if err != nil {
 		return err
 	}
-	var doubts []error
-	for _, o := range d.columns {
-		if o.owner || o == nodes && d.taped && o.aboutPeople() {
-			o.nodes, o.column = o == nodes, schemas.Column{Name: o.name}
-			o.withhold(cmp.Or(o.personalValues(), "ids of people"))
+	var ambiguities []error
+	for _, p := range d.columns {
+		if p.owner || p == nodes && d.keepsValues && p.aboutPeople() {
+			p.namesNodes, p.column = p == nodes, schemas.Column{Name: p.name}
+			p.ignorePersonal(cmp.Or(p.personalValues(), "ids of people"))
 			continue
 		}
-		if o == nodes {
-			o.nodes, o.ignored = true, "it says which node holds the row"
+		if p == nodes {
+			p.namesNodes, p.ignored = true, "it says which node holds the row"
 			continue
 		}
-		if err := o.settled(); err != nil {
-			doubts = append(doubts, fmt.Errorf("%s: column %s: %w", d.name, o.name, err))
+		if err := p.checkAmbiguous(); err != nil {
+			ambiguities = append(ambiguities, fmt.Errorf("%s: column %s: %w", d.name, p.name, err))
 		}
-		o.decide(d.rows)
-		o.heed()
-		if o.headless() {
+		p.inferKind(d.rows)
+		p.applyFileEvidence()
+		if p.nameIsValue() {
 			return fmt.Errorf("%s begins with a row of data, which holds %s; "+
-				"put a line with the columns' names above it", d.name, o.personal)
+				"put a line with the columns' names above it", d.name, p.personal)
 		}
 	}
-	return errors.Join(doubts...)
+	return errors.Join(ambiguities...)
 }
 
 // reasons says why the first columns are ignored.
@@ -245,14 +247,14 @@ func (d *Draft) reasons() (text string) {
 	return text
 }
 
-// named returns the column that an option names; nil for an empty name.
-func (d *drafting) named(name string) (*observed, error) {
+// findColumn returns the column that an option names; nil for an empty name.
+func (d *drafter) findColumn(name string) (*profile, error) {
 	if name == "" {
 		return nil, nil
 	}
 	var names []string
-	for _, o := range d.columns {
-		names = append(names, o.name)
+	for _, p := range d.columns {
+		names = append(names, p.name)
 	}
 	at := slices.Index(names, schemas.Composed(name))
 	if at < 0 {
@@ -265,16 +267,16 @@ func (d *drafting) named(name string) (*observed, error) {
 	return d.columns[at], nil
 }
 
-// unused returns a name like this one that no column of the file has.
-func (d *drafting) unused(name string) string {
-	for slices.ContainsFunc(d.columns, func(o *observed) bool { return o.name == name }) {
+// unusedName returns a name like this one that no column of the file has.
+func (d *drafter) unusedName(name string) string {
+	for slices.ContainsFunc(d.columns, func(p *profile) bool { return p.name == name }) {
 		name += "_"
 	}
 	return name
 }
 
-// title returns the file's name without its extension, as a name for the schema.
-func (d *drafting) title() string {
+// schemaName returns the file's name without its extension, as a name for the schema.
+func (d *drafter) schemaName() string {
 	title, _, _ := strings.Cut(schemas.Composed(d.name[strings.LastIndexAny(d.name, `/\`)+1:]), ".")
 	if title = strings.TrimSpace(title); !schemas.Readable(title) {
 		return "rows"
@@ -287,28 +289,28 @@ func (d *Draft) ignore(column Ignored) {
 	d.Schema.Ignore = append(d.Schema.Ignore, column.Name)
 }
 
-func (d *Draft) take(o *observed) {
-	d.Schema.Columns = append(d.Schema.Columns, o.column)
-	if o.note != "" {
-		d.Notes[o.name] = o.note
+func (d *Draft) take(p *profile) {
+	d.Schema.Columns = append(d.Schema.Columns, p.column)
+	if p.note != "" {
+		d.Notes[p.name] = p.note
 	}
 }
 
 // add adds a new column.
-func (d *drafting) add(name string, among int) *observed {
+func (d *drafter) add(name string, among int) *profile {
 	d.byName[name] = len(d.columns)
-	o := newObserved(name, readers.NewParser(d.how).NewProbe(d.comma == ';'), among, &d.sampler)
-	d.columns, o.line = append(d.columns, o), &d.line
-	if d.taped {
-		o.tape, o.row = &tape{}, &d.rows
-		o.probe.AddMissing(d.hiddenIn(name))
+	p := newProfile(name, readers.NewParser(d.how).NewProbe(d.separator == ';'), among, &d.sampler)
+	d.columns, p.line = append(d.columns, p), &d.line
+	if d.keepsValues {
+		p.recorded, p.row = &valueLog{}, &d.rows
+		p.probe.AddMissing(d.outlierWords(name))
 	}
-	return o
+	return p
 }
 
 // readTable observes a CSV file, a Parquet file or a workbook.
-func (d *drafting) readTable(p parse.Parser, r io.Reader) error {
-	t, err := p.OpenTable(r, d.name, nil)
+func (d *drafter) readTable(parser parse.Parser, r io.Reader) error {
+	t, err := parser.OpenTable(r, d.name, nil)
 	if err != nil {
 		return err
 	}
@@ -319,10 +321,11 @@ func (d *drafting) readTable(p parse.Parser, r io.Reader) error {
 	if err := t.CheckHeader(d.how.SkipBad > 0); err != nil {
 		return err
 	}
-	d.comma, d.folder = t.Separator, t.Locator()
+	d.separator, d.locator = t.Separator, t.Locator()
 	for _, name := range t.Header {
 		if _, twice := d.byName[name]; twice && name != "" {
-			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.Line, schemas.Quoted(name))
+			return fmt.Errorf("%s:%d: column %s appears twice", d.name, t.Line,
+				schemas.Quoted(name))
 		}
 		if err := parse.CheckName(name); err != nil {
 			return fmt.Errorf("%s:%d: %w", d.name, t.Line, err)
@@ -330,24 +333,24 @@ func (d *drafting) readTable(p parse.Parser, r io.Reader) error {
 		d.add(name, len(t.Header))
 	}
 	columns := d.columns
-	for i, o := range columns {
+	for i, p := range columns {
 		declared := t.Declared(i)
-		o.zone, o.lists = declared.Zone, declared.List
+		p.zone, p.lists = declared.Zone, declared.List
 		if declared.Unreadable != "" {
-			o.mixed = "it holds " + declared.Unreadable
+			p.unusable = "it holds " + declared.Unreadable
 		}
 	}
 	defer takeWarnings(t, columns)
 	defer func() { d.skipped.Warnings = append(d.skipped.Warnings, t.NoteWarnings()...) }()
 	t.LookAhead(func(row []string) {
-		for i, o := range columns {
-			o.probe.LearnDateOrder(strings.TrimSpace(row[i]))
+		for i, p := range columns {
+			p.probe.LearnDateOrder(strings.TrimSpace(row[i]))
 		}
 	})
 	// columns without a name are not read
 	d.columns = slices.DeleteFunc(slices.Clone(columns),
-		func(o *observed) bool { return o.name == "" })
-	return d.each(func() (int, schemas.Row, error) {
+		func(p *profile) bool { return p.name == "" })
+	return d.readRows(func() (int, schemas.Row, error) {
 		line, fields, err := t.Next()
 		if errors.Is(err, io.EOF) {
 			markUnreadable(t, columns)
@@ -360,7 +363,7 @@ func (d *drafting) readTable(p parse.Parser, r io.Reader) error {
 			if columns[i].name == "" {
 				continue
 			}
-			if err := columns[i].see(text); err != nil {
+			if err := columns[i].observe(text); err != nil {
 				name, own := t.Place(line)
 				return line, nil, fmt.Errorf("%s:%d: column %s: %w", name, own, columns[i].name, err)
 			}
@@ -369,12 +372,12 @@ func (d *drafting) readTable(p parse.Parser, r io.Reader) error {
 	})
 }
 
-// each reads all rows and leaves out as many bad ones as allowed.
-func (d *drafting) each(next func() (int, schemas.Row, error)) error {
+// readRows reads all rows and leaves out as many bad ones as allowed.
+func (d *drafter) readRows(next func() (int, schemas.Row, error)) error {
 	limit := validate.BadRowLimit{Max: d.how.SkipBad}
 	var skipped validate.Skipped
 	for {
-		d.draw()
+		d.sampleRow()
 		_, _, err := next()
 		if errors.Is(err, io.EOF) {
 			d.skipped = skipped
@@ -388,7 +391,7 @@ func (d *drafting) each(next func() (int, schemas.Row, error)) error {
 		if err != nil {
 			return err
 		}
-		if d.taped {
+		if d.keepsValues {
 			d.lines = append(d.lines, d.line)
 		}
 		d.rows++

@@ -40,15 +40,17 @@ func TestDraft(t *testing.T) {
 		t.Errorf("schema %s predicts %s and ignores %v", s.Name, s.Label, s.Ignore)
 	}
 	want := map[string]schemas.Column{
-		"day":    {Kind: schemas.Time, Zone: "UTC"},
-		"store":  {Kind: schemas.Category, Categories: []string{"Köln", "München", "Zürich"}},
-		"price":  {Kind: schemas.Numeric, Max: 100},
-		"items":  {Kind: schemas.Numeric, Max: 6},
-		"zip":    {Kind: schemas.Category, Categories: []string{"01000", "01001", "01002", "01003"}},
+		"day":   {Kind: schemas.Time, Zone: "UTC"},
+		"store": {Kind: schemas.Category, Categories: []string{"Köln", "München", "Zürich"}},
+		"price": {Kind: schemas.Numeric, Max: 100},
+		"items": {Kind: schemas.Numeric, Max: 6},
+		"zip": {Kind: schemas.Category,
+			Categories: []string{"01000", "01001", "01002", "01003"}},
 		"member": {Kind: schemas.Boolean},
 		"bought": {Kind: schemas.Boolean, Required: true},
 
-		"day_weekday": {Kind: schemas.Category, Categories: schemas.PartCategories(schemas.PartWeekday), Of: "day",
+		"day_weekday": {Kind: schemas.Category,
+			Categories: schemas.PartCategories(schemas.PartWeekday), Of: "day",
 			Part: schemas.PartWeekday},
 	}
 	for _, c := range s.Columns {
@@ -83,12 +85,13 @@ func TestDraftKinds(t *testing.T) {
 		how   readers.CSV
 		want  string
 	}{
-		"many ids are hashed": {func(i int) string { return fmt.Sprint("u", i%2000) }, readers.CSV{},
-			`{"name":"x","kind":"id","min":1,"max":10000,"hashed":true}`},
+		"many ids are hashed": {func(i int) string { return fmt.Sprint("u", i%2000) },
+			readers.CSV{}, `{"name":"x","kind":"id","min":1,"max":10000,"hashed":true}`},
 		"few codes are listed": {func(i int) string { return fmt.Sprint("b", i%40) }, readers.CSV{},
 			`"categories":["b0","b1","b2","b3","b4","b5","b6","b7","b8","b9","b10",`},
 		"sentences": {func(i int) string { return fmt.Sprint("where is my order ", i) },
-			readers.CSV{}, `{"name":"x","kind":"text","length":64,"buckets":20000,"words":2,"characters":4}`},
+			readers.CSV{},
+			`{"name":"x","kind":"text","length":64,"buckets":20000,"words":2,"characters":4}`},
 		"histories": {func(i int) string { return fmt.Sprintf("3 %d 17", 1+i%40) }, readers.CSV{},
 			`{"name":"x","kind":"sequence","max":50,"length":5}`},
 		"missing values": {func(i int) string { return []string{"NA", "-4.5", "7"}[i%3] },
@@ -111,7 +114,9 @@ func TestDraftKinds(t *testing.T) {
 			!strings.Contains(d.Notes["y"], `--positive "ja"`) {
 			t.Errorf("%s: label %s", name, d.Schema.Label)
 		}
-		if s := (&schemas.Schema{Columns: []schemas.Column{got}}).Encode(); !strings.Contains(string(s), c.want) {
+		if s :=
+			(&schemas.Schema{Columns: []schemas.Column{got}}).Encode(); !strings.Contains(string(s),
+			c.want) {
 			t.Errorf("%s: %s, want %s", name, s, c.want)
 		}
 		c.how.Positive = "ja"
@@ -136,7 +141,8 @@ func TestDraftOfNumbersWithWords(t *testing.T) {
 		s.Columns[0].Kind != schemas.Category {
 		t.Errorf("%s: %v", s.Encode(), d.Ignored)
 	}
-	if s := datatest.DraftOf(t, b.String(), readers.CSV{Missing: "on request"}).Schema; s.Columns[0].Name != "price" ||
+	if s := datatest.DraftOf(t, b.String(),
+		readers.CSV{Missing: "on request"}).Schema; s.Columns[0].Name != "price" ||
 		s.Columns[0].Kind != schemas.Numeric {
 		t.Errorf("without the word: %s", s.Encode())
 	}
@@ -156,7 +162,8 @@ func TestDraftRefuses(t *testing.T) {
 		"[{\"a\":1,\"a\":2,\"b\":true}]":            nil,
 		"price,bought\n1,yes\n2,no\n3,no,4,5,6,7\n": nil,
 	} {
-		_, err := infer.FromReader(readers.Format(""), strings.NewReader(text), "visits.csv", readers.CSV{})
+		_, err := infer.FromReader(readers.Format(""), strings.NewReader(text), "visits.csv",
+			readers.CSV{})
 		if err == nil || want != nil && !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", text, err, want)
 		}
@@ -221,7 +228,8 @@ func FuzzDraft(f *testing.F) {
 	f.Add("zone,id,y\n"+strings.Repeat("1.0,7,2\n2,NA,3\n3,9,\n", 5), "y")
 	// the word is tried as the one for true, and as the label's name
 	f.Fuzz(func(t *testing.T, text, word string) {
-		for positive, want := range map[string]infer.DraftOptions{word: {}, "": {Label: word, Assume: true}} {
+		for positive, want := range map[string]infer.DraftOptions{word: {},
+			"": {Label: word, Assume: true}} {
 			fitsItsDraft(t, text, readers.CSV{Positive: positive}, want)
 		}
 		fitsItsDraft(t, text, readers.CSV{}, infer.DraftOptions{})
@@ -234,7 +242,8 @@ func fitsItsDraft(t *testing.T, text string, how readers.CSV, want infer.DraftOp
 	if err != nil {
 		return
 	}
-	if s, err := schemas.ParseSchema(d.Schema.Encode()); err != nil || s.Digest() != d.Schema.Digest() {
+	if s, err := schemas.ParseSchema(d.Schema.Encode()); err != nil ||
+		s.Digest() != d.Schema.Digest() {
 		t.Errorf("%s cannot be sent: %v", d.Schema.Encode(), err)
 	}
 	rows := 0
@@ -270,28 +279,32 @@ func FuzzDraftOfTables(f *testing.F) {
 			}
 		}
 		var objects strings.Builder
-		table := datatest.MakeCSV(strings.Join(header, ","), 1+r.IntN(90), func(int, *rand.Rand) (row []any) {
-			object := map[string]any{}
-			for i, name := range header {
-				value := pools[i][r.IntN(len(pools[i]))]
-				row, object[name] = append(row, value), value
-				if json.Valid([]byte(value)) {
-					object[name] = json.RawMessage(value)
+		table := datatest.MakeCSV(strings.Join(header, ","), 1+r.IntN(90),
+			func(int, *rand.Rand) (row []any) {
+				object := map[string]any{}
+				for i, name := range header {
+					value := pools[i][r.IntN(len(pools[i]))]
+					row, object[name] = append(row, value), value
+					if json.Valid([]byte(value)) {
+						object[name] = json.RawMessage(value)
+					}
 				}
-			}
-			_ = json.NewEncoder(&objects).Encode(object) // into memory
-			return row
-		})
+				_ = json.NewEncoder(&objects).Encode(object) // into memory
+				return row
+			})
 		for _, text := range []string{table, objects.String()} {
 			fitsItsDraft(t, text, readers.CSV{}, infer.DraftOptions{})
-			fitsItsDraft(t, text, readers.CSV{}, infer.DraftOptions{Label: header[0], Assume: r.IntN(2) == 0})
+			fitsItsDraft(t, text, readers.CSV{},
+				infer.DraftOptions{Label: header[0], Assume: r.IntN(2) == 0})
 		}
 	})
 }
 
 // Everything ambiguous is reported at once, column by column.
 func TestDraftTellsAllDoubts(t *testing.T) {
-	_, err := infer.FromReader(readers.Format(""), strings.NewReader("day;price;bought\n03.04.2026;12,50;ja\n04.04.2026;1,50;nein\n"), "till.csv", readers.CSV{})
+	_, err := infer.FromReader(readers.Format(""),
+		strings.NewReader("day;price;bought\n03.04.2026;12,50;ja\n04.04.2026;1,50;nein\n"),
+		"till.csv", readers.CSV{})
 	if !errors.Is(err, schemas.ErrDates) || !errors.Is(err, validate.ErrDecimalComma) ||
 		!strings.Contains(err.Error(), "column day") || !strings.Contains(err.Error(), "column price") {
 		t.Errorf("%v", err)
@@ -304,7 +317,8 @@ func TestFewFrequentValuesAreACategory(t *testing.T) {
 		for n := range 2000 {
 			text += fmt.Sprintf("Distribution_Hub%d,0.%d,%d\n", n%4, n%77, n%4/2)
 		}
-		if got := datatest.DraftOf(t, text, readers.CSV{}).Schema.Columns[0]; len(got.Categories) != want {
+		if got := datatest.DraftOf(t, text,
+			readers.CSV{}).Schema.Columns[0]; len(got.Categories) != want {
 			t.Errorf("%s became %+v", header, got)
 		}
 	}

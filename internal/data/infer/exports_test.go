@@ -36,21 +36,22 @@ func TestDraftListsNoPersonalValues(t *testing.T) {
 		return func(i int) string { return fmt.Sprintf(f, 11+i) }
 	}
 	given, family := from("Anna Peter Mia Tunde Ingeborg"), from("Okafor Smith Lindqvist Haas")
-	odd := from("Zorvek Quilla Brandoth Ysolde Tavrin Okonjo Velmira")
+	unusual := from("Zorvek Quilla Brandoth Ysolde Tavrin Okonjo Velmira")
 	for name, c := range map[string]struct {
 		header  string
 		value   func(i int) string
 		certain bool // so that it is refused as the label; other labels get a warning
 	}{
-		"e-mail":         {"c1", form("kim%d@example.com"), true},
-		"names":          {"c1", func(i int) string { return given(i) + " " + family(i) }, true},
-		"family first":   {"info", func(i int) string { return family(i) + ", " + given(i) }, true},
-		"given names":    {"info", given, true},
-		"unusual names":  {"c1", func(i int) string { return odd(i) + " " + odd(i/7) + "son" }, false},
+		"e-mail":       {"c1", form("kim%d@example.com"), true},
+		"names":        {"c1", func(i int) string { return given(i) + " " + family(i) }, true},
+		"family first": {"info", func(i int) string { return family(i) + ", " + given(i) }, true},
+		"given names":  {"info", given, true},
+		"unusual names": {"c1",
+			func(i int) string { return unusual(i) + " " + unusual(i/7) + "son" }, false},
 		"Chinese names":  {"列1", from("王伟 李娜 张秀英 刘洋 陈静 欧阳峰"), true},
 		"Korean names":   {"c1", from("김민준 이서연 박지훈 최수빈"), true},
 		"masked names":   {"c1", from("j***n a***7 张**"), true},
-		"by the header":  {"Billing Name", odd, true},
+		"by the header":  {"Billing Name", unusual, true},
 		"nicknames":      {"昵称", from("快乐小猪 一只猫 晴天 阿飞 路人甲"), true},
 		"phones":         {"c1", form("+49 171 55501%d"), true},
 		"US phones":      {"c1", form("(415) 555-01%d"), true},
@@ -75,13 +76,16 @@ func TestDraftListsNoPersonalValues(t *testing.T) {
 		})
 		d := datatest.DraftFor(t, text, infer.DraftOptions{})
 		for i := range 20 {
-			if strings.Contains(datatest.Shown(d), c.value(i)) || datatest.Drafted(d, c.header).Kind == schemas.Numeric {
+			if strings.Contains(datatest.Shown(d), c.value(i)) ||
+				datatest.Drafted(d, c.header).Kind == schemas.Numeric {
 				t.Errorf("%s: %s shows in %s", name, c.value(i), datatest.Shown(d))
 				break
 			}
 		}
-		d, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f", readers.CSV{}, infer.DraftOptions{Label: c.header})
-		if err == nil && (c.certain || !strings.Contains(datatest.Shown(d), "a person's name or id")) ||
+		d, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f", readers.CSV{},
+			infer.DraftOptions{Label: c.header})
+		if err == nil && (c.certain || !strings.Contains(datatest.Shown(d),
+			"a person's name or id")) ||
 			err != nil && !strings.Contains(err.Error(), "would show to every node") {
 			t.Errorf("%s as the label: %v", name, err)
 		}
@@ -101,10 +105,12 @@ func TestDraftListsThings(t *testing.T) {
 		"sku":           "SKU-10442|SKU-10443",
 		"band":          "18-25|26-35|36-45",
 	} {
-		d := datatest.DraftFor(t, datatest.MakeCSV(header+",total,paid", 200, func(i int, r *rand.Rand) []any {
-			return []any{oneOf(r, words), r.IntN(9), i%3 == 0}
-		}), infer.DraftOptions{})
-		if c := datatest.Drafted(d, header); len(c.Categories) != strings.Count(words, "|")+1 || c.Open {
+		d := datatest.DraftFor(t, datatest.MakeCSV(header+",total,paid", 200,
+			func(i int, r *rand.Rand) []any {
+				return []any{oneOf(r, words), r.IntN(9), i%3 == 0}
+			}), infer.DraftOptions{})
+		if c := datatest.Drafted(d, header); len(c.Categories) != strings.Count(words,
+			"|")+1 || c.Open {
 			t.Errorf("%s: %s", header, datatest.Shown(d))
 		}
 	}
@@ -135,8 +141,8 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 		}
 	}
 	rows, _, err := datatest.ReadAll(d.Schema, text)
-	if c := datatest.Drafted(d, "source"); err != nil || len(c.Categories) != 7 || !math.IsNaN(rows[0][0]) ||
-		math.IsNaN(rows[99][0]) {
+	if c := datatest.Drafted(d, "source"); err != nil || len(c.Categories) != 7 ||
+		!math.IsNaN(rows[0][0]) || math.IsNaN(rows[99][0]) {
 		t.Errorf("%+v: %v", c, err)
 	}
 	d.Schema.Grow = false // or it would list the values
@@ -146,7 +152,8 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 			t.Errorf("%q, %v; want %d warnings", skipped.Warnings, err, warnings)
 		}
 	}
-	_, err = infer.FromReader(readers.FormatCSV, strings.NewReader(strings.SplitN(text, "\n", 100)[99]), "f", readers.CSV{})
+	_, err = infer.FromReader(readers.FormatCSV,
+		strings.NewReader(strings.SplitN(text, "\n", 100)[99]), "f", readers.CSV{})
 	if err == nil || !strings.Contains(err.Error(), "begins with a row of data") {
 		t.Errorf("without a header: %v", err)
 	}
@@ -154,7 +161,8 @@ func TestDraftLeavesSingleValuesOut(t *testing.T) {
 
 func TestDraftDoesNotShowAConstant(t *testing.T) {
 	d := datatest.DraftFor(t, datatest.MakeCSV("vendor,total,paid", 20,
-		func(i int, _ *rand.Rand) []any { return []any{"Zorvek", i % 7, i%2 == 0} }), infer.DraftOptions{})
+		func(i int, _ *rand.Rand) []any { return []any{"Zorvek", i % 7, i%2 == 0} }),
+		infer.DraftOptions{})
 	if strings.Contains(datatest.Shown(d), "Zorvek") {
 		t.Error(datatest.Shown(d))
 	}
@@ -163,31 +171,33 @@ func TestDraftDoesNotShowAConstant(t *testing.T) {
 func TestDraftTellsCodesFromMeasures(t *testing.T) {
 	tier.Long.Require(t)
 	risky := rand.New(rand.NewPCG(1, 1)).Perm(40)
-	d := datatest.DraftFor(t, datatest.MakeCSV("a,b,c,d,StoreType,hour,customers,amount,balance,late", 6000,
-		func(_ int, r *rand.Rand) []any {
-			code, age, visits, popular := r.IntN(40), 18+r.IntN(60), int(4*r.ExpFloat64()), r.IntN(60)
-			if risky[popular%40] < 20 && r.IntN(9) > 0 {
-				popular = 60
-			}
-			risk := .05 + .01*float64(visits)
-			if risky[code] < 10 {
-				risk += .3
-			}
-			if age > 30 && age < 45 {
-				risk += .3
-			}
-			return []any{code, age, visits, popular, fmt.Sprintf("%d.0", 1+r.IntN(4)), r.IntN(24),
-				r.IntN(30), math.Exp(3 + 2*r.NormFloat64()), math.Exp(3+2*r.NormFloat64()) - 50,
-				r.Float64() < risk}
-		}), infer.DraftOptions{})
+	d := datatest.DraftFor(t,
+		datatest.MakeCSV("a,b,c,d,StoreType,hour,customers,amount,balance,late", 6000,
+			func(_ int, r *rand.Rand) []any {
+				code, age, visits, popular := r.IntN(40), 18+r.IntN(60), int(4*r.ExpFloat64()), r.IntN(60)
+				if risky[popular%40] < 20 && r.IntN(9) > 0 {
+					popular = 60
+				}
+				risk := .05 + .01*float64(visits)
+				if risky[code] < 10 {
+					risk += .3
+				}
+				if age > 30 && age < 45 {
+					risk += .3
+				}
+				return []any{code, age, visits, popular, fmt.Sprintf("%d.0", 1+r.IntN(4)), r.IntN(24),
+					r.IntN(30), math.Exp(3 + 2*r.NormFloat64()), math.Exp(3+2*r.NormFloat64()) - 50,
+					r.Float64() < risk}
+			}), infer.DraftOptions{})
 	for name, codes := range map[string]int{"a": 40, "b": 0, "c": 0, "d": 61, "StoreType": 4,
 		"hour": 24, "customers": 0} {
-		if c := datatest.Drafted(d, name); len(c.Categories) != codes || codes == 0 && c.Kind != schemas.Numeric {
+		if c := datatest.Drafted(d, name); len(c.Categories) != codes ||
+			codes == 0 && c.Kind != schemas.Numeric {
 			t.Errorf("%+v, want %d categories", c, codes)
 		}
 	}
-	if !datatest.Drafted(d, "amount").LongTail || datatest.Drafted(d, "b").LongTail || datatest.Drafted(d, "balance").LongTail ||
-		d.Warnings != nil {
+	if !datatest.Drafted(d, "amount").LongTail || datatest.Drafted(d, "b").LongTail ||
+		datatest.Drafted(d, "balance").LongTail || d.Warnings != nil {
 		t.Error(datatest.Shown(d))
 	}
 }
@@ -218,8 +228,8 @@ func TestDraftLabels(t *testing.T) {
 	} {
 		d := datatest.DraftFor(t, text, c.want)
 		if label := d.Schema.LabelColumn(); label.Name != c.label || label.Kind != c.kind ||
-			label.LongTail || c.want.Assume && d.How.Positive != "ja" ||
-			datatest.Drafted(d, "quantity").Kind != "" || datatest.Drafted(d, c.want.NodesBy).Kind != "" {
+			label.LongTail || c.want.Assume && d.How.Positive != "ja" || datatest.Drafted(d,
+			"quantity").Kind != "" || datatest.Drafted(d, c.want.NodesBy).Kind != "" {
 			t.Errorf("%+v: %s", c.want, datatest.Shown(d))
 		}
 	}
@@ -232,7 +242,8 @@ func TestDraftLabels(t *testing.T) {
 		{Label: "cost"}:              `no column "cost" among kg, km, gift`,
 		{Label: "km", NodesBy: "km"}: "column km cannot be the label: it says which node",
 	} {
-		_, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f", readers.CSV{}, want)
+		_, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f",
+			readers.CSV{}, want)
 		if err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%+v: %v", want, err)
 		}
@@ -264,11 +275,12 @@ func TestDraftWarnsOfLeaks(t *testing.T) {
 			return 1.19 * net, net
 		},
 	} {
-		d := datatest.DraftFor(t, datatest.MakeCSV("x,z,w,y", 1500, func(_ int, r *rand.Rand) []any {
-			z := r.Float64()
-			x, y := pair(z, r)
-			return []any{x, z, r.Float64(), y}
-		}), infer.DraftOptions{Label: "y"})
+		d := datatest.DraftFor(t, datatest.MakeCSV("x,z,w,y", 1500,
+			func(_ int, r *rand.Rand) []any {
+				z := r.Float64()
+				x, y := pair(z, r)
+				return []any{x, z, r.Float64(), y}
+			}), infer.DraftOptions{Label: "y"})
 		if len(d.Warnings) != 1 || !strings.HasPrefix(d.Warnings[0], "column x: ") ||
 			!strings.Contains(d.Notes["x"], "give the label away") {
 			t.Errorf("%s: %q", name, d.Warnings)
@@ -292,11 +304,13 @@ func TestDraftOfLogs(t *testing.T) {
 		"a,b,c,d":                                  number,
 		"e,f,g,h":                                  func(i int) any { return fmt.Sprintf("u%d@example.com", i) },
 	} {
-		d, names := datatest.DraftFor(t, log(header, customer), infer.DraftOptions{}), strings.Split(header, ",")
-		if label, h := d.Schema.LabelColumn(), datatest.Drafted(d, "history"); label.Name != names[2] ||
-			label.Kind != schemas.ID || h.By != names[0] || !datatest.Drafted(d, names[0]).Owner ||
-			!datatest.Drafted(d, names[0]).Required || !datatest.Drafted(d, names[1]).Required ||
-			datatest.Drafted(d, names[1]).Kind != schemas.Time || d.Schema.Features() != h.Length ||
+		d, names := datatest.DraftFor(t, log(header, customer), infer.DraftOptions{}),
+			strings.Split(header, ",")
+		if label, h := d.Schema.LabelColumn(),
+			datatest.Drafted(d, "history"); label.Name != names[2] || label.Kind != schemas.ID ||
+			h.By != names[0] || !datatest.Drafted(d, names[0]).Owner || !datatest.Drafted(d,
+			names[0]).Required || !datatest.Drafted(d, names[1]).Required || datatest.Drafted(d,
+			names[1]).Kind != schemas.Time || d.Schema.Features() != h.Length ||
 			strings.Contains(datatest.Shown(d), fmt.Sprintf("%q", fmt.Sprint(customer(5)))) {
 			t.Errorf("%s: %s", header, datatest.Shown(d))
 		}
@@ -323,9 +337,10 @@ func TestDraftOfReviews(t *testing.T) {
 		[]string{"time", "text", "numeric", "category", "categoryhour", "categoryweekday"}) {
 		t.Error(datatest.Shown(d))
 	}
-	long := datatest.DraftFor(t, datatest.MakeCSV("review,liked", 50, func(i int, _ *rand.Rand) []any {
-		return []any{fmt.Sprint(strings.Repeat("it came late ", 4), i), i%2 == 0}
-	}), infer.DraftOptions{})
+	long := datatest.DraftFor(t, datatest.MakeCSV("review,liked", 50,
+		func(i int, _ *rand.Rand) []any {
+			return []any{fmt.Sprint(strings.Repeat("it came late ", 4), i), i%2 == 0}
+		}), infer.DraftOptions{})
 	if c := datatest.Drafted(long, "review"); c.Length != 192 {
 		t.Errorf("a text of 54 letters: %+v", c)
 	}
@@ -341,21 +356,25 @@ func TestDraftFindsSettings(t *testing.T) {
 		want readers.CSV
 	}{
 		"decimal comma": {"x;y\n1,500;1\n12,5 €;0\n", readers.CSV{Numbers: dialects.NumbersComma}},
-		"and thousands": {"x;z;y\n1.500;2,5;1\n12;3;0\n", readers.CSV{Numbers: dialects.NumbersGroupedByPoint}},
-		"thousands":     {"x,z,y\n\"1,500\",2.5,1\n12,3,0\n", readers.CSV{Numbers: dialects.NumbersGroupedByComma}},
+		"and thousands": {"x;z;y\n1.500;2,5;1\n12;3;0\n",
+			readers.CSV{Numbers: dialects.NumbersGroupedByPoint}},
+		"thousands": {"x,z,y\n\"1,500\",2.5,1\n12,3,0\n",
+			readers.CSV{Numbers: dialects.NumbersGroupedByComma}},
 		"dollars":       {"x,y\n\"$1,500\",1\n$12,0\n", readers.CSV{}},
 		"an early 13th": {"x,y\n3/4/2020,1\n3/13/2020,0\n", readers.CSV{}},
 		"a late 13th": {"x,y,z\n" + rows("3/4/2020,1"+long) + "13/4/2020,0" + long,
 			readers.CSV{Dates: schemas.DatesDayFirst}},
 		"a short year": {"x,y\n3/4/20,1\n21/4/20,0\n", readers.CSV{Dates: schemas.DatesDayFirst}},
-		"Windows":      {"x,y\nK\xf6ln,1\nUlm,0\n", readers.CSV{Encoding: dialects.EncodingWindows}},
+		"Windows": {"x,y\nK\xf6ln,1\nUlm,0\n",
+			readers.CSV{Encoding: dialects.EncodingWindows}},
 		"late GBK": {"x,y,z\n" + rows("a,1"+long) + "\xb1\xb1\xbe\xa9\xc9\xcf\xba\xa3,0" + long,
 			readers.CSV{Encoding: dialects.EncodingGBK}},
 		"question marks": {datatest.MakeCSV("x,y", 40, func(i int, _ *rand.Rand) []any {
 			return []any{[]any{"?", i * i}[min(i%3, 1)], i % 2}
 		}), readers.CSV{Missing: "?"}},
 	} {
-		if d := datatest.DraftFor(t, c.text, infer.DraftOptions{Label: "y", Assume: true}); d.How != c.want {
+		if d := datatest.DraftFor(t, c.text,
+			infer.DraftOptions{Label: "y", Assume: true}); d.How != c.want {
 			t.Errorf("%s: %+v, want %+v", name, d.How, c.want)
 		}
 	}
@@ -365,12 +384,14 @@ func TestDraftFindsSettings(t *testing.T) {
 		"x;y\n1,500;1\n12;0\n":              validate.ErrThousands,
 		"x,y\nKöln,1\nK\xf6ln,0\n":          validate.ErrEncoding,
 	} {
-		_, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f", readers.CSV{}, infer.DraftOptions{})
+		_, err := infer.FromFile(readers.FormatCSV, strings.NewReader(text), "f", readers.CSV{},
+			infer.DraftOptions{})
 		if !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", text, err, want)
 		}
 	}
-	_, err := infer.FromFile(readers.FormatCSV, pipe{strings.NewReader("x;y\n1,5;1\n")}, "f", readers.CSV{}, infer.DraftOptions{})
+	_, err := infer.FromFile(readers.FormatCSV, pipe{strings.NewReader("x;y\n1,5;1\n")}, "f",
+		readers.CSV{}, infer.DraftOptions{})
 	if !errors.Is(err, validate.ErrDecimalComma) {
 		t.Errorf("from a pipe: %v", err)
 	}

@@ -41,57 +41,58 @@ type JointDraft struct {
 	NodesArePeople bool          // whether the column of DraftOptions.NodesBy seems to name people
 }
 
-// chain drafts one schema for several files.
-type chain struct {
-	format readers.Format
-	want   DraftOptions
-	shops  []*export
-	shared []*shared // the columns of all files
+// collection drafts one schema for several files.
+type collection struct {
+	format  readers.Format
+	options DraftOptions
+	files   []*nodeFile
+	columns []*sharedColumn // the columns of all files
 
 	owner   string // see JointOptions
 	noOwner bool
 }
 
-// export is the file of one shop.
-type export struct {
-	*drafting
+// nodeFile is the file of one shop.
+type nodeFile struct {
+	*drafter
 	file io.ReadSeeker
 }
 
 // FromFiles infers one schema for the files of several nodes, or finds the settings with which they
 // fit a given one.
-func FromFiles(f readers.Format, files []File, o JointOptions) (*JointDraft, error) {
-	c := &chain{format: f, want: o.DraftOptions, owner: o.Owner, noOwner: o.NoOwner}
+func FromFiles(f readers.Format, files []File, options JointOptions) (*JointDraft, error) {
+	c := &collection{format: f, options: options.DraftOptions, owner: options.Owner,
+		noOwner: options.NoOwner}
 	for _, file := range files {
-		c.shops = append(c.shops, &export{&drafting{name: file.Name, how: file.How}, file.Reader})
+		c.files = append(c.files, &nodeFile{&drafter{name: file.Name, how: file.How}, file.Reader})
 	}
 	var out JointDraft
 	var err error
-	if o.Schema != nil {
-		out.Draft, err = c.fit(o.Schema)
+	if options.Schema != nil {
+		out.Draft, err = c.fit(options.Schema)
 	} else {
 		out.Draft, err = c.draft()
 	}
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range c.shops {
+	for _, e := range c.files {
 		out.Settings = append(out.Settings, e.how)
 	}
-	out.NodesArePeople = o.NodesBy != "" && c.nodesArePeople(out.Schema)
+	out.NodesArePeople = options.NodesBy != "" && c.nodesArePeople(out.Schema)
 	return &out, nil
 }
 
-func (c *chain) draft() (*Draft, error) {
-	for _, e := range c.shops {
-		if err := c.observe(e); err != nil {
+func (c *collection) draft() (*Draft, error) {
+	for _, e := range c.files {
+		if err := c.profileFile(e); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.hideStrays(c.shops, nil); err != nil {
+	if err := c.hideOutliers(c.files, nil); err != nil {
 		return nil, err
 	}
-	warnings, err := c.borrowSpelling()
+	warnings, err := c.borrowDateOrder()
 	if err != nil {
 		return nil, err
 	}
@@ -103,11 +104,11 @@ func (c *chain) draft() (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	out.Warnings = slices.Concat(c.passStrays(out.Schema), c.oddClasses(out.Schema), warnings,
-		out.Warnings)
+	out.Warnings = slices.Concat(c.skipOutliers(out.Schema), c.rareClassWarnings(out.Schema),
+		warnings, out.Warnings)
 	c.skipUndated(out.Schema)
-	if len(c.shops) == 1 {
-		out.How = c.shops[0].how
+	if len(c.files) == 1 {
+		out.How = c.files[0].how
 	}
 	if err := c.setOwnerAndKey(all, out); err != nil {
 		return nil, err
@@ -116,17 +117,17 @@ func (c *chain) draft() (*Draft, error) {
 }
 
 // draftRows drafts the rows of all files. It also returns what it has observed of them.
-func (c *chain) draftRows() (*drafting, *Draft, error) {
-	if len(c.shops) == 1 {
-		e := c.shops[0]
+func (c *collection) draftRows() (*drafter, *Draft, error) {
+	if len(c.files) == 1 {
+		e := c.files[0]
 		out, err := e.draft()
 		if err == nil {
 			e.how = out.How
 		}
-		return e.drafting, out, err
+		return e.drafter, out, err
 	}
-	for _, e := range c.shops {
-		if err := e.decideEach(); err != nil {
+	for _, e := range c.files {
+		if err := e.inferEachKind(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -142,39 +143,40 @@ func (c *chain) draftRows() (*drafting, *Draft, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	c.nameSpellings(out)
+	c.addAliases(out)
 	out.How = readers.CSV{}
-	out.Warnings = slices.Concat(warnings, c.differences(out.Schema), out.Warnings)
+	out.Warnings = slices.Concat(warnings, c.differenceWarnings(out.Schema), out.Warnings)
 	return all, out, nil
 }
 
-// observe reads a file alone, with the settings that its values call for.
-func (c *chain) observe(e *export) error {
+// profileFile reads a file alone, with the settings that its values call for.
+func (c *collection) profileFile(e *nodeFile) error {
 	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("read %s: %w", e.name, err)
 	}
-	d, err := observe(c.format, e.file, drafting{name: e.name, how: e.how, want: c.want,
-		taped: true, hidden: e.hidden})
+	d, err := profileFile(c.format, e.file, drafter{name: e.name, how: e.how, options: c.options,
+		keepsValues: true, outliers: e.outliers})
 	if err == nil {
-		e.drafting = d
+		e.drafter = d
 	}
 	return err
 }
 
-// borrowSpelling settles dates that can be read in two ways, as a small shop has them, by the files
-// that are written alike and show their order. It returns a warning for each such guess.
-func (c *chain) borrowSpelling() (warnings []string, err error) {
-	for _, e := range c.shops {
+// borrowDateOrder settles dates that can be read in two ways, as a small shop has them, by the
+// files that are written alike and show their order. It returns a warning for each such guess.
+func (c *collection) borrowDateOrder() (warnings []string, err error) {
+	for _, e := range c.files {
 		at := slices.IndexFunc(e.columns,
-			func(o *observed) bool { return errors.Is(o.settled(), schemas.ErrDates) })
+			func(p *profile) bool { return errors.Is(p.checkAmbiguous(), schemas.ErrDates) })
 		if at < 0 || e.how.Dates != "" {
 			continue
 		}
 		orders, from := map[string]bool{}, ""
-		for _, other := range c.shops {
-			for _, o := range other.columns {
-				order := o.probe.DateOrder()
-				if order != "" && o.fits(schemas.Time) && other != e && o.dateSign() == e.columns[at].dateSign() {
+		for _, other := range c.files {
+			for _, p := range other.columns {
+				order := p.probe.DateOrder()
+				if order != "" && p.fits(schemas.Time) && other != e &&
+					p.dateSeparator() == e.columns[at].dateSeparator() {
 					orders[order], e.how.Dates, from = true, order, other.name
 				}
 			}
@@ -185,65 +187,66 @@ func (c *chain) borrowSpelling() (warnings []string, err error) {
 		}
 		warnings = append(warnings, fmt.Sprintf("%s: column %s: no date shows the order of day and "+
 			"month, so they are read %s, as in %s", e.name, e.columns[at].name, e.how.Dates, from))
-		if err := c.observe(e); err != nil {
+		if err := c.profileFile(e); err != nil {
 			return nil, err
 		}
 	}
 	return warnings, nil
 }
 
-// dateSign returns the sign between day and month; 0 if the dates begin with the year.
-func (o *observed) dateSign() byte {
-	if n := len(leadingDigits(o.before)); n <= 2 && n < len(o.before) {
-		return o.before[n]
+// dateSeparator returns the sign between day and month; 0 if the dates begin with the year.
+func (p *profile) dateSeparator() byte {
+	if n := len(leadingDigits(p.previous)); n <= 2 && n < len(p.previous) {
+		return p.previous[n]
 	}
 	return 0
 }
 
 // skipUndated lets each file leave out its rows without a time, if the schema requires one.
-func (c *chain) skipUndated(s *schemas.Schema) {
-	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
-	for i := 0; at >= 0 && i < len(c.shops); i++ {
-		if e, o := c.shops[i], c.column(s.Columns[at].Name).in[i]; o != nil {
-			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.spoilt+o.missing(e.rows))
+func (c *collection) skipUndated(s *schemas.Schema) {
+	at := slices.IndexFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time && c.Required })
+	for i := 0; at >= 0 && i < len(c.files); i++ {
+		if e, p := c.files[i], c.column(s.Columns[at].Name).in[i]; p != nil {
+			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.outlierRows+p.missing(e.rows))
 		}
 	}
 }
 
 // fit finds the settings with which each file fits a schema. Those of the caller come first.
-func (c *chain) fit(s *schemas.Schema) (*Draft, error) {
+func (c *collection) fit(s *schemas.Schema) (*Draft, error) {
 	out := &Draft{Schema: s}
-	positive := c.shops[0].how.Positive
-	unfit := slices.DeleteFunc(slices.Clone(c.shops), func(e *export) bool {
+	positive := c.files[0].how.Positive
+	unfit := slices.DeleteFunc(slices.Clone(c.files), func(e *nodeFile) bool {
 		_, err := c.check(e, s)
 		return err == nil
 	})
 	if len(unfit) == 0 {
 		return out, nil
 	}
-	for _, e := range c.shops {
+	for _, e := range c.files {
 		given := e.how
-		if err := c.observe(e); err != nil || !slices.Contains(unfit, e) {
+		if err := c.profileFile(e); err != nil || !slices.Contains(unfit, e) {
 			e.how = given // if it could not be observed, the check says why
 		}
 	}
-	err := c.hideStrays(unfit, s)
+	err := c.hideOutliers(unfit, s)
 	if err != nil {
 		return nil, err
 	}
-	if out.Warnings, err = c.borrowSpelling(); err != nil {
+	if out.Warnings, err = c.borrowDateOrder(); err != nil {
 		return nil, err
 	}
-	out.Warnings = append(out.Warnings, c.passStrays(s)...)
+	out.Warnings = append(out.Warnings, c.skipOutliers(s)...)
 	c.match()
-	if label := c.column(s.Label); label != nil && positive != "" && len(c.shops) > 1 {
+	if label := c.column(s.Label); label != nil && positive != "" && len(c.files) > 1 {
 		if err := c.givePositive(label, positive); err != nil {
 			return nil, err
 		}
 	}
 	for _, e := range unfit {
 		_, err := c.check(e, s)
-		if err != nil && len(c.shops) == 1 { // one file can be tried, whatever its keys are
+		if err != nil && len(c.files) == 1 { // one file can be tried, whatever its keys are
 			refusal := err
 			if _, err = c.check(e, s.WithoutKeys()); err == nil {
 				out.Warnings = append(out.Warnings, "an import would refuse the file: "+refusal.Error())
@@ -257,10 +260,10 @@ func (c *chain) fit(s *schemas.Schema) (*Draft, error) {
 }
 
 // checkAll reads all files as imports would, and notes what those would say.
-func (c *chain) checkAll(out *Draft) error {
+func (c *collection) checkAll(out *Draft) error {
 	var all validate.Skipped
 	var unlabelled []string
-	for _, e := range c.shops {
+	for _, e := range c.files {
 		s, err := c.check(e, out.Schema)
 		if err != nil {
 			return err
@@ -279,7 +282,7 @@ func (c *chain) checkAll(out *Draft) error {
 			unlabelled = append(unlabelled, fmt.Sprintf("%d in %s", s.NoOutcome, e.name))
 		}
 	}
-	if len(c.shops) > 1 { // the draft of a single file has said the same
+	if len(c.files) > 1 { // the draft of a single file has said the same
 		out.Skipped = all
 	}
 	if unlabelled != nil {
@@ -290,7 +293,7 @@ func (c *chain) checkAll(out *Draft) error {
 }
 
 // check reads a file as the first import into a table would.
-func (c *chain) check(e *export, s *schemas.Schema) (validate.Skipped, error) {
+func (c *collection) check(e *nodeFile, s *schemas.Schema) (validate.Skipped, error) {
 	if _, err := e.file.Seek(0, io.SeekStart); err != nil {
 		return validate.Skipped{}, fmt.Errorf("read %s: %w", e.name, err)
 	}

@@ -13,56 +13,59 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// shared is a column in the files of a chain.
-type shared struct {
-	name string      // in the schema
-	in   []*observed // by file; nil where it is absent
-	all  *observed   // of the rows of all files
+// sharedColumn is a column in the files of a chain.
+type sharedColumn struct {
+	name string     // in the schema
+	in   []*profile // by file; nil where it is absent
+	all  *profile   // of the rows of all files
 
 	clash string // a warning, if its kind differs between files
 }
 
 // each calls a function for the files in which the column has values.
-func (c *chain) each(column *shared, do func(e *export, o *observed)) {
-	for i, o := range column.in {
-		if o != nil && o.values > o.nothing {
-			do(c.shops[i], o)
+func (c *collection) each(column *sharedColumn, do func(e *nodeFile, p *profile)) {
+	for i, p := range column.in {
+		if p != nil && p.values > p.nullWords {
+			do(c.files[i], p)
 		}
 	}
 }
 
 // every reports whether the column is so in every file in which it has values.
-func (s *shared) every(is func(*observed) bool) bool {
+func (s *sharedColumn) every(is func(*profile) bool) bool {
 	return !slices.ContainsFunc(s.in,
-		func(o *observed) bool { return o != nil && o.values > o.nothing && !is(o) })
+		func(p *profile) bool { return p != nil && p.values > p.nullWords && !is(p) })
 }
 
-var joints = strings.NewReplacer(" ", "", "_", "", "-", "")
+var nameSeparators = strings.NewReplacer(" ", "", "_", "", "-", "")
 
 // sameName reports whether two names differ only as Order ID and order_id do.
 func sameName(a, b string) bool {
-	return strings.EqualFold(joints.Replace(schemas.Composed(a)), joints.Replace(schemas.Composed(b)))
+	return strings.EqualFold(nameSeparators.Replace(schemas.Composed(a)),
+		nameSeparators.Replace(schemas.Composed(b)))
 }
 
 // match finds each column in all files. Equal names go before those that are only alike.
-func (c *chain) match() {
-	c.shared = nil
-	for i, e := range c.shops {
-		for _, o := range e.columns {
-			at := slices.IndexFunc(c.shared, func(s *shared) bool { return s.name == o.name })
+func (c *collection) match() {
+	c.columns = nil
+	for i, e := range c.files {
+		for _, p := range e.columns {
+			at := slices.IndexFunc(c.columns,
+				func(s *sharedColumn) bool { return s.name == p.name })
 			if at < 0 {
-				at = slices.IndexFunc(c.shared, func(s *shared) bool {
+				at = slices.IndexFunc(c.columns, func(s *sharedColumn) bool {
 					_, taken := e.byName[s.name]
-					return s.in[i] == nil && !taken && sameName(s.name, o.name)
+					return s.in[i] == nil && !taken && sameName(s.name, p.name)
 				})
 			}
 			if at < 0 {
-				at = len(c.shared)
-				c.shared = append(c.shared, &shared{name: o.name, in: make([]*observed, len(c.shops))})
+				at = len(c.columns)
+				c.columns = append(c.columns,
+					&sharedColumn{name: p.name, in: make([]*profile, len(c.files))})
 			}
-			c.shared[at].in[i] = o
-			if len(c.shops) == 1 {
-				c.shared[at].all = o
+			c.columns[at].in[i] = p
+			if len(c.files) == 1 {
+				c.columns[at].all = p
 			}
 		}
 	}
@@ -70,93 +73,95 @@ func (c *chain) match() {
 }
 
 // nameAsCaller takes the names from the first file that writes the label as the caller does.
-func (c *chain) nameAsCaller() {
-	at := slices.IndexFunc(c.shops, func(e *export) bool {
-		_, has := e.byName[schemas.Composed(c.want.Label)]
-		return has && c.want.Label != ""
+func (c *collection) nameAsCaller() {
+	at := slices.IndexFunc(c.files, func(e *nodeFile) bool {
+		_, has := e.byName[schemas.Composed(c.options.Label)]
+		return has && c.options.Label != ""
 	})
-	for _, s := range c.shared {
-		if at >= 0 && s.in[at] != nil &&
-			!slices.ContainsFunc(c.shared, func(t *shared) bool { return t.name == s.in[at].name }) {
+	for _, s := range c.columns {
+		if at >= 0 && s.in[at] != nil && !slices.ContainsFunc(c.columns,
+			func(t *sharedColumn) bool { return t.name == s.in[at].name }) {
 			s.name = s.in[at].name
 		}
 	}
 }
 
 // column returns the column of this name, or of one that is alike; nil if no file has one.
-func (c *chain) column(name string) *shared {
-	at := slices.IndexFunc(c.shared, func(s *shared) bool { return s.name == name })
+func (c *collection) column(name string) *sharedColumn {
+	at := slices.IndexFunc(c.columns, func(s *sharedColumn) bool { return s.name == name })
 	if at < 0 {
-		at = slices.IndexFunc(c.shared, func(s *shared) bool { return sameName(s.name, name) })
+		at = slices.IndexFunc(c.columns,
+			func(s *sharedColumn) bool { return sameName(s.name, name) })
 	}
 	if at < 0 {
 		return nil
 	}
-	return c.shared[at]
+	return c.columns[at]
 }
 
 // pool observes the rows of all files together. The label may be nil.
-func (c *chain) pool(label *shared) *drafting {
-	first := c.shops[0]
-	d := &drafting{name: fmt.Sprintf("%s and the other files", first.name), want: c.want,
+func (c *collection) pool(label *sharedColumn) *drafter {
+	first := c.files[0]
+	d := &drafter{name: fmt.Sprintf("%s and the other files", first.name), options: c.options,
 		how: readers.CSV{Zone: first.how.Zone}, byName: map[string]int{}}
-	d.want.Assume = false // each file has its own word for true
+	d.options.Assume = false // each file has its own word for true
 	if label != nil {
-		d.want.Label = label.name
+		d.options.Label = label.name
 	}
-	spellers := make([]speller, len(c.shared))
-	for k, s := range c.shared {
-		s.all = d.add(s.name, len(c.shared))
+	normalizers := make([]normalizer, len(c.columns))
+	for k, s := range c.columns {
+		s.all = d.add(s.name, len(c.columns))
 		s.all.owner = s.in[0] != nil && s.in[0].owner
-		spellers[k] = newSpeller(s, s == label)
+		normalizers[k] = newNormalizer(s, s == label)
 	}
-	for i, e := range c.shops {
-		next := make([]func() string, len(c.shared))
-		for k, s := range c.shared {
+	for i, e := range c.files {
+		next := make([]func() string, len(c.columns))
+		for k, s := range c.columns {
 			if s.in[i] != nil {
-				next[k] = spellers[k].play(s.in[i], e.how.Positive)
+				next[k] = normalizers[k].reader(s.in[i], e.how.Positive)
 			}
 		}
 		for range e.rows {
-			d.draw()
-			for k, s := range c.shared {
+			d.sampleRow()
+			for k, s := range c.columns {
 				if next[k] != nil {
-					_ = s.all.see(next[k]()) // it has been seen before, so it is valid
+					_ = s.all.observe(next[k]()) // it has been seen before, so it is valid
 				}
 			}
 			d.rows++
 		}
 	}
-	for _, s := range c.shared {
-		s.all.resize(min(d.rows, d.sampleRoom()))
+	for _, s := range c.columns {
+		s.all.resize(min(d.rows, d.sampleSize()))
 		c.inherit(s, s == label)
 	}
 	return d
 }
 
-// speller writes the values that a column has in all files in one way.
-type speller struct {
-	label    bool
-	booleans bool              // whether the files have words for yes and no
-	spelt    map[string]string // the first spelling of each word, by its lower case
+// normalizer writes the values that a column has in all files in one way.
+type normalizer struct {
+	label     bool
+	booleans  bool              // whether the files have words for yes and no
+	canonical map[string]string // the first spelling of each word, by its lower case
 }
 
-func newSpeller(s *shared, label bool) speller {
-	return speller{label: label, spelt: map[string]string{},
-		booleans: !s.every(isNumbers) && s.every((*observed).saysYesOrNo)}
+func newNormalizer(s *sharedColumn, label bool) normalizer {
+	return normalizer{label: label, canonical: map[string]string{},
+		booleans: !s.every(isNumbers) && s.every((*profile).isBoolean)}
 }
 
-func isNumbers(o *observed) bool { return o.fits(schemas.Numeric) }
+func isNumbers(p *profile) bool { return p.fits(schemas.Numeric) }
 
-// saysYesOrNo reports whether an import would read all values of a column as booleans.
-func (o *observed) saysYesOrNo() bool {
-	return o.words != nil && !o.lists && len(o.words) <= fewWords &&
-		!slices.ContainsFunc(o.answered(), func(word string) bool { return !schemas.IsBoolean(word) })
+// isBoolean reports whether an import would read all values of a column as booleans.
+func (p *profile) isBoolean() bool {
+	return p.words != nil && !p.lists && len(p.words) <= fewWords &&
+		!slices.ContainsFunc(p.nonNullWords(),
+			func(word string) bool { return !schemas.IsBoolean(word) })
 }
 
-// play returns the values of one file, row by row. positive is the file's word for true.
-func (s speller) play(o *observed, positive string) func() string {
-	next, numbers, times := o.tape.play(), o.fits(schemas.Numeric), o.fits(schemas.Time)
+// reader returns the values of one file, row by row. positive is the file's word for true.
+func (s normalizer) reader(p *profile, positive string) func() string {
+	next, numbers, times := p.recorded.reader(), p.fits(schemas.Numeric), p.fits(schemas.Time)
 	return func() string {
 		text := next()
 		switch {
@@ -166,108 +171,113 @@ func (s speller) play(o *observed, positive string) func() string {
 			return strconv.FormatBool(text == schemas.Composed(positive))
 		case s.booleans:
 			var x [1]float64
-			_ = schemas.FromText(&schemas.Column{Kind: schemas.Boolean}, text, x[:]) // all its words are booleans
+			// all its words are booleans
+			_ = schemas.FromText(&schemas.Column{Kind: schemas.Boolean}, text, x[:])
 			return strconv.FormatBool(x[0] == 1)
 		case numbers:
-			text, _ = o.probe.Number(text) // all its values are numbers
+			text, _ = p.probe.Number(text) // all its values are numbers
 		case times:
-			return o.probe.YearFirst(text)
-		case !s.label && o.column.Kind == schemas.Category && o.words != nil:
+			return p.probe.YearFirst(text)
+		case !s.label && p.column.Kind == schemas.Category && p.words != nil:
 			folded := strings.ToLower(text)
-			s.spelt[folded] = cmp.Or(s.spelt[folded], text)
-			return s.spelt[folded]
+			s.canonical[folded] = cmp.Or(s.canonical[folded], text)
+			return s.canonical[folded]
 		}
 		return text
 	}
 }
 
 // inherit gives the pooled column what only the single files show.
-func (c *chain) inherit(s *shared, label bool) {
+func (c *collection) inherit(s *sharedColumn, label bool) {
 	all := s.all
-	all.watch = validate.Column{} // each file is doubted alone, when it is checked
-	var numbers, words *export
+	all.checks = validate.Column{} // each file is doubted alone, when it is checked
+	var numbers, words *nodeFile
 	largest := 0
-	c.each(s, func(e *export, o *observed) {
-		all.zone, all.mixed = cmp.Or(all.zone, o.zone), cmp.Or(all.mixed, o.mixed)
-		all.numbers, all.lists = all.numbers || o.numbers, all.lists || o.lists
-		all.rounded = all.rounded || o.rounded
-		if o.fits(schemas.Numeric) {
-			all.unit = cmp.Or(all.unit, o.probe.Unit())
+	c.each(s, func(e *nodeFile, p *profile) {
+		all.zone, all.unusable = cmp.Or(all.zone, p.zone), cmp.Or(all.unusable, p.unusable)
+		all.numbers, all.lists = all.numbers || p.numbers, all.lists || p.lists
+		all.rounded = all.rounded || p.rounded
+		if p.fits(schemas.Numeric) {
+			all.unit = cmp.Or(all.unit, p.probe.Unit())
 		}
-		if o.personal != "" && (all.personalIn == nil || o.ignored == "personal: "+o.personal) {
-			all.personalIn = o
+		if p.personal != "" && (all.personalIn == nil || p.ignored == "personal: "+p.personal) {
+			all.personalIn = p
 		}
 		switch {
-		case o.column.Kind == schemas.Time, o.column.Kind == schemas.Numeric && !(o.bare && o.whole && o.few()):
+		case p.column.Kind == schemas.Time,
+			p.column.Kind == schemas.Numeric && !(p.bare && p.whole && p.hasFewValues()):
 			numbers = e
-		case o.digits == 0 && !o.saysGaps():
+		case p.digits == 0 && !p.hasOnlyGapWords():
 			words = e
 		}
-		if o.ignored == everyRow {
-			largest = max(largest, o.values)
+		if p.ignored == allDistinct {
+			largest = max(largest, p.values)
 		}
 	})
 	switch {
 	case label, all.owner:
-	case numbers != nil && words != nil && !s.every((*observed).saysYesOrNo):
-		all.mixed = cmp.Or(all.mixed, "it holds numbers or dates in some files, and words in others")
+	case numbers != nil && words != nil && !s.every((*profile).isBoolean):
+		all.unusable = cmp.Or(all.unusable,
+			"it holds numbers or dates in some files, and words in others")
 		s.clash = fmt.Sprintf("column %s holds numbers or dates in %s, but words in %s, so it is "+
 			"ignored", s.name, numbers.name, words.name)
-	case largest >= keyRows && s.every(func(o *observed) bool { return o.unique }):
+	case largest >= minKeyRows && s.every(func(p *profile) bool { return p.unique }):
 		all.serials = true
 	}
 }
 
-// few reports whether the column has so few distinct values that they may be classes.
-func (o *observed) few() bool { return o.words != nil && len(o.words) <= fewNumbers }
+// hasFewValues reports whether the column has so few distinct values that they may be classes.
+func (p *profile) hasFewValues() bool { return p.words != nil && len(p.words) <= fewNumbers }
 
-// saysGaps reports whether all values of the column are words such as unknown.
-func (o *observed) saysGaps() bool {
-	return o.few() &&
-		!slices.ContainsFunc(o.answered(), func(word string) bool { return !isGap(word) })
+// hasOnlyGapWords reports whether all values of the column are words such as unknown.
+func (p *profile) hasOnlyGapWords() bool {
+	return p.hasFewValues() &&
+		!slices.ContainsFunc(p.nonNullWords(), func(word string) bool { return !isGap(word) })
 }
 
-// heed overrules the decision about a pooled column where a single file knows better. Names in a
-// small file, or numbers that start again in each, do not show among all rows.
-func (o *observed) heed() {
-	switch in := o.personalIn; {
-	case in != nil && o.personal == "" && (o.column.Kind == schemas.Category || in.column.Kind == ""):
-		o.column, o.spare = schemas.Column{Name: o.name}, false
-		o.withhold(in.personal)
-	case o.serials && o.personal == "" && o.column.Kind != schemas.Time && o.column.Kind != schemas.Text:
-		o.identify(0)
-		o.ignored = everyRow
+// applyFileEvidence overrules the decision about a pooled column where a single file knows better.
+// Names in a small file, or numbers that start again in each, do not show among all rows.
+func (p *profile) applyFileEvidence() {
+	switch in := p.personalIn; {
+	case in != nil && p.personal == "" &&
+		(p.column.Kind == schemas.Category || in.column.Kind == ""):
+		p.column, p.optional = schemas.Column{Name: p.name}, false
+		p.ignorePersonal(in.personal)
+	case p.serials && p.personal == "" && p.column.Kind != schemas.Time &&
+		p.column.Kind != schemas.Text:
+		p.asHashedID(0)
+		p.ignored = allDistinct
 	}
 }
 
 // checkCommon returns an error for a file that has no column in common with the others, beside the
 // label.
-func (c *chain) checkCommon(label *shared) error {
-	for i, e := range slices.Backward(c.shops) {
+func (c *collection) checkCommon(label *sharedColumn) error {
+	for i, e := range slices.Backward(c.files) {
 		var own []string
 		common := false
-		for _, s := range c.shared {
+		for _, s := range c.columns {
 			if s == label || s.in[i] == nil {
 				continue
 			}
 			own = append(own, s.in[i].name)
 			in := 0
-			c.each(s, func(*export, *observed) { in++ })
+			c.each(s, func(*nodeFile, *profile) { in++ })
 			common = common || in > 1 && s.clash == "" && s.in[i].values > 0 &&
-				(s.in[i].ignored != everyRow || s.in[i].column.Kind == schemas.Text)
+				(s.in[i].ignored != allDistinct || s.in[i].column.Kind == schemas.Text)
 		}
 		if !common {
 			return fmt.Errorf("%s: beside the label %s, no other file has its columns with values of "+
-				"the same kind: %.500s; %s", e.name, label.name, schemas.QuotedList(own), otherHeaders)
+				"the same kind: %.500s; %s", e.name, label.name, schemas.QuotedList(own), aliasHint)
 		}
 	}
 	return nil
 }
 
-// nameSpellings adds the other names that files have for the schema's columns. Only tables are read
+// addAliases adds the other names that files have for the schema's columns. Only tables are read
 // in any case, and JSON is not.
-func (c *chain) nameSpellings(out *Draft) {
-	for _, s := range c.shared {
+func (c *collection) addAliases(out *Draft) {
+	for _, s := range c.columns {
 		k := schemas.ColumnIndex(out.Schema, s.name)
 		for _, name := range c.otherNames(s) {
 			if k >= 0 {
@@ -279,23 +289,23 @@ func (c *chain) nameSpellings(out *Draft) {
 	}
 }
 
-func (c *chain) otherNames(s *shared) (names []string) {
-	for i, o := range s.in {
-		if o != nil && o.name != s.name && !slices.Contains(names, o.name) &&
-			(c.shops[i].objects || !strings.EqualFold(o.name, s.name)) {
-			names = append(names, o.name)
+func (c *collection) otherNames(s *sharedColumn) (names []string) {
+	for i, p := range s.in {
+		if p != nil && p.name != s.name && !slices.Contains(names, p.name) &&
+			(c.files[i].isJSON || !strings.EqualFold(p.name, s.name)) {
+			names = append(names, p.name)
 		}
 	}
 	return names
 }
 
-// otherScale is the ratio of two shops' typical values from which they probably have other units.
-// Real shops differ tenfold, and cents a hundredfold.
-const otherScale = 30
+// maxScaleRatio is the ratio of two shops' typical values from which they probably have other
+// units. Real shops differ tenfold, and cents a hundredfold.
+const maxScaleRatio = 30
 
-// differences returns warnings about columns in which files differ more than shops do.
-func (c *chain) differences(schema *schemas.Schema) (warnings []string) {
-	for _, s := range c.shared {
+// differenceWarnings returns warnings about columns in which files differ more than shops do.
+func (c *collection) differenceWarnings(schema *schemas.Schema) (warnings []string) {
+	for _, s := range c.columns {
 		k := schemas.ColumnIndex(schema, s.name)
 		if s.clash != "" {
 			warnings = append(warnings, s.clash)
@@ -304,9 +314,9 @@ func (c *chain) differences(schema *schemas.Schema) (warnings []string) {
 			continue
 		}
 		var without []string
-		for i, o := range s.in {
-			if o == nil || o.values == 0 {
-				without = append(without, c.shops[i].name)
+		for i, p := range s.in {
+			if p == nil || p.values == 0 {
+				without = append(without, c.files[i].name)
 			}
 		}
 		if without != nil {
@@ -314,41 +324,43 @@ func (c *chain) differences(schema *schemas.Schema) (warnings []string) {
 				"missing there", s.name, strings.Join(without, ", ")))
 		}
 		if schema.Columns[k].Kind == schemas.Numeric {
-			warnings = append(warnings, c.otherUnits(s)...)
+			warnings = append(warnings, c.unitWarnings(s)...)
 		}
 		if schema.Columns[k].Kind == schemas.Category && s.name != schema.Label {
-			warnings = append(warnings, c.otherWords(s)...)
+			warnings = append(warnings, c.vocabularyWarnings(s)...)
 		}
 	}
-	return slices.Concat(warnings, c.twins(schema), c.overlaps())
+	return slices.Concat(warnings, c.aliasWarnings(schema), c.overlapWarnings())
 }
 
-// otherUnits compares each file's typical value and currency with those of the middle file.
-func (c *chain) otherUnits(s *shared) (warnings []string) {
+// unitWarnings compares each file's typical value and currency with those of the middle file.
+func (c *collection) unitWarnings(s *sharedColumn) (warnings []string) {
 	type typical struct {
 		file, unit string
 		size       float64
 	}
 	var all []typical
-	c.each(s, func(e *export, o *observed) {
-		if !o.fits(schemas.Numeric) {
+	c.each(s, func(e *nodeFile, p *profile) {
+		if !p.fits(schemas.Numeric) {
 			return
 		}
-		sizes := slices.DeleteFunc(o.sampled(schemas.Numeric), func(x float64) bool { return x == 0 })
+		sizes := slices.DeleteFunc(p.sampled(schemas.Numeric),
+			func(x float64) bool { return x == 0 })
 		for i, x := range sizes {
 			sizes[i] = math.Abs(x)
 		}
 		if sizes = sortedNumbers(sizes); len(sizes) > 0 {
-			all = append(all, typical{e.name, o.probe.Unit(), sizes[len(sizes)/2]})
+			all = append(all, typical{e.name, p.probe.Unit(), sizes[len(sizes)/2]})
 		}
 	})
 	slices.SortStableFunc(all, func(a, b typical) int { return cmp.Compare(a.size, b.size) })
 	for _, one := range all {
 		switch usual := all[(len(all)-1)/2]; {
-		case one.size > otherScale*usual.size || usual.size > otherScale*one.size:
-			warnings = append(warnings, fmt.Sprintf("%s: column %s: a typical value is %v, but %v "+
-				"in %s; if one has another unit, such as cents, convert it, or it spoils the model of all",
-				one.file, s.name, schemas.RoundDigits(one.size), schemas.RoundDigits(usual.size), usual.file))
+		case one.size > maxScaleRatio*usual.size || usual.size > maxScaleRatio*one.size:
+			warnings = append(warnings, fmt.Sprintf("%s: column %s: a typical value is %v, "+
+				"but %v in %s; if one has another unit, such as cents, convert it, or it "+
+				"spoils the model of all", one.file, s.name, schemas.RoundDigits(one.size),
+				schemas.RoundDigits(usual.size), usual.file))
 		case one.unit != usual.unit && one.unit != "" && usual.unit != "":
 			warnings = append(warnings, fmt.Sprintf("%s: column %s is in %s, but in %s in %s; "+
 				"convert one of them", one.file, s.name, one.unit, usual.unit, usual.file))

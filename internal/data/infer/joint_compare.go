@@ -9,18 +9,19 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// otherHeaders says how a file with other names for its columns can take part.
-const otherHeaders = "if its columns only have other names, try the other files without it, add " +
+// aliasHint says how a file with other names for its columns can take part.
+const aliasHint = "if its columns only have other names, try the other files without it, add " +
 	"its names to the columns in their schema.yaml, as in {name: price, aliases: [Preis], …}, and " +
 	"try all files with --schema"
 
-// twins warns of two columns that may be one: they have the same kind, and each file has just one.
-func (c *chain) twins(schema *schemas.Schema) (warnings []string) {
-	paired := map[*shared]bool{}
-	for i, a := range c.shared {
-		for _, b := range c.shared[i+1:] {
+// aliasWarnings warns of two columns that may be one: they have the same kind, and each file has
+// just one.
+func (c *collection) aliasWarnings(schema *schemas.Schema) (warnings []string) {
+	paired := map[*sharedColumn]bool{}
+	for i, a := range c.columns {
+		for _, b := range c.columns[i+1:] {
 			j, k := schemas.ColumnIndex(schema, a.name), schemas.ColumnIndex(schema, b.name)
-			if j < 0 || k < 0 || paired[a] || paired[b] || !a.apart(b) ||
+			if j < 0 || k < 0 || paired[a] || paired[b] || !a.isDisjoint(b) ||
 				schema.Columns[j].Kind != schema.Columns[k].Kind {
 				continue
 			}
@@ -33,36 +34,36 @@ func (c *chain) twins(schema *schemas.Schema) (warnings []string) {
 	return warnings
 }
 
-// apart reports whether no file has both columns.
-func (s *shared) apart(other *shared) bool {
-	for i, o := range s.in {
-		if o != nil && other.in[i] != nil {
+// isDisjoint reports whether no file has both columns.
+func (s *sharedColumn) isDisjoint(other *sharedColumn) bool {
+	for i, p := range s.in {
+		if p != nil && other.in[i] != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// otherWords warns of a file that shares no value of a category with the others. That is normal
-// for codes such as postcodes, and if each of many shops has its own values.
-func (c *chain) otherWords(s *shared) (warnings []string) {
+// vocabularyWarnings warns of a file that shares no value of a category with the others. That is
+// normal for codes such as postcodes, and if each of many shops has its own values.
+func (c *collection) vocabularyWarnings(s *sharedColumn) (warnings []string) {
 	files, compared := map[string]int{}, 0
-	words := func(o *observed) (all []string) {
-		for _, word := range o.answered() {
+	words := func(p *profile) (all []string) {
+		for _, word := range p.nonNullWords() {
 			all = append(all, strings.ToLower(word))
 		}
 		slices.Sort(all)
 		return slices.Compact(all)
 	}
-	c.each(s, func(_ *export, o *observed) {
+	c.each(s, func(_ *nodeFile, p *profile) {
 		compared++
-		for _, word := range words(o) {
+		for _, word := range words(p) {
 			files[word]++
 		}
 	})
-	c.each(s, func(e *export, o *observed) {
-		own := words(o)
-		if len(own) > 1 && len(own) < len(files) && 2*o.digits < o.values &&
+	c.each(s, func(e *nodeFile, p *profile) {
+		own := words(p)
+		if len(own) > 1 && len(own) < len(files) && 2*p.digits < p.values &&
 			!slices.ContainsFunc(own, func(word string) bool { return files[word] > 1 }) {
 			warnings = append(warnings, fmt.Sprintf("%s: column %s has no value in common with the "+
 				"other files; if their words mean the same, write them alike, or the shops learn "+
@@ -75,18 +76,18 @@ func (c *chain) otherWords(s *shared) (warnings []string) {
 	return warnings[:min(len(warnings), max(compared-1, 0))]
 }
 
-// overlaps warns of a file whose rows are mostly those of another, as in two exports of one shop.
-// Files whose own rows repeat show nothing: they have too few columns to differ.
-func (c *chain) overlaps() (warnings []string) {
-	var columns []*shared
-	for _, s := range c.shared {
+// overlapWarnings warns of a file whose rows are mostly those of another, as in two exports of one
+// shop. Files whose own rows repeat show nothing: they have too few columns to differ.
+func (c *collection) overlapWarnings() (warnings []string) {
+	var columns []*sharedColumn
+	for _, s := range c.columns {
 		if !slices.Contains(s.in, nil) && !rowNumbers.MatchString(s.name) {
 			columns = append(columns, s)
 		}
 	}
 	seed, first := maphash.MakeSeed(), map[uint64]int{} // the first file with each row
-	for i, e := range c.shops {
-		rows, equal := c.combinations(i, columns, seed), make([]int, i)
+	for i, e := range c.files {
+		rows, equal := c.countRows(i, columns, seed), make([]int, i)
 		for row := range rows {
 			if other, seen := first[row]; seen {
 				equal[other]++
@@ -95,8 +96,8 @@ func (c *chain) overlaps() (warnings []string) {
 			}
 		}
 		for j, n := range equal {
-			other := c.shops[j]
-			if n >= keyRows && 2*n > min(e.rows, other.rows) && 10*len(rows) >= 9*e.rows {
+			other := c.files[j]
+			if n >= minKeyRows && 2*n > min(e.rows, other.rows) && 10*len(rows) >= 9*e.rows {
 				warnings = append(warnings, fmt.Sprintf("%s and %s have %d rows in common, but count as "+
 					"two shops, which makes federating look better than it is; if they are exports of one "+
 					"shop, name one of them, and import the other later", other.name, e.name, n))
@@ -106,16 +107,18 @@ func (c *chain) overlaps() (warnings []string) {
 	return warnings
 }
 
-// combinations counts the rows of a file by the hash of their values in some of its columns.
-func (c *chain) combinations(file int, columns []*shared, seed maphash.Seed) map[uint64]int {
+// countRows counts the rows of a file by the hash of their values in some of its columns.
+func (c *collection) countRows(
+	file int, columns []*sharedColumn, seed maphash.Seed,
+) map[uint64]int {
 	var tapes []func() string
 	for _, s := range columns {
-		tapes = append(tapes, s.in[file].tape.play())
+		tapes = append(tapes, s.in[file].recorded.reader())
 	}
 	var hash maphash.Hash
 	hash.SetSeed(seed)
 	rows := map[uint64]int{}
-	for range c.shops[file].rows {
+	for range c.files[file].rows {
 		hash.Reset()
 		for _, next := range tapes {
 			_, _ = hash.WriteString(next() + "\x00") // it never fails

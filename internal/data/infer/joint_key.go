@@ -15,8 +15,8 @@ import (
 // key only if their names or their structure say why no two rows agree in them.
 
 const (
-	keyRows    = 20  // fewer rows differ by chance
-	peopleRows = 100 // and fewer customers may each have come once
+	minKeyRows    = 20  // fewer rows differ by chance
+	minPeopleRows = 100 // and fewer customers may each have come once
 	// A column names series if chance would have given it one value in so many pairs of rows that
 	// agree in the rest of the key.
 	seriesEvidence = 10
@@ -35,7 +35,7 @@ var (
 
 // setKey gives the schema the first key that all files can be imported with, or none. It returns
 // an error if they cannot be imported at all.
-func (c *chain) setKey(all *drafting, out *Draft) error {
+func (c *collection) setKey(all *drafter, out *Draft) error {
 	out.Key = nil
 	for _, key := range c.keys(all, out.Schema) {
 		with := *out
@@ -43,7 +43,7 @@ func (c *chain) setKey(all *drafting, out *Draft) error {
 		if with.Schema.Validate() != nil || !c.identifies(key) || c.checkAll(&with) != nil {
 			continue
 		}
-		if slices.ContainsFunc(key, func(s *shared) bool { return s.name == with.Owner }) {
+		if slices.ContainsFunc(key, func(s *sharedColumn) bool { return s.name == with.Owner }) {
 			with.Owner = ""
 		}
 		*out = with
@@ -54,57 +54,59 @@ func (c *chain) setKey(all *drafting, out *Draft) error {
 
 // keys returns the columns that could be the key, the likeliest first: an id with the number of its
 // line, an id, an id with the item or shop, the columns of a log, and the day of a series.
-func (c *chain) keys(all *drafting, s *schemas.Schema) (keys [][]*shared) {
-	if all.rows < keyRows {
+func (c *collection) keys(all *drafter, s *schemas.Schema) (keys [][]*sharedColumn) {
+	if all.rows < minKeyRows {
 		return nil
 	}
-	var ids, lines, things, log []*shared
-	var when *shared
-	timed := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
-	events := slices.ContainsFunc(all.columns, func(o *observed) bool { return o.header.Reference })
-	for _, one := range c.shared {
-		o, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
+	var ids, lines, things, log []*sharedColumn
+	var when *sharedColumn
+	timed := slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	events := slices.ContainsFunc(all.columns, func(p *profile) bool { return p.header.Reference })
+	for _, one := range c.columns {
+		p, h, k := one.all, one.all.header, schemas.ColumnIndex(s, one.name)
 		if k >= 0 && s.Gathers() {
 			log = append(log, one)
 		}
-		switch unique := one.every(func(o *observed) bool { return o.unique }); {
-		case o.values-o.nothing < all.rows || o.name == s.Label && !s.Gathers():
+		switch unique := one.every(func(p *profile) bool { return p.unique }); {
+		case p.values-p.nullWords < all.rows || p.name == s.Label && !s.Gathers():
 		case k >= 0 && s.Columns[k].Kind == schemas.Time:
 			when = one
-		case o.rounded || o.lists || o.long || o.mixed != "" || o.fits(schemas.Numeric) && !o.whole ||
-			o.fits(schemas.Time) || o.column.Kind == schemas.Text:
-		case lineNames.MatchString(o.name) && o.fits(schemas.Numeric) && !unique && !h.Measure:
+		case p.rounded || p.lists || p.long || p.unusable != "" || p.fits(schemas.Numeric) &&
+			!p.whole || p.fits(schemas.Time) || p.column.Kind == schemas.Text:
+		case lineNames.MatchString(p.name) && p.fits(schemas.Numeric) && !unique && !h.Measure:
 			lines = append(lines, one)
-		case h.Measure || o.booleans:
-		case o.personal != "":
-			if h.Person && h.ID && unique && !timed && !events && all.rows >= peopleRows &&
-				!c.counts(one, all.rows) {
+		case h.Measure || p.booleans:
+		case p.personal != "":
+			if h.Person && h.ID && unique && !timed && !events && all.rows >= minPeopleRows &&
+				!c.isRowCounter(one, all.rows) {
 				ids = append(ids, one)
 			}
 		case h.Reference && (k < 0 || h.ID), h.ID && !h.Thing() && unique:
-			if !c.counts(one, all.rows) {
+			if !c.isRowCounter(one, all.rows) {
 				ids = append(ids, one)
 			}
-		case h.Item || h.Code || h.ID || o.nodes || o.column.Kind == schemas.Category:
+		case h.Item || h.Code || h.ID || p.namesNodes || p.column.Kind == schemas.Category:
 			if !unique {
 				things = append(things, one)
 			}
 		}
 	}
 	// an item's number goes before its name, and both before what only describes the row
-	slices.SortStableFunc(things, func(a, b *shared) int { return b.all.naming() - a.all.naming() })
+	slices.SortStableFunc(things,
+		func(a, b *sharedColumn) int { return b.all.identifierRank() - a.all.identifierRank() })
 	for _, id := range ids {
 		for _, line := range lines {
-			keys = append(keys, []*shared{id, line})
+			keys = append(keys, []*sharedColumn{id, line})
 		}
 	}
 	for _, id := range ids {
-		keys = append(keys, []*shared{id})
+		keys = append(keys, []*sharedColumn{id})
 	}
 	for _, id := range ids {
 		for _, thing := range things {
-			if thing.all.header.Item || thing.all.nodes {
-				keys = append(keys, []*shared{id, thing})
+			if thing.all.header.Item || thing.all.namesNodes {
+				keys = append(keys, []*sharedColumn{id, thing})
 			}
 		}
 	}
@@ -117,9 +119,10 @@ func (c *chain) keys(all *drafting, s *schemas.Schema) (keys [][]*shared) {
 	return keys
 }
 
-// naming ranks how surely a column names a thing.
-func (o *observed) naming() (rank int) {
-	for _, says := range []bool{o.header.Item, o.header.ID, o.header.Item || o.header.Code, o.nodes} {
+// identifierRank ranks how surely a column names a thing.
+func (p *profile) identifierRank() (rank int) {
+	for _, says := range []bool{p.header.Item, p.header.ID, p.header.Item || p.header.Code,
+		p.namesNodes} {
 		if says {
 			rank++
 		}
@@ -127,13 +130,13 @@ func (o *observed) naming() (rank int) {
 	return rank
 }
 
-// counts reports whether a column may only count the rows or orders of an export, so that the next
-// export starts again: in some file its numbers start near 1, and leave few gaps.
-func (c *chain) counts(s *shared, rows int) bool {
+// isRowCounter reports whether a column may only count the rows or orders of an export, so that the
+// next export starts again: in some file its numbers start near 1, and leave few gaps.
+func (c *collection) isRowCounter(s *sharedColumn, rows int) bool {
 	const start, sparse = 10, 10 // a filter may have removed rows
 	counts := rowNumbers.MatchString(s.name)
-	c.each(s, func(e *export, o *observed) {
-		low, high, next := math.Inf(1), math.Inf(-1), o.tape.play()
+	c.each(s, func(e *nodeFile, p *profile) {
+		low, high, next := math.Inf(1), math.Inf(-1), p.recorded.reader()
 		for range e.rows {
 			x, isCount := countIn(next())
 			if !isCount {
@@ -164,11 +167,13 @@ func countIn(text string) (n float64, ok bool) {
 }
 
 // series returns the time with the fewest columns, up to three, that name a series.
-func (c *chain) series(when *shared, things []*shared, events bool) [][]*shared {
+func (c *collection) series(
+	when *sharedColumn, things []*sharedColumn, events bool,
+) [][]*sharedColumn {
 	if !events && c.daily(when) {
-		return [][]*shared{{when}}
+		return [][]*sharedColumn{{when}}
 	}
-	if !c.regular(when) || slices.ContainsFunc(c.shared, (*shared).groupsLines) {
+	if !c.regular(when) || slices.ContainsFunc(c.columns, (*sharedColumn).groupsLines) {
 		return nil
 	}
 	level := [][]int{nil} // places in things
@@ -180,12 +185,13 @@ func (c *chain) series(when *shared, things []*shared, events bool) [][]*shared 
 			}
 		}
 		for _, places := range wider {
-			var of []*shared
+			var of []*sharedColumn
 			for _, at := range places {
 				of = append(of, things[at])
 			}
-			if key := append([]*shared{when}, of...); c.identifies(key) && c.fillsGrid(when, of) {
-				return [][]*shared{key}
+			if key := append([]*sharedColumn{when}, of...); c.identifies(key) &&
+				c.fillsGrid(when, of) {
+				return [][]*sharedColumn{key}
 			}
 		}
 		level = wider
@@ -194,11 +200,11 @@ func (c *chain) series(when *shared, things []*shared, events bool) [][]*shared 
 }
 
 // daily reports whether each file is one series, with a row for most of its days or weeks.
-func (c *chain) daily(when *shared) bool {
+func (c *collection) daily(when *sharedColumn) bool {
 	const day = 24 * 60 * 60
-	daily := c.identifies([]*shared{when})
-	c.each(when, func(_ *export, o *observed) {
-		times := sortedNumbers(o.sampled(schemas.Time))
+	daily := c.identifies([]*sharedColumn{when})
+	c.each(when, func(_ *nodeFile, p *profile) {
+		times := sortedNumbers(p.sampled(schemas.Time))
 		steps := map[int64]int{}
 		for i := 1; i < len(times); i++ {
 			before, _ := schemas.TimeOf(times[i-1])
@@ -212,18 +218,19 @@ func (c *chain) daily(when *shared) bool {
 
 // groupsLines reports whether the column names orders with several rows. Those share their time
 // and differ in their items, but another order may have the same time and item.
-func (s *shared) groupsLines() bool {
+func (s *sharedColumn) groupsLines() bool {
 	return s.all.header.Reference && s.all.column.Kind == schemas.ID &&
-		!s.every(func(o *observed) bool { return o.unique })
+		!s.every(func(p *profile) bool { return p.unique })
 }
 
 // regular reports whether the times are periods such as days or months, and not moments: most of
 // them follow the one before by the same step.
-func (c *chain) regular(when *shared) bool {
+func (c *collection) regular(when *sharedColumn) bool {
 	const day, month = 24 * 60 * 60, 30 * 24 * 60 * 60
 	all, usual := 0, 0
-	c.each(when, func(_ *export, o *observed) {
-		times, steps, most := slices.Compact(sortedNumbers(o.sampled(schemas.Time))), map[int64]int{}, 0
+	c.each(when, func(_ *nodeFile, p *profile) {
+		times, steps, commonest := slices.Compact(sortedNumbers(p.sampled(schemas.Time))),
+			map[int64]int{}, 0
 		for i := 1; i < len(times); i++ {
 			before, _ := schemas.TimeOf(times[i-1])
 			now, _ := schemas.TimeOf(times[i])
@@ -232,9 +239,9 @@ func (c *chain) regular(when *shared) bool {
 				step = (step + month/2) / month * month
 			}
 			steps[step]++
-			all, most = all+1, max(most, steps[step])
+			all, commonest = all+1, max(commonest, steps[step])
 		}
-		usual += most
+		usual += commonest
 	})
 	return 2*usual >= all
 }
@@ -242,17 +249,17 @@ func (c *chain) regular(when *shared) bool {
 // fillsGrid reports whether the rows fill so much of the grid of times and series that no two of
 // them would share a cell only by design. Each column must show that: one that parts a few equal
 // rows may do so by chance.
-func (c *chain) fillsGrid(when *shared, of []*shared) bool {
-	const leastFilled = .2
+func (c *collection) fillsGrid(when *sharedColumn, of []*sharedColumn) bool {
+	const minFilled = .2
 	clashes := make([]float64, len(of)) // expected, if the column had its values at random
-	for i, e := range c.shops {
-		rows, series := float64(e.rows), float64(c.different(i, of, false))
-		filled := rows / series / float64(c.different(i, []*shared{when}, false))
-		if filled < leastFilled || rows < 2*series {
+	for i, e := range c.files {
+		rows, series := float64(e.rows), float64(c.countDistinct(i, of, false))
+		filled := rows / series / float64(c.countDistinct(i, []*sharedColumn{when}, false))
+		if filled < minFilled || rows < 2*series {
 			continue
 		}
 		for k := range of {
-			rest := slices.Concat([]*shared{when}, of[:k], of[k+1:])
+			rest := slices.Concat([]*sharedColumn{when}, of[:k], of[k+1:])
 			clashes[k] += c.pairs(i, rest) * c.pairs(i, of[k:k+1]) / (rows * (rows - 1) / 2)
 		}
 	}
@@ -260,36 +267,36 @@ func (c *chain) fillsGrid(when *shared, of []*shared) bool {
 }
 
 // pairs counts the pairs of a file's rows that agree in some columns.
-func (c *chain) pairs(file int, columns []*shared) (pairs float64) {
-	for _, n := range c.combinations(file, columns, maphash.MakeSeed()) {
+func (c *collection) pairs(file int, columns []*sharedColumn) (pairs float64) {
+	for _, n := range c.countRows(file, columns, maphash.MakeSeed()) {
 		pairs += float64(n) * float64(n-1) / 2
 	}
 	return pairs
 }
 
 // identifies reports whether no two rows of a file agree in some columns.
-func (c *chain) identifies(key []*shared) bool {
-	for i, e := range c.shops {
-		if c.different(i, key, true) < e.rows {
+func (c *collection) identifies(key []*sharedColumn) bool {
+	for i, e := range c.files {
+		if c.countDistinct(i, key, true) < e.rows {
 			return false
 		}
 	}
 	return true
 }
 
-// different counts the combinations of some columns in a file, if wanted only up to the first that
-// repeats.
-func (c *chain) different(file int, columns []*shared, untilRepeat bool) int {
+// countDistinct counts the combinations of some columns in a file, if wanted only up to the first
+// that repeats.
+func (c *collection) countDistinct(file int, columns []*sharedColumn, untilRepeat bool) int {
 	var tapes []func() string
 	for _, s := range columns {
 		if s.in[file] == nil {
 			return 0
 		}
-		tapes = append(tapes, s.in[file].tape.play())
+		tapes = append(tapes, s.in[file].recorded.reader())
 	}
 	var hash maphash.Hash
 	seen := map[uint64]bool{}
-	for range c.shops[file].rows {
+	for range c.files[file].rows {
 		hash.Reset()
 		for _, next := range tapes {
 			_, _ = hash.WriteString(next() + "\x00") // it never fails
@@ -303,7 +310,7 @@ func (c *chain) different(file int, columns []*shared, untilRepeat bool) int {
 }
 
 // keyed returns a draft's schema with a key, and the columns that are then still ignored.
-func (c *chain) keyed(d *Draft, key []*shared) (*schemas.Schema, []Ignored) {
+func (c *collection) keyed(d *Draft, key []*sharedColumn) (*schemas.Schema, []Ignored) {
 	s, ignored := d.Schema, d.Ignored
 	for _, one := range slices.Backward(key) {
 		s, ignored = c.withoutIgnoring(s, ignored, one)
@@ -311,8 +318,8 @@ func (c *chain) keyed(d *Draft, key []*shared) (*schemas.Schema, []Ignored) {
 			s.Columns[k] = one.all.asKey(s.Columns[k])
 			continue
 		}
-		s.Columns = slices.Insert(s.Columns, 0,
-			schemas.Column{Name: one.name, Kind: schemas.Key, Key: true, Aliases: c.otherNames(one)})
+		s.Columns = slices.Insert(s.Columns, 0, schemas.Column{Name: one.name, Kind: schemas.Key,
+			Key: true, Aliases: c.otherNames(one)})
 	}
 	return s, ignored
 }
@@ -320,19 +327,20 @@ func (c *chain) keyed(d *Draft, key []*shared) (*schemas.Schema, []Ignored) {
 // asKey makes a feature a part of the key, which must tell all values apart. A list that is not
 // open does, since a table grows by the values that it lacks. Things can be listed; other hashed
 // ids stay as they are, which no valid schema has.
-func (o *observed) asKey(c schemas.Column) schemas.Column {
+func (p *profile) asKey(c schemas.Column) schemas.Column {
 	c.Key, c.Open = true, false
-	if c.Hashed && !c.Owner && o.header.Thing() && o.personal == "" {
+	if c.Hashed && !c.Owner && p.header.Thing() && p.personal == "" {
 		var words []string
-		for word, n := range o.counts() {
-			if n >= rare(o.values) && o.listable(word) {
+		for word, n := range p.counts() {
+			if n >= minFrequency(p.values) && p.listable(word) {
 				words = append(words, word)
 			}
 		}
-		slices.SortFunc(words, byNumber)
+		slices.SortFunc(words, compareNatural)
 		c.Hashed, c.Categories, c.Min, c.Max = false, words, 1, float64(len(words))
 	}
-	if c.Kind == schemas.Category && 10*len(o.words) > 9*schemas.MaxCategories { // it would soon be full
+	// it would soon be full
+	if c.Kind == schemas.Category && 10*len(p.words) > 9*schemas.MaxCategories {
 		c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))
 	}
 	return c

@@ -11,22 +11,22 @@ import (
 )
 
 // label returns the column to predict, and gives each file its word for true.
-func (c *chain) label() (label *shared, warnings []string, err error) {
+func (c *collection) label() (label *sharedColumn, warnings []string, err error) {
 	if label, err = c.findLabel(); err != nil {
 		return nil, nil, err
 	}
-	for i, o := range label.in {
-		e := c.shops[i]
-		if o == nil {
-			_, err := e.named(label.name)
-			return nil, nil, fmt.Errorf("%w; every shop's file needs the label; %s", err, otherHeaders)
+	for i, p := range label.in {
+		e := c.files[i]
+		if p == nil {
+			_, err := e.findColumn(label.name)
+			return nil, nil, fmt.Errorf("%w; every shop's file needs the label; %s", err, aliasHint)
 		}
-		if o.values == o.nothing {
+		if p.values == p.nullWords {
 			return nil, nil, fmt.Errorf("%s: column %s has no value; every shop's file needs the label",
-				e.name, o.name)
+				e.name, p.name)
 		}
 	}
-	positive := c.shops[0].how.Positive
+	positive := c.files[0].how.Positive
 	if positive == "" {
 		positive = c.guessPositive(label)
 	}
@@ -38,22 +38,22 @@ func (c *chain) label() (label *shared, warnings []string, err error) {
 }
 
 // findLabel returns the column that the caller names, or else the most likely one.
-func (c *chain) findLabel() (*shared, error) {
-	if c.want.Label != "" {
-		if label := c.column(c.want.Label); label != nil {
+func (c *collection) findLabel() (*sharedColumn, error) {
+	if c.options.Label != "" {
+		if label := c.column(c.options.Label); label != nil {
 			return label, nil
 		}
-		_, err := c.shops[0].named(c.want.Label)
+		_, err := c.files[0].findColumn(c.options.Label)
 		return nil, err
 	}
 	all := c.pool(nil)
-	if err := all.decide(); err != nil {
+	if err := all.inferKinds(); err != nil {
 		return nil, err
 	}
-	guess := all.guess()
-	for _, e := range c.shops {
-		if e.how.Positive != "" && e.guess() != nil { // the column that has this word
-			guess = e.guess()
+	guess := all.guessLabel()
+	for _, e := range c.files {
+		if e.how.Positive != "" && e.guessLabel() != nil { // the column that has this word
+			guess = e.guessLabel()
 		}
 	}
 	if guess == nil {
@@ -63,8 +63,8 @@ func (c *chain) findLabel() (*shared, error) {
 }
 
 // hasWord returns how a column writes a word, in any case; empty if it does not have it.
-func (o *observed) hasWord(word string) string {
-	for _, own := range o.answered() {
+func (p *profile) hasWord(word string) string {
+	for _, own := range p.nonNullWords() {
 		if strings.EqualFold(own, schemas.Composed(word)) {
 			return own
 		}
@@ -74,21 +74,22 @@ func (o *observed) hasWord(word string) string {
 
 // guessPositive returns the word for true if all files have the same two words of their own; empty
 // otherwise. An import needs a row with that word, so without one the words stay classes.
-func (c *chain) guessPositive(label *shared) string {
-	if !c.want.Assume || label.every((*observed).saysYesOrNo) {
+func (c *collection) guessPositive(label *sharedColumn) string {
+	if !c.options.Assume || label.every((*profile).isBoolean) {
 		return ""
 	}
-	both := &observed{header: label.in[0].header, trials: label.in[0].trials, words: map[string]int{}}
-	for _, o := range label.in {
-		if !o.few() || len(o.answered()) > 2 {
+	both := &profile{header: label.in[0].header, candidates: label.in[0].candidates,
+		words: map[string]int{}}
+	for _, p := range label.in {
+		if !p.hasFewValues() || len(p.nonNullWords()) > 2 {
 			return ""
 		}
-		for word, n := range o.words {
+		for word, n := range p.words {
 			both.words[strings.ToLower(word)] += n
 		}
 	}
 	word := both.positive()
-	if word == "" || !label.every(func(o *observed) bool { return o.hasWord(word) != "" }) {
+	if word == "" || !label.every(func(p *profile) bool { return p.hasWord(word) != "" }) {
 		return ""
 	}
 	return word
@@ -96,23 +97,24 @@ func (c *chain) guessPositive(label *shared) string {
 
 // givePositive gives a word for true to the files that have it. The others must say yes and no, in
 // other words than those files: 1 is false beside 2.
-func (c *chain) givePositive(label *shared, positive string) error {
+func (c *collection) givePositive(label *sharedColumn, positive string) error {
 	var theirs []string
-	c.each(label, func(e *export, o *observed) {
-		if e.how.Positive = o.hasWord(positive); e.how.Positive != "" {
-			theirs = append(theirs, o.answered()...)
+	c.each(label, func(e *nodeFile, p *profile) {
+		if e.how.Positive = p.hasWord(positive); e.how.Positive != "" {
+			theirs = append(theirs, p.nonNullWords()...)
 		}
 	})
-	for i, o := range label.in {
-		e := c.shops[i]
-		if o == nil {
+	for i, p := range label.in {
+		e := c.files[i]
+		if p == nil {
 			continue
 		}
-		own := slices.ContainsFunc(o.answered(),
+		own := slices.ContainsFunc(p.nonNullWords(),
 			func(word string) bool { return !slices.Contains(theirs, word) })
-		if e.how.Positive == "" && (theirs == nil || !o.saysYesOrNo() || !own && !schemas.IsBoolean(positive)) {
+		if e.how.Positive == "" &&
+			(theirs == nil || !p.isBoolean() || !own && !schemas.IsBoolean(positive)) {
 			return fmt.Errorf("%s: column %s: no row has the label %s, which was to count as true",
-				e.name, o.name, schemas.Quoted(positive))
+				e.name, p.name, schemas.Quoted(positive))
 		}
 	}
 	return nil
@@ -120,24 +122,26 @@ func (c *chain) givePositive(label *shared, positive string) error {
 
 // compareLabels returns an error if two files have labels of different kinds, and a warning if
 // they have no class in common.
-func (c *chain) compareLabels(label *shared) (warnings []string, err error) {
-	if label.every((*observed).saysYesOrNo) {
+func (c *collection) compareLabels(label *sharedColumn) (warnings []string, err error) {
+	if label.every((*profile).isBoolean) {
 		return nil, nil
 	}
 	for i, a := range label.in {
 		for j, b := range label.in {
 			known := func(word string) bool { return b.words[word] > 0 }
-			unknown := slices.ContainsFunc(a.answered(), func(word string) bool { return !known(word) })
-			switch here, there := c.shops[i].name, c.shops[j].name; {
-			case a.saysYesOrNo() && !b.saysYesOrNo() && unknown &&
-				(!a.fits(schemas.Numeric) || !b.fits(schemas.Numeric) || len(a.words) == 2 && len(b.words) == 2):
-				return nil, usererr.WithKind(fmt.Errorf("%s: column %s has other values than yes and no, unlike "+
-					"in %s", there, b.name, here), validate.ErrLabelWords)
-			case a.fits(schemas.Numeric) && !b.fits(schemas.Numeric) && !b.saysYesOrNo() && (!a.few() || b.digits == 0):
-				return nil, usererr.WithKind(fmt.Errorf("%s: column %s holds words, but numbers in %s",
-					there, b.name, here), validate.ErrMissingWord)
-			case i < j && !a.fits(schemas.Numeric) && len(a.words) > 1 && len(b.words) > 1 && warnings == nil &&
-				!slices.ContainsFunc(a.answered(), known):
+			unknown := slices.ContainsFunc(a.nonNullWords(),
+				func(word string) bool { return !known(word) })
+			switch here, there := c.files[i].name, c.files[j].name; {
+			case a.isBoolean() && !b.isBoolean() && unknown && (!a.fits(schemas.Numeric) ||
+				!b.fits(schemas.Numeric) || len(a.words) == 2 && len(b.words) == 2):
+				return nil, usererr.WithKind(fmt.Errorf("%s: column %s has other values than yes "+
+					"and no, unlike in %s", there, b.name, here), validate.ErrLabelWords)
+			case a.fits(schemas.Numeric) && !b.fits(schemas.Numeric) && !b.isBoolean() &&
+				(!a.hasFewValues() || b.digits == 0):
+				return nil, usererr.WithKind(fmt.Errorf("%s: column %s holds words, but "+
+					"numbers in %s", there, b.name, here), validate.ErrMissingWord)
+			case i < j && !a.fits(schemas.Numeric) && len(a.words) > 1 && len(b.words) > 1 &&
+				warnings == nil && !slices.ContainsFunc(a.nonNullWords(), known):
 				warnings = append(warnings, fmt.Sprintf("column %s: %s and %s have no class in common; if "+
 					"their words mean the same, write them alike", label.name, here, there))
 			}

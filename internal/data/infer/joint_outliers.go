@@ -21,27 +21,27 @@ import (
 // which a table remembers. Where that would change other cells, their rows are left out.
 
 const (
-	rowsPerStray = 100 // a column has at most one stray in so many values, or a single one
-	leastValues  = 10  // fewer do not show the kind of a column
-	longestStray = 30  // bytes in a word for a missing value
+	valuesPerOutlier    = 100 // a column has at most one stray in so many values, or a single one
+	minValues           = 10  // fewer do not show the kind of a column
+	maxMissingWordBytes = 30  // bytes in a word for a missing value
 )
 
-// strays are the few cells of a file's column that are not of its kind.
-type strays struct {
+// outliers are the few cells of a file's column that are not of its kind.
+type outliers struct {
 	column string
 	want   string           // what they are not
 	rows   map[string][]int // by word
 	empty  map[string]bool  // the words that can stand for a missing value
 }
 
-// hideStrays observes files again without their strays. The schema may be nil.
-func (c *chain) hideStrays(files []*export, s *schemas.Schema) error {
+// hideOutliers observes files again without their strays. The schema may be nil.
+func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	c.match()
 	for _, e := range files {
-		var found []*strays
-		for _, column := range c.shared {
-			if o := column.in[slices.Index(c.shops, e)]; o != nil && !o.lists && o.mixed == "" {
-				if one := c.straysOf(e, column, o, s); one != nil {
+		var found []*outliers
+		for _, column := range c.columns {
+			if p := column.in[slices.Index(c.files, e)]; p != nil && !p.lists && p.unusable == "" {
+				if one := c.outliersOf(e, column, p, s); one != nil {
 					found = append(found, one)
 				}
 			}
@@ -49,51 +49,53 @@ func (c *chain) hideStrays(files []*export, s *schemas.Schema) error {
 		if found == nil {
 			continue
 		}
-		e.hidden = found
+		e.outliers = found
 		e.findEmpty()
-		if err := c.observe(e); err != nil {
+		if err := c.profileFile(e); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// straysOf returns nil if a column has no strays, or too many.
-func (c *chain) straysOf(e *export, column *shared, o *observed, s *schemas.Schema) *strays {
-	h := o.header
-	if o.values < leastValues || o.fits(schemas.Numeric) || o.fits(schemas.Time) || o.saysYesOrNo() ||
-		sameName(o.name, c.want.NodesBy) {
+// outliersOf returns nil if a column has no strays, or too many.
+func (c *collection) outliersOf(
+	e *nodeFile, column *sharedColumn, p *profile, s *schemas.Schema,
+) *outliers {
+	h := p.header
+	if p.values < minValues || p.fits(schemas.Numeric) || p.fits(schemas.Time) || p.isBoolean() ||
+		sameName(p.name, c.options.NodesBy) {
 		return nil
 	}
-	label := sameName(o.name, c.want.Label) || s != nil && sameName(o.name, s.Label) ||
-		e.how.Positive != "" && o.hasWord(e.how.Positive) != ""
+	label := sameName(p.name, c.options.Label) || s != nil && sameName(p.name, s.Label) ||
+		e.how.Positive != "" && p.hasWord(e.how.Positive) != ""
 	names := !h.Measure && (h.Reference || h.ID || h.Item || h.Code || h.Person || h.Contact)
-	found := e.unreadable(o, schemas.Time, "a date")
+	found := e.unreadable(p, schemas.Time, "a date")
 	if found == nil && !names { // 85123A is as good an id as 85123
-		found = e.unreadable(o, schemas.Numeric, "a number")
+		found = e.unreadable(p, schemas.Numeric, "a number")
 	}
-	if o.few() && (label || !names) {
-		words := o.answered()
+	if p.hasFewValues() && (label || !names) {
+		words := p.nonNullWords()
 		if found == nil {
-			found = e.others(o, "yes or no", schemas.IsBoolean)
+			found = e.misfits(p, "yes or no", schemas.IsBoolean)
 		}
-		slices.SortStableFunc(words, func(a, b string) int { return o.words[b] - o.words[a] })
-		if found == nil && label && len(words) > 2 && o.words[words[2]] < rare(e.rows) {
-			found = e.others(o, schemas.Quoted(words[0])+" or "+schemas.Quoted(words[1]),
+		slices.SortStableFunc(words, func(a, b string) int { return p.words[b] - p.words[a] })
+		if found == nil && label && len(words) > 2 && p.words[words[2]] < minFrequency(e.rows) {
+			found = e.misfits(p, schemas.Quoted(words[0])+" or "+schemas.Quoted(words[1]),
 				func(word string) bool { return word == words[0] || word == words[1] })
 		}
 	}
-	if found == nil || found.usual(column) {
+	if found == nil || found.hasFrequentWord(column) {
 		return nil
 	}
 	return found
 }
 
-// usual reports whether one of the words is a class, as the column shows in some file.
-func (s *strays) usual(column *shared) bool {
+// hasFrequentWord reports whether one of the words is a class, as the column shows in some file.
+func (s *outliers) hasFrequentWord(column *sharedColumn) bool {
 	for word := range s.rows {
-		if slices.ContainsFunc(column.in, func(o *observed) bool {
-			return o != nil && o.few() && o.words[word] > max(1, o.values/rowsPerStray)
+		if slices.ContainsFunc(column.in, func(p *profile) bool {
+			return p != nil && p.hasFewValues() && p.words[word] > max(1, p.values/valuesPerOutlier)
 		}) {
 			return true
 		}
@@ -102,12 +104,12 @@ func (s *strays) usual(column *shared) bool {
 }
 
 // unreadable returns the cells that an import would refuse in a column of numbers or times.
-func (e *export) unreadable(o *observed, kind schemas.Kind, want string) *strays {
-	probe, t, other := readers.NewParser(e.how).NewProbe(false), o.trial(kind), false
-	found := e.others(o, want, func(text string) bool {
+func (e *nodeFile) unreadable(p *profile, kind schemas.Kind, want string) *outliers {
+	probe, t, other := readers.NewParser(e.how).NewProbe(false), p.candidate(kind), false
+	found := e.misfits(p, want, func(text string) bool {
 		var x [1]float64
 		err := probe.Read(t.schema, text, x[:])
-		other = other || code(text) && kind == schemas.Numeric ||
+		other = other || hasLeadingZero(text) && kind == schemas.Numeric ||
 			kind == schemas.Time && schemas.ParseNumber(text, &x[0]) == nil
 		return !other && (err == nil || probe.IsAmbiguous(text, err))
 	})
@@ -117,25 +119,25 @@ func (e *export) unreadable(o *observed, kind schemas.Kind, want string) *strays
 	return found
 }
 
-// others returns the cells of a column that do not fit; nil if there are none, or too many. Among
+// misfits returns the cells of a column that do not fit; nil if there are none, or too many. Among
 // many different values, words without digits may be more frequent.
-func (e *export) others(o *observed, want string, fits func(string) bool) *strays {
-	s := &strays{column: o.name, want: want, rows: map[string][]int{}}
-	next, all, odd, few := o.tape.play(), 0, 0, max(1, o.values/rowsPerStray)
+func (e *nodeFile) misfits(p *profile, want string, fits func(string) bool) *outliers {
+	s := &outliers{column: p.name, want: want, rows: map[string][]int{}}
+	next, all, unusual, few := p.recorded.reader(), 0, 0, max(1, p.values/valuesPerOutlier)
 	for row := range e.rows {
 		text := next()
 		if text == "" || schemas.IsMissingWord(text) || fits(text) {
 			continue
 		}
 		s.rows[text], all = append(s.rows[text], row), all+1
-		if o.few() || len(s.rows) > fewRows || !plainWord(text) {
-			odd++
+		if p.hasFewValues() || len(s.rows) > fewRows || !plainWord(text) {
+			unusual++
 		}
-		if odd > few || all > max(1, o.values/fewStrays) {
+		if unusual > few || all > max(1, p.values/valuesPerNonNumber) {
 			return nil
 		}
 	}
-	if all == 0 || o.values-o.nothing-all < leastValues-1 {
+	if all == 0 || p.values-p.nullWords-all < minValues-1 {
 		return nil
 	}
 	return s
@@ -143,30 +145,31 @@ func (e *export) others(o *observed, want string, fits func(string) bool) *stray
 
 // plainWord reports whether a list of words for a missing value may show this one.
 func plainWord(text string) bool {
-	return len(text) <= longestStray && !strings.Contains(text, ",") &&
+	return len(text) <= maxMissingWordBytes && !strings.Contains(text, ",") &&
 		!strings.ContainsFunc(text, unicode.IsDigit) && coltype.Personal(text) == "" &&
 		!coltype.Named(text)
 }
 
 // findEmpty finds the strays that can stand for a missing value in the whole file: no other column
 // needs their word.
-func (e *export) findEmpty() {
+func (e *nodeFile) findEmpty() {
 	needed := map[string]bool{}
-	for _, s := range e.hidden {
+	for _, s := range e.outliers {
 		for word := range s.rows {
 			needed[word] = !plainWord(word) || word == s.column
 		}
 	}
-	for _, o := range e.columns {
-		own, next := e.hiddenIn(o.name), o.tape.play()
+	for _, p := range e.columns {
+		own, next := e.outlierWords(p.name), p.recorded.reader()
 		for range e.rows {
 			text := next()
-			if _, stray := needed[text]; stray && !isGap(text) && !slices.Contains(own, text) {
+			if _, isOutlier := needed[text]; isOutlier && !isGap(text) && !slices.Contains(own,
+				text) {
 				needed[text] = true
 			}
 		}
 	}
-	for _, s := range e.hidden {
+	for _, s := range e.outliers {
 		s.empty = map[string]bool{}
 		for word := range s.rows {
 			s.empty[word] = !needed[word]
@@ -174,28 +177,28 @@ func (e *export) findEmpty() {
 	}
 }
 
-// hiddenIn returns the words of a column's strays, in the order of their first rows.
-func (d *drafting) hiddenIn(column string) []string {
-	at := slices.IndexFunc(d.hidden, func(s *strays) bool { return s.column == column })
+// outlierWords returns the words of a column's strays, in the order of their first rows.
+func (d *drafter) outlierWords(column string) []string {
+	at := slices.IndexFunc(d.outliers, func(s *outliers) bool { return s.column == column })
 	if at < 0 {
 		return nil
 	}
-	rows := d.hidden[at].rows
+	rows := d.outliers[at].rows
 	return slices.SortedFunc(maps.Keys(rows),
 		func(a, b string) int { return cmp.Compare(rows[a][0], rows[b][0]) })
 }
 
-// passStrays gives each file the settings that get an import past the strays in a schema's columns,
-// and returns a warning for each column.
-func (c *chain) passStrays(schema *schemas.Schema) (warnings []string) {
-	for _, e := range c.shops {
+// skipOutliers gives each file the settings that get an import past the strays in a schema's
+// columns, and returns a warning for each column.
+func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
+	for _, e := range c.files {
 		bad := map[int]bool{}
-		for _, s := range e.hidden {
+		for _, s := range e.outliers {
 			if !s.matters(schema) {
 				continue
 			}
 			var empty, others []string
-			for _, word := range e.hiddenIn(s.column) {
+			for _, word := range e.outlierWords(s.column) {
 				if s.empty[word] {
 					empty = append(empty, word)
 					continue
@@ -216,24 +219,24 @@ func (c *chain) passStrays(schema *schemas.Schema) (warnings []string) {
 			}
 		}
 		if len(bad) > 0 {
-			e.spoilt = len(bad)
-			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.spoilt)
+			e.outlierRows = len(bad)
+			e.how.SkipBad = max(e.how.SkipBad, e.skipped.Rows+e.outlierRows)
 		}
 	}
 	return warnings
 }
 
 // matters reports whether the schema reads the column, and in a kind that the strays do not have.
-func (s *strays) matters(schema *schemas.Schema) bool {
+func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)
 		listed := slices.ContainsFunc(c.Categories, func(w string) bool { return s.rows[w] != nil })
-		return named && !listed && (c.Kind == schemas.Numeric || c.Kind == schemas.Time || c.Kind == schemas.Boolean ||
-			c.Name == schema.Label)
+		return named && !listed && (c.Kind == schemas.Numeric || c.Kind == schemas.Time ||
+			c.Kind == schemas.Boolean || c.Name == schema.Label)
 	})
 }
 
-func (e *export) addMissing(words []string) {
+func (e *nodeFile) addMissing(words []string) {
 	for _, word := range words {
 		if !slices.Contains(strings.Split(e.how.Missing, ","), word) {
 			e.how.Missing = strings.TrimPrefix(e.how.Missing+","+word, ",")
@@ -242,12 +245,12 @@ func (e *export) addMissing(words []string) {
 }
 
 // describe names the first cell with one of some words, and counts the others.
-func (e *export) describe(s *strays, words []string) string {
+func (e *nodeFile) describe(s *outliers, words []string) string {
 	more, first := -1, math.MaxInt
 	for _, word := range words {
 		more, first = more+len(s.rows[word]), min(first, s.rows[word][0])
 	}
-	name, line := e.folder.Place(e.name, e.lines[first])
+	name, line := e.locator.Place(e.name, e.lines[first])
 	text := fmt.Sprintf("%s:%d: column %s: %s is not %s", name, line, s.column,
 		schemas.Quoted(words[0]), s.want)
 	if more > 0 {
@@ -256,37 +259,40 @@ func (e *export) describe(s *strays, words []string) string {
 	return text
 }
 
-// oddClasses warns of classes of the label that may be none: one with hardly any rows among a few
-// large ones, or one beside yes and no.
-func (c *chain) oddClasses(s *schemas.Schema) (warnings []string) {
+// rareClassWarnings warns of classes of the label that may be none: one with hardly any rows among
+// a few large ones, or one beside yes and no.
+func (c *collection) rareClassWarnings(s *schemas.Schema) (warnings []string) {
 	label, k := c.column(s.Label), schemas.LabelIndex(s)
-	if s.Columns[k].Kind != schemas.Category || !label.all.few() {
+	if s.Columns[k].Kind != schemas.Category || !label.all.hasFewValues() {
 		return nil
 	}
 	all := label.all
-	own := slices.DeleteFunc(all.answered(), schemas.IsBoolean)
-	answers := !all.fits(schemas.Numeric) && all.digits == 0 && len(all.answered())-len(own) >= 2
-	for _, word := range all.answered() {
+	own := slices.DeleteFunc(all.nonNullWords(), schemas.IsBoolean)
+	hasBooleans := !all.fits(schemas.Numeric) && all.digits == 0 &&
+		len(all.nonNullWords())-len(own) >= 2
+	for _, word := range all.nonNullWords() {
 		n := all.words[word]
-		if (n >= rare(all.values) || n*rowsPerStray > all.values) && (!answers || schemas.IsBoolean(word)) {
+		if (n >= minFrequency(all.values) || n*valuesPerOutlier > all.values) &&
+			(!hasBooleans || schemas.IsBoolean(word)) {
 			continue
 		}
-		at := slices.IndexFunc(label.in, func(o *observed) bool { return o.words[word] > 0 })
+		at := slices.IndexFunc(label.in, func(p *profile) bool { return p.words[word] > 0 })
 		if at < 0 {
 			continue
 		}
-		e, next, row := c.shops[at], label.in[at].tape.play(), 0
+		e, next, row := c.files[at], label.in[at].recorded.reader(), 0
 		for next() != word {
 			row++
 		}
-		name, line := e.folder.Place(e.name, e.lines[row])
-		cure := "if it is none, correct the file"
+		name, line := e.locator.Place(e.name, e.lines[row])
+		hint := "if it is none, correct the file"
 		if plainWord(word) {
-			cure += ", or leave such rows out with " +
+			hint += ", or leave such rows out with " +
 				dialects.FlagText("missing", strings.TrimPrefix(e.how.Missing+","+word, ","))
 		}
-		warnings = append(warnings, fmt.Sprintf("%s:%d: column %s: %s, in %s, is a class of its "+
-			"own; %s", name, line, label.in[at].name, schemas.Quoted(word), format.Count(n, "row"), cure))
+		warnings = append(warnings,
+			fmt.Sprintf("%s:%d: column %s: %s, in %s, is a class of its own; %s", name, line,
+				label.in[at].name, schemas.Quoted(word), format.Count(n, "row"), hint))
 	}
 	return warnings
 }

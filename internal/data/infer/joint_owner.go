@@ -15,39 +15,39 @@ import (
 
 // markOwner finds the column that the caller has named as the owner. The draft then treats it as
 // personal, whatever its name and values suggest.
-func (c *chain) markOwner() error {
+func (c *collection) markOwner() error {
 	if c.owner == "" {
 		return nil
 	}
 	owner := c.column(c.owner)
 	if owner == nil {
-		_, err := c.shops[0].named(c.owner)
+		_, err := c.files[0].findColumn(c.owner)
 		return fmt.Errorf("--owner: %w", err)
 	}
-	if owner == c.column(c.want.Label) {
+	if owner == c.column(c.options.Label) {
 		return fmt.Errorf("--owner: column %s is the label, and no model predicts the owner", owner.name)
 	}
 	if err := c.checkOwnerInAll(owner); err != nil {
 		return fmt.Errorf("--owner: %w", err)
 	}
-	for _, o := range owner.in {
-		o.owner = true
+	for _, p := range owner.in {
+		p.owner = true
 	}
 	return nil
 }
 
 // checkOwnerInAll returns an error if a file lacks the column, since an import would refuse it.
-func (c *chain) checkOwnerInAll(owner *shared) error {
+func (c *collection) checkOwnerInAll(owner *sharedColumn) error {
 	if at := slices.Index(owner.in, nil); at >= 0 {
 		return fmt.Errorf("%s has no column %s, and every file needs the owner column",
-			c.shops[at].name, owner.name)
+			c.files[at].name, owner.name)
 	}
 	return nil
 }
 
 // setOwnerAndKey gives the schema its owner, if it is to have one, and then its key. An owner that
 // the draft has chosen itself is left out with a warning if the files cannot be imported with it.
-func (c *chain) setOwnerAndKey(all *drafting, out *Draft) error {
+func (c *collection) setOwnerAndKey(all *drafter, out *Draft) error {
 	owner, err := c.chooseOwner(all, out)
 	if err != nil {
 		return err
@@ -75,7 +75,7 @@ func (c *chain) setOwnerAndKey(all *drafting, out *Draft) error {
 }
 
 // chooseOwner returns the ignored column that is to become the owner, or nil.
-func (c *chain) chooseOwner(all *drafting, out *Draft) (*shared, error) {
+func (c *collection) chooseOwner(all *drafter, out *Draft) (*sharedColumn, error) {
 	s, named := out.Schema, c.column(c.owner)
 	has := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Owner })
 	switch {
@@ -87,20 +87,21 @@ func (c *chain) chooseOwner(all *drafting, out *Draft) (*shared, error) {
 	case c.owner != "":
 		return named, nil
 	}
-	var candidates []*shared
-	for _, o := range all.columns {
-		if o.identifiesCustomers() && slices.Contains(s.Ignore, o.name) {
-			candidates = append(candidates, c.column(o.name))
-		} else if o.identifiesCustomers() && o.name != s.Label && out.Owner == "" {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("column %s seems to identify customers, "+
-				"but the model reads it; --owner makes it the owner instead, which no model reads", o.name))
+	var candidates []*sharedColumn
+	for _, p := range all.columns {
+		if p.identifiesCustomers() && slices.Contains(s.Ignore, p.name) {
+			candidates = append(candidates, c.column(p.name))
+		} else if p.identifiesCustomers() && p.name != s.Label && out.Owner == "" {
+			out.Warnings = append(out.Warnings,
+				fmt.Sprintf("column %s seems to identify customers, but the model reads it; "+
+					"--owner makes it the owner instead, which no model reads", p.name))
 		}
 	}
 	if candidates == nil {
 		return nil, nil
 	}
 	// A column that all files have goes first, then one that is named like an id.
-	rank := func(s *shared) int {
+	rank := func(s *sharedColumn) int {
 		switch {
 		case slices.Contains(s.in, nil):
 			return 2
@@ -109,12 +110,13 @@ func (c *chain) chooseOwner(all *drafting, out *Draft) (*shared, error) {
 		}
 		return 0
 	}
-	return slices.MinFunc(candidates, func(a, b *shared) int { return rank(a) - rank(b) }), nil
+	return slices.MinFunc(candidates, func(a, b *sharedColumn) int { return rank(a) - rank(b) }),
+		nil
 }
 
 // setOwner replaces a draft's schema by one in which an ignored column is the owner. The column is
 // not required, so that the rows of guests still count.
-func (c *chain) setOwner(d *Draft, owner *shared) {
+func (c *collection) setOwner(d *Draft, owner *sharedColumn) {
 	d.Schema, d.Ignored = c.withoutIgnoring(d.Schema, d.Ignored, owner)
 	d.Schema.Columns = slices.Insert(d.Schema.Columns, 0,
 		schemas.Column{Name: owner.name, Owner: true, Aliases: c.otherNames(owner)})
@@ -123,8 +125,8 @@ func (c *chain) setOwner(d *Draft, owner *shared) {
 }
 
 // withoutIgnoring returns copies of a schema and its ignored columns without any name of a column.
-func (c *chain) withoutIgnoring(
-	schema *schemas.Schema, ignored []Ignored, column *shared,
+func (c *collection) withoutIgnoring(
+	schema *schemas.Schema, ignored []Ignored, column *sharedColumn,
 ) (*schemas.Schema, []Ignored) {
 	s, names := *schema, append(c.otherNames(column), column.name)
 	s.Columns = slices.Clone(s.Columns)
@@ -135,16 +137,16 @@ func (c *chain) withoutIgnoring(
 }
 
 // explainOwner warns of rows without an owner, and of other columns that could be the owner.
-func (c *chain) explainOwner(all *drafting, d *Draft, owner *shared) {
+func (c *collection) explainOwner(all *drafter, d *Draft, owner *sharedColumn) {
 	if empty := all.rows - owner.all.values; empty > 0 {
 		d.Warnings = append(d.Warnings, fmt.Sprintf("column %s is empty in %s; models learn from such "+
 			"rows, but every erasure is partial while a node has one; give guests an id such as guest",
 			owner.name, format.Count(empty, "row")))
 	}
 	var others []string
-	for _, o := range all.columns {
-		if o != owner.all && o.identifiesCustomers() && c.owner == "" {
-			others = append(others, schemas.Quoted(o.name))
+	for _, p := range all.columns {
+		if p != owner.all && p.identifiesCustomers() && c.owner == "" {
+			others = append(others, schemas.Quoted(p.name))
 		}
 	}
 	if others != nil {
@@ -156,8 +158,8 @@ func (c *chain) explainOwner(all *drafting, d *Draft, owner *shared) {
 
 // nodesArePeople reports whether the column of DraftOptions.NodesBy is the schema's owner, or seems
 // to name people in the first file.
-func (c *chain) nodesArePeople(s *schemas.Schema) bool {
-	name := c.want.NodesBy
+func (c *collection) nodesArePeople(s *schemas.Schema) bool {
+	name := c.options.NodesBy
 	isOwner := func(col schemas.Column) bool {
 		return col.Owner && slices.ContainsFunc(schemas.NamesOf(s, col.Name),
 			func(own string) bool { return sameName(own, name) })
@@ -165,11 +167,11 @@ func (c *chain) nodesArePeople(s *schemas.Schema) bool {
 	if slices.ContainsFunc(s.Columns, isOwner) {
 		return true
 	}
-	first := *c.shops[0]
+	first := *c.files[0]
 	if first.columns == nil { // the file has fitted a given schema
-		_ = c.observe(&first) // if no draft can read it, the column's name decides
+		_ = c.profileFile(&first) // if no draft can read it, the column's name decides
 	}
-	if nodes, _ := first.named(name); nodes != nil {
+	if nodes, _ := first.findColumn(name); nodes != nil {
 		return nodes.aboutPeople()
 	}
 	h := coltype.Of(name)

@@ -19,12 +19,12 @@ import (
 const objectColumns = 64
 
 // readObjects observes a file of JSON objects.
-func (d *drafting) readObjects(p parse.Parser, r io.Reader) error {
-	f, err := p.OpenLines(r, d.name, &schemas.Schema{})
+func (d *drafter) readObjects(parser parse.Parser, r io.Reader) error {
+	f, err := parser.OpenLines(r, d.name, &schemas.Schema{})
 	if err != nil {
 		return err
 	}
-	return d.each(func() (int, schemas.Row, error) {
+	return d.readRows(func() (int, schemas.Row, error) {
 		text, err := f.NextRecord()
 		if err != nil {
 			return f.Line, nil, err
@@ -40,7 +40,7 @@ func (d *drafting) readObjects(p parse.Parser, r io.Reader) error {
 }
 
 // object observes one object after reading it completely.
-func (d *drafting) object(text []byte) error {
+func (d *drafter) object(text []byte) error {
 	names, values, err := parse.Members(text)
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func (d *drafting) object(text []byte) error {
 	return nil
 }
 
-func (d *drafting) member(name string, v any) error {
+func (d *drafter) member(name string, v any) error {
 	at, known := d.byName[name]
 	if !known {
 		if len(d.columns) == schemas.MaxColumns {
@@ -62,39 +62,39 @@ func (d *drafting) member(name string, v any) error {
 		d.add(name, objectColumns)
 		at = len(d.columns) - 1
 	}
-	o := d.columns[at]
+	p := d.columns[at]
 	switch x := v.(type) {
 	case nil:
 		return nil
 	case string:
-		return o.see(x)
+		return p.observe(x)
 	case json.Number:
-		o.numbers = true
-		return o.see(string(x))
+		p.numbers = true
+		return p.observe(string(x))
 	case float64:
-		o.numbers, o.rounded = true, o.rounded || jsonvalue.Large(x)
-		return o.see(strconv.FormatFloat(x, 'f', -1, 64))
+		p.numbers, p.rounded = true, p.rounded || jsonvalue.Large(x)
+		return p.observe(strconv.FormatFloat(x, 'f', -1, 64))
 	case bool:
-		o.booleans = true
-		return o.see(strconv.FormatBool(x))
+		p.booleans = true
+		return p.observe(strconv.FormatBool(x))
 	case []any:
-		return o.seeList(x)
+		return p.observeList(x)
 	}
-	o.mixed = "it holds objects"
+	p.unusable = "it holds objects"
 	return nil
 }
 
-// seeList observes a list of ids in the form that sequences have in CSV.
-func (o *observed) seeList(list []any) error {
-	o.lists = true
+// observeList observes a list of ids in the form that sequences have in CSV.
+func (p *profile) observeList(list []any) error {
+	p.lists = true
 	texts := make([]string, len(list))
 	for i, v := range list {
 		x, ok := v.(float64)
 		if !ok {
-			o.mixed = "it holds lists of other things than ids"
+			p.unusable = "it holds lists of other things than ids"
 			return nil
 		}
 		texts[i] = strconv.FormatFloat(x, 'f', -1, 64)
 	}
-	return o.see(strings.Join(texts, " "))
+	return p.observe(strings.Join(texts, " "))
 }

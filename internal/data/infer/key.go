@@ -10,36 +10,36 @@ import (
 // The draft of one file only suggests the key. With ids that start again in each export, a key
 // would replace the wrong rows. The draft of a chain sets it, by the stricter rules of setKey.
 
-// key returns the columns that seem to identify a row; nil if there are none. These are an id, or
-// an id with the line or item within it, or the customer, time and item of a log.
-func (d *drafting) key(s *schemas.Schema) []string {
+// suggestKey returns the columns that seem to identify a row; nil if there are none. These are an
+// id, or an id with the line or item within it, or the customer, time and item of a log.
+func (d *drafter) suggestKey(s *schemas.Schema) []string {
 	if d.rows < fewRows {
 		return nil
 	}
-	var ids, lines []*observed
-	for _, o := range d.columns {
-		h, numbered := o.header, o.header.ID && o.personal == ""
-		id := h.Reference || numbered && !h.Thing() && o.unique
-		switch line := h.Item || numbered || strings.Contains(strings.ToLower(o.name), "line"); {
-		case !id && !line, !d.mayBeKey(o, s):
+	var ids, lines []*profile
+	for _, p := range d.columns {
+		h, numbered := p.header, p.header.ID && p.personal == ""
+		id := h.Reference || numbered && !h.Thing() && p.unique
+		switch line := h.Item || numbered || strings.Contains(strings.ToLower(p.name), "line"); {
+		case !id && !line, !d.mayBeKey(p, s):
 		case id:
-			ids = append(ids, o)
+			ids = append(ids, p)
 		default:
-			lines = append(lines, o)
+			lines = append(lines, p)
 		}
 	}
-	var tries [][]*observed
+	var tries [][]*profile
 	for _, id := range ids {
-		tries = append(tries, []*observed{id})
+		tries = append(tries, []*profile{id})
 	}
 	for _, id := range ids {
 		for _, line := range lines {
-			tries = append(tries, []*observed{id, line})
+			tries = append(tries, []*profile{id, line})
 		}
 	}
 	if s.Gathers() {
 		tries = append(tries, slices.DeleteFunc(slices.Clone(d.columns),
-			func(o *observed) bool { return slices.Contains(s.Ignore, o.name) }))
+			func(p *profile) bool { return slices.Contains(s.Ignore, p.name) }))
 	}
 	for _, columns := range tries {
 		if names := identifying(columns); names != nil {
@@ -50,59 +50,59 @@ func (d *drafting) key(s *schemas.Schema) []string {
 }
 
 // mayBeKey reports whether every row has the column, and a schema can make it a part of the key.
-func (d *drafting) mayBeKey(o *observed, s *schemas.Schema) bool {
-	if o.values-o.nothing < d.rows || o.rounded || o.lists || o.booleans || o.long ||
-		o.fits(schemas.Numeric) && !o.whole || o.header.Measure || o.column.Kind == schemas.Time {
+func (d *drafter) mayBeKey(p *profile, s *schemas.Schema) bool {
+	if p.values-p.nullWords < d.rows || p.rounded || p.lists || p.booleans || p.long ||
+		p.fits(schemas.Numeric) && !p.whole || p.header.Measure || p.column.Kind == schemas.Time {
 		return false
 	}
 	with := *s
 	with.Columns = slices.Clone(s.Columns)
 	for i := range with.Columns {
-		with.Columns[i].Key = with.Columns[i].Name == o.name
+		with.Columns[i].Key = with.Columns[i].Name == p.name
 	}
 	return with.Validate() == nil
 }
 
 // identifying returns the names of some columns, unless two rows are known to agree in all of them.
 // For several columns, and for very many values, it knows only the sample.
-func identifying(columns []*observed) (names []string) {
+func identifying(columns []*profile) (names []string) {
 	if len(columns) == 1 && !columns[0].unique {
 		return nil
 	}
 	seen := map[string]bool{}
 	for i := range columns[0].sample {
 		key := ""
-		for _, o := range columns {
-			key += o.sample[i] + "\x00"
+		for _, p := range columns {
+			key += p.sample[i] + "\x00"
 		}
 		if seen[key] {
 			return nil
 		}
 		seen[key] = true
 	}
-	for _, o := range columns {
-		names = append(names, o.name)
+	for _, p := range columns {
+		names = append(names, p.name)
 	}
 	return names
 }
 
-// owner returns an ignored column that seems to say whose a row is; empty if there is none, or if
-// the schema has an owner.
-func (d *drafting) owner(s *schemas.Schema) string {
+// suggestOwner returns an ignored column that seems to say whose a row is; empty if there is none,
+// or if the schema has an owner.
+func (d *drafter) suggestOwner(s *schemas.Schema) string {
 	if slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Owner }) {
 		return ""
 	}
-	for _, o := range d.columns {
-		if o.identifiesCustomers() && !o.rounded && slices.Contains(s.Ignore, o.name) {
-			return o.name
+	for _, p := range d.columns {
+		if p.identifiesCustomers() && !p.rounded && slices.Contains(s.Ignore, p.name) {
+			return p.name
 		}
 	}
 	return ""
 }
 
 // identifiesCustomers reports whether the column seems to say whose a row is.
-func (o *observed) identifiesCustomers() bool {
-	h := o.header
-	person := h.Person || o.nodes && h.Contact && o.personalValues() != ""
-	return person && !h.Staff && !h.Name && o.personal != ""
+func (p *profile) identifiesCustomers() bool {
+	h := p.header
+	person := h.Person || p.namesNodes && h.Contact && p.personalValues() != ""
+	return person && !h.Staff && !h.Name && p.personal != ""
 }

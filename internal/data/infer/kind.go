@@ -13,50 +13,50 @@ import (
 )
 
 const (
-	fewRows      = 5  // with fewer rows, distinct values mean nothing
-	fewIDs       = 50 // up to this many words with digits are classes, more are ids
-	fewNumbers   = 10 // up to this many distinct numbers may be classes
-	leastListed  = .7 // share of the values that the categories of a column cover
-	mostIDs      = 1_000_000
-	idsForOne    = 4 // numbers for each hashed id, so that few ids share one
-	hashedLeast  = 1000
-	sentence     = 3  // average number of words from which values are texts
-	shareOfWords = 2  // texts have at least one distinct value for this many rows
-	fewStrays    = 10 // in a numeric column at most one of this many values is not a number
+	fewRows            = 5  // with fewer rows, distinct values mean nothing
+	fewIDs             = 50 // up to this many words with digits are classes, more are ids
+	fewNumbers         = 10 // up to this many distinct numbers may be classes
+	minCoverage        = .7 // share of the values that the categories of a column cover
+	maxHashedIDs       = 1_000_000
+	bucketsPerID       = 4 // numbers for each hashed id, so that few ids share one
+	minHashedIDs       = 1000
+	minTextWords       = 3  // average number of words from which values are texts
+	rowsPerText        = 2  // texts have at least one distinct value for this many rows
+	valuesPerNonNumber = 10 // in a numeric column at most one of this many values is not a number
 )
 
-// decide chooses the column's kind, or ignores the column.
-func (o *observed) decide(rows int) {
-	o.column = schemas.Column{Name: o.name}
+// inferKind chooses the column's kind, or ignores the column.
+func (p *profile) inferKind(rows int) {
+	p.column = schemas.Column{Name: p.name}
 	switch {
-	case o.mixed != "":
-		o.ignored = o.mixed
-	case !schemas.Readable(o.name):
-		o.ignored = "its name is empty or has blanks around it"
-	case o.values == 0, o.values == o.nothing:
-		o.ignored = "it has no value"
-	case o.lists && (o.numbers || o.booleans || !o.fits(schemas.Sequence)):
-		o.ignored = "it holds lists among other values"
-	case o.lists:
-		o.sequences()
-	case o.fits(schemas.Boolean) && !(o.fits(schemas.Numeric) && o.low == o.high):
-		o.column.Kind = schemas.Boolean
-	case o.booleans:
-		o.ignored = "it holds true and false among other values"
-	case o.fits(schemas.Time) && o.header.Contact:
-		o.withhold("dates of birth")
-	case o.fits(schemas.Time), o.stamps():
-		o.column.Kind = schemas.Time
-	case o.fits(schemas.Numeric):
-		o.decideNumbers(rows)
+	case p.unusable != "":
+		p.ignored = p.unusable
+	case !schemas.Readable(p.name):
+		p.ignored = "its name is empty or has blanks around it"
+	case p.values == 0, p.values == p.nullWords:
+		p.ignored = "it has no value"
+	case p.lists && (p.numbers || p.booleans || !p.fits(schemas.Sequence)):
+		p.ignored = "it holds lists among other values"
+	case p.lists:
+		p.asSequence()
+	case p.fits(schemas.Boolean) && !(p.fits(schemas.Numeric) && p.low == p.high):
+		p.column.Kind = schemas.Boolean
+	case p.booleans:
+		p.ignored = "it holds true and false among other values"
+	case p.fits(schemas.Time) && p.header.Contact:
+		p.ignorePersonal("dates of birth")
+	case p.fits(schemas.Time), p.isTimestamp():
+		p.column.Kind = schemas.Time
+	case p.fits(schemas.Numeric):
+		p.inferFromNumbers(rows)
 	default:
-		o.decideWords(rows)
+		p.inferFromWords(rows)
 	}
 	switch {
-	case o.rounded && (o.column.Kind == schemas.ID || o.column.Kind == schemas.Category):
-		o.ignored, o.spare = "its numbers are too large for ids; write them as texts", false
-	case o.ignored == "" && len(o.words) == 1 && o.values == rows && rows >= fewRows:
-		o.decideConstant()
+	case p.rounded && (p.column.Kind == schemas.ID || p.column.Kind == schemas.Category):
+		p.ignored, p.optional = "its numbers are too large for ids; write them as texts", false
+	case p.ignored == "" && len(p.words) == 1 && p.values == rows && rows >= fewRows:
+		p.handleConstant()
 	}
 }
 
@@ -66,29 +66,29 @@ var (
 	midnight     = regexp.MustCompile(`[ T]0?0:00`)
 )
 
-// decideConstant ignores a column with one value, unless that is the date of one day's export.
-func (o *observed) decideConstant() {
+// handleConstant ignores a column with one value, unless that is the date of one day's export.
+func (p *profile) handleConstant() {
 	const same = "the same in every row"
 	switch {
-	case o.column.Kind == schemas.Time && o.isDay():
-		o.oneDay = true
-		o.note = same + "; if it only says when the file was made, move it to ignore"
-	case o.column.Kind == schemas.Time, o.personal != "":
-		o.leave(same)
-	case o.column.Kind == schemas.Category:
-		o.leave(same + "; if later files differ, move it to columns, with kind: category and its " +
-			"value under categories")
+	case p.column.Kind == schemas.Time && p.isDay():
+		p.oneDay = true
+		p.note = same + "; if it only says when the file was made, move it to ignore"
+	case p.column.Kind == schemas.Time, p.personal != "":
+		p.ignore(same)
+	case p.column.Kind == schemas.Category:
+		p.ignore(same + "; if later files differ, move it to columns, with kind: category and " +
+			"its value under categories")
 	default:
-		o.leave(same + "; if later files differ, move it to columns")
+		p.ignore(same + "; if later files differ, move it to columns")
 	}
 }
 
 // isDay reports whether a time column's one value is clearly the day of its rows. A placeholder
 // such as 9999-12-31 is not, nor is a moment that all rows share.
-func (o *observed) isDay() bool {
-	times, texts := sortedNumbers(o.sampled(schemas.Time)), o.distinct(1)
-	if len(times) == 0 || len(texts) == 0 || o.clock || o.fits(schemas.Numeric) && !o.header.Time ||
-		aboutTheFile.MatchString(o.name) {
+func (p *profile) isDay() bool {
+	times, texts := sortedNumbers(p.sampled(schemas.Time)), p.distinct(1)
+	if len(times) == 0 || len(texts) == 0 || p.clock || p.fits(schemas.Numeric) && !p.header.Time ||
+		aboutTheFile.MatchString(p.name) {
 		return false
 	}
 	t, _ := schemas.TimeOf(times[0])
@@ -97,136 +97,138 @@ func (o *observed) isDay() bool {
 
 func ofThisCentury(t time.Time) bool { return t.Year() >= 1995 && t.Year() <= 2040 }
 
-// leave ignores a column that a model could read.
-func (o *observed) leave(why string) { o.ignored, o.spare = why, true }
+// ignore ignores a column that a model could read.
+func (p *profile) ignore(why string) { p.ignored, p.optional = why, true }
 
-// withhold ignores a column of personal values.
-func (o *observed) withhold(what string) { o.personal, o.ignored = what, "personal: "+what }
+// ignorePersonal ignores a column of personal values.
+func (p *profile) ignorePersonal(what string) { p.personal, p.ignored = what, "personal: "+what }
 
-// stamps reports whether the numbers are times of this century, such as 1767225600 or 20260101.
-func (o *observed) stamps() bool {
-	h := o.header
-	if !o.fits(schemas.Numeric) || !o.bare || !h.Time && (h.Thing() || h.Person || h.Contact || h.ID) {
+// isTimestamp reports whether the numbers are times of this century, such as 1767225600 or
+// 20260101.
+func (p *profile) isTimestamp() bool {
+	h := p.header
+	if !p.fits(schemas.Numeric) || !p.bare ||
+		!h.Time && (h.Thing() || h.Person || h.Contact || h.ID) {
 		return false
 	}
-	_, unit := schemas.TimeOf(o.low)
-	return !slices.ContainsFunc(append(sortedNumbers(o.sampled(schemas.Numeric)), o.low, o.high),
+	_, unit := schemas.TimeOf(p.low)
+	return !slices.ContainsFunc(append(sortedNumbers(p.sampled(schemas.Numeric)), p.low, p.high),
 		func(x float64) bool {
 			t, u := schemas.TimeOf(x)
 			return u != unit || !ofThisCentury(t)
 		})
 }
 
-// decideNumbers tells measured numbers from those that identify something. For codes see codes.
-func (o *observed) decideNumbers(rows int) {
-	h, many := o.header, o.words == nil || len(o.words) > fewIDs
-	if o.whole && !o.units() && !h.Measure {
-		switch what := o.personalValues(); {
+// inferFromNumbers tells measured numbers from those that identify something. For codes see codes.
+func (p *profile) inferFromNumbers(rows int) {
+	h, many := p.header, p.words == nil || len(p.words) > fewIDs
+	if p.whole && !p.hasUnits() && !h.Measure {
+		switch what := p.personalValues(); {
 		case what != "":
-			o.withhold(what)
+			p.ignorePersonal(what)
 			return
-		case h.Contact && o.high >= 1000:
-			o.withhold("contact details")
+		case h.Contact && p.high >= 1000:
+			p.ignorePersonal("contact details")
 			return
-		case h.Person && (h.ID || o.high > fewNumbers):
-			o.personal = "ids of people"
+		case h.Person && (h.ID || p.high > fewNumbers):
+			p.personal = "ids of people"
 			fallthrough
-		case h.Reference && (h.ID || many), h.ID && !h.Code && o.words == nil, o.serial(rows):
-			o.identify(rows)
+		case h.Reference && (h.ID || many), h.ID && !h.Code && p.words == nil, p.isSerial(rows):
+			p.asHashedID(rows)
 			return
-		case o.longNumbers():
+		case p.longNumbers():
 			if !h.Thing() && !h.ID {
-				o.personal = "numbers as long as those of phones and accounts"
+				p.personal = "numbers as long as those of phones and accounts"
 			}
-			o.identify(rows)
+			p.asHashedID(rows)
 			return
 		}
 	}
-	o.column.Kind, o.column.LongTail = schemas.Numeric, o.longTail()
-	o.column.Min, o.column.Max = schemas.PaddedRange(o.low, o.high)
+	p.column.Kind, p.column.LongTail = schemas.Numeric, p.longTail()
+	p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
 }
 
-// serial reports whether whole numbers only count the rows, perhaps in another order.
-func (o *observed) serial(rows int) bool {
-	return o.values == rows && rows >= fewRows && (o.rising ||
-		o.unique && (o.header.ID || rows >= fewIDs && o.high-o.low < 2*float64(rows)))
+// isSerial reports whether whole numbers only count the rows, perhaps in another order.
+func (p *profile) isSerial(rows int) bool {
+	return p.values == rows && rows >= fewRows && (p.rising ||
+		p.unique && (p.header.ID || rows >= fewIDs && p.high-p.low < 2*float64(rows)))
 }
 
-// decideWords tells categories, ids and texts apart.
-func (o *observed) decideWords(rows int) {
-	switch what := o.personalValues(); {
+// inferFromWords tells categories, ids and texts apart.
+func (p *profile) inferFromWords(rows int) {
+	switch what := p.personalValues(); {
 	case what != "":
-		o.withhold(what)
-	case o.header.Contact && (o.words == nil || len(o.words) > fewRows):
-		o.withhold("contact details")
-	case o.header.Person && o.header.Name && o.digits == 0:
-		o.withhold("names")
-	case o.saysWho():
-		o.personal = "names or ids of people"
-		o.identify(rows)
-	case o.fits(schemas.Sequence) && !o.numbers && o.length > 1:
-		o.sequences()
-	case o.strays > 0 && o.strays*fewStrays <= min(o.values, mostStrays) && !o.header.Item &&
-		(o.words == nil || len(o.words) > fewNumbers):
-		o.ignored = "holds numbers and " + format.Count(o.strays, "other value")
-		if harmless(o.stray) {
-			o.ignored += fmt.Sprintf(", such as %q", o.stray)
+		p.ignorePersonal(what)
+	case p.header.Contact && (p.words == nil || len(p.words) > fewRows):
+		p.ignorePersonal("contact details")
+	case p.header.Person && p.header.Name && p.digits == 0:
+		p.ignorePersonal("names")
+	case p.namesPeople():
+		p.personal = "names or ids of people"
+		p.asHashedID(rows)
+	case p.fits(schemas.Sequence) && !p.numbers && p.length > 1:
+		p.asSequence()
+	case p.nonNumbers > 0 && p.nonNumbers*valuesPerNonNumber <= min(p.values, maxNonNumbers) &&
+		!p.header.Item && (p.words == nil || len(p.words) > fewNumbers):
+		p.ignored = "holds numbers and " + format.Count(p.nonNumbers, "other value")
+		if isQuotable(p.firstNonNumber) {
+			p.ignored += fmt.Sprintf(", such as %q", p.firstNonNumber)
 		}
-		o.ignored += "; if that is a missing value, draft again with --missing"
-	case o.text() && o.numbers:
-		o.ignored = "it holds numbers among texts"
-	case o.text():
-		o.texts()
-	case o.header.Reference && 2*o.digits > o.values, o.suspect(), !o.list(rows):
-		o.identify(rows)
+		p.ignored += "; if that is a missing value, draft again with --missing"
+	case p.isText() && p.numbers:
+		p.ignored = "it holds numbers among texts"
+	case p.isText():
+		p.asText()
+	case p.header.Reference && 2*p.digits > p.values, p.mayBePersonal(), !p.asCategory(rows):
+		p.asHashedID(rows)
 	}
 }
 
-// text reports whether the values are sentences. Two letters of a script without blanks count as a
-// word. Short phrases that repeat are classes, and so are a few long ones, unless people say
+// isText reports whether the values are sentences. Two letters of a script without blanks count as
+// a word. Short phrases that repeat are classes, and so are a few long ones, unless people say
 // them.
-func (o *observed) text() bool {
-	words := float64(o.values+o.blanks+o.unspaced/2) / float64(o.values)
-	different := o.words == nil || len(o.words) > schemas.MaxCategories ||
-		len(o.words)*shareOfWords > o.values
-	return o.long || different && words >= sentence ||
-		len(o.words) > fewWords && words >= 2*sentence && !o.header.Thing() ||
-		words >= 2 && o.spoken()
+func (p *profile) isText() bool {
+	words := float64(p.values+p.blanks+p.unspaced/2) / float64(p.values)
+	different := p.words == nil || len(p.words) > schemas.MaxCategories ||
+		len(p.words)*rowsPerText > p.values
+	return p.long || different && words >= minTextWords ||
+		len(p.words) > fewWords && words >= 2*minTextWords && !p.header.Thing() ||
+		words >= 2 && p.isConversational()
 }
 
-// spoken reports whether many values are questions or requests. Question marks, and the particles
-// and pronouns of Chinese, tell these from the names of places and goods.
-func (o *observed) spoken() bool {
-	values := o.distinct(judged)
+// isConversational reports whether many values are questions or requests. Question marks, and the
+// particles and pronouns of Chinese, tell these from the names of places and goods.
+func (p *profile) isConversational() bool {
+	values := p.distinct(maxInspected)
 	return len(values) > fewWords && shareOf(values, func(value string) bool {
 		return strings.ContainsAny(value, "？吗嗎呢么麼啥哪了我你您请請没沒") || strings.HasSuffix(value, "?")
 	}) >= .25
 }
 
-// texts makes the column a text with room for the n-grams of most values.
-func (o *observed) texts() {
+// asText makes the column a text with room for the n-grams of most values.
+func (p *profile) asText() {
 	const (
 		perLetter = 3 // a text has about 1.5 n-grams for each letter, and long ones twice the mean
 		step      = 32
 	)
-	length := (perLetter*o.runes/o.values + step - 1) / step * step
-	o.column = schemas.Column{Name: o.name, Kind: schemas.Text, Length: min(max(length, 64), 512), Buckets: 20_000,
-		Words: 2, Characters: 4}
+	length := (perLetter*p.runes/p.values + step - 1) / step * step
+	p.column = schemas.Column{Name: p.name, Kind: schemas.Text, Length: min(max(length, 64), 512),
+		Buckets: 20_000, Words: 2, Characters: 4}
 }
 
-func (o *observed) sequences() {
-	o.column.Kind = schemas.Sequence
-	o.column.Length, o.column.Max = int(min(schemas.RoundUp(float64(o.length)), schemas.MaxLength)),
-		min(schemas.RoundUp(o.topID), schemas.MaxID)
+func (p *profile) asSequence() {
+	p.column.Kind = schemas.Sequence
+	p.column.Length, p.column.Max = int(min(schemas.RoundUp(float64(p.length)), schemas.MaxLength)),
+		min(schemas.RoundUp(p.topID), schemas.MaxID)
 }
 
 // counts returns how often each word occurred. Among numbers, 77.0 is 77 and NA is no word.
-func (o *observed) counts() map[string]int {
-	if !o.fits(schemas.Numeric) {
-		return o.words
+func (p *profile) counts() map[string]int {
+	if !p.fits(schemas.Numeric) {
+		return p.words
 	}
 	counts := map[string]int{}
-	for word, n := range o.words {
+	for word, n := range p.words {
 		if !schemas.IsMissingWord(word) {
 			counts[schemas.WithoutPoint(word)] += n
 		}
@@ -234,15 +236,15 @@ func (o *observed) counts() map[string]int {
 	return counts
 }
 
-// list makes the column a category of its frequent and harmless words. It reports false if these
-// are too many, or too many rows have others.
-func (o *observed) list(rows int) bool {
+// asCategory makes the column a category of its frequent and harmless words. It reports false if
+// these are too many, or too many rows have others.
+func (p *profile) asCategory(rows int) bool {
 	var words []string
-	covered, withheld, counts := 0, 0, o.counts()
+	covered, withheld, counts := 0, 0, p.counts()
 	for word, n := range counts {
 		switch {
-		case n < rare(rows), o.private[word]:
-		case !o.listable(word):
+		case n < minFrequency(rows), p.private[word]:
+		case !p.listable(word):
 			withheld++
 		default:
 			words, covered = append(words, word), covered+n
@@ -250,61 +252,64 @@ func (o *observed) list(rows int) bool {
 	}
 	// Where every fourth value is personal, the others may be too.
 	if len(words) == 0 || len(words) > schemas.MaxCategories || 3*withheld > len(words) ||
-		float64(covered) < leastListed*float64(o.values-o.nothing) {
+		float64(covered) < minCoverage*float64(p.values-p.nullWords) {
 		return false
 	}
-	slices.SortFunc(words, byNumber)
-	o.column = schemas.Column{Name: o.name, Kind: schemas.Category, Categories: words, Open: covered < o.values}
-	o.withheld, o.note = withheld > 0, ""
+	slices.SortFunc(words, compareNatural)
+	p.column = schemas.Column{Name: p.name, Kind: schemas.Category, Categories: words,
+		Open: covered < p.values}
+	p.withheld, p.note = withheld > 0, ""
 	if left := len(counts) - len(words); left > 0 {
-		o.note = fmt.Sprintf("%d rare or personal values are not listed, and count as missing", left)
+		p.note = fmt.Sprintf("%d rare or personal values are not listed, and count as missing",
+			left)
 	}
-	o.noteMissingWords()
+	p.noteMissingWords()
 	return true
 }
 
-func (o *observed) noteMissingWords() {
-	if i := slices.IndexFunc(o.column.Categories, schemas.IsMissingWord); i >= 0 {
-		o.note = join(o.note, fmt.Sprintf("is %s a missing value? Then draft again with --missing %[1]s",
-			o.column.Categories[i]))
+func (p *profile) noteMissingWords() {
+	if i := slices.IndexFunc(p.column.Categories, schemas.IsMissingWord); i >= 0 {
+		p.note = joinNotes(p.note, fmt.Sprintf("is %s a missing value? Then draft again with "+
+			"--missing %[1]s", p.column.Categories[i]))
 	}
 }
 
-// join joins two notes, of which either may be empty.
-func join(a, b string) string {
+// joinNotes joins two notes, of which either may be empty.
+func joinNotes(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
 	}
 	return a + "; " + b
 }
 
-const everyRow = "differs in every row"
+const allDistinct = "differs in every row"
 
-// identify makes the values hashed ids, of which a schema shows nothing.
-func (o *observed) identify(rows int) {
-	different := o.values
-	if o.words != nil {
-		different = len(o.words)
+// asHashedID makes the values hashed ids, of which a schema shows nothing.
+func (p *profile) asHashedID(rows int) {
+	different := p.values
+	if p.words != nil {
+		different = len(p.words)
 	}
-	most := min(max(schemas.RoundUp(float64(idsForOne*different)), hashedLeast), mostIDs)
-	o.column = schemas.Column{Name: o.name, Kind: schemas.ID, Hashed: true, Min: 1, Max: most}
+	limit := min(max(schemas.RoundUp(float64(bucketsPerID*different)), minHashedIDs), maxHashedIDs)
+	p.column = schemas.Column{Name: p.name, Kind: schemas.ID, Hashed: true, Min: 1, Max: limit}
 	switch {
-	case o.unique && rows >= fewRows && o.values == rows:
-		o.ignored = everyRow
-	case o.unique && rows >= fewRows:
-		o.ignored = "no value repeats"
-	case o.header.Reference:
-		o.ignored = "it identifies an order, a payment or a visit"
+	case p.unique && rows >= fewRows && p.values == rows:
+		p.ignored = allDistinct
+	case p.unique && rows >= fewRows:
+		p.ignored = "no value repeats"
+	case p.header.Reference:
+		p.ignored = "it identifies an order, a payment or a visit"
 	}
 }
 
-// plain reports whether a classifier without embeddings can learn from the column.
-func (o *observed) plain() bool {
-	return o.ignored == "" && slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean, schemas.Category}, o.column.Kind)
+// isPlainFeature reports whether a classifier without embeddings can learn from the column.
+func (p *profile) isPlainFeature() bool {
+	return p.ignored == "" && slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Boolean,
+		schemas.Category}, p.column.Kind)
 }
 
-// byNumber compares words, with digits in them compared as numbers: u9 comes before u10.
-func byNumber(a, b string) int {
+// compareNatural compares words, with digits in them compared as numbers: u9 comes before u10.
+func compareNatural(a, b string) int {
 	for a != "" && b != "" {
 		x, y := leadingDigits(a), leadingDigits(b)
 		if x == "" || y == "" {

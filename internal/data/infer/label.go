@@ -15,132 +15,136 @@ import (
 // ErrLabel is wrapped by errors about a file whose label must be named, or named otherwise.
 var ErrLabel = errors.New("no column can be the label")
 
-// label returns the column to predict, with the kind that it has as a label.
-func (d *drafting) label() (*observed, error) {
-	o, err := d.named(d.want.Label)
-	if o == nil && err == nil {
-		o = d.guess()
+// chooseLabel returns the column to predict, with the kind that it has as a label.
+func (d *drafter) chooseLabel() (*profile, error) {
+	p, err := d.findColumn(d.options.Label)
+	if p == nil && err == nil {
+		p = d.guessLabel()
 	}
 	switch positive := schemas.Composed(d.how.Positive); {
 	case err != nil:
 		return nil, err
-	case positive != "" && (o == nil || !o.answers(positive)):
+	case positive != "" && (p == nil || !p.isBinaryWith(positive)):
 		return nil, fmt.Errorf("%s: no column has two words, one of them %s, which is to count as true",
 			d.name, schemas.Quoted(positive))
-	case o == nil:
+	case p == nil:
 		return nil, fmt.Errorf("%s: %w: none has numbers or classes",
 			d.name, ErrLabel)
-	case positive == "" && d.want.Assume && !o.fits(schemas.Boolean):
-		d.how.Positive = o.positive()
+	case positive == "" && d.options.Assume && !p.fits(schemas.Boolean):
+		d.how.Positive = p.positive()
 	}
-	if err := o.predicted(d.rows, d.how.Positive != ""); err != nil {
-		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, o.name, err)
+	if err := p.asLabel(d.rows, d.how.Positive != ""); err != nil {
+		return nil, fmt.Errorf("%s: column %s cannot be the label: %w", d.name, p.name, err)
 	}
-	if n := o.missing(d.rows); n > 0 {
-		o.note = join(format.Plural(fmt.Sprint(n), "row has none, and is", "rows have none, and are")+
-			" left out", o.note)
+	if n := p.missing(d.rows); n > 0 {
+		p.note = joinNotes(format.Plural(fmt.Sprint(n), "row has none, and is",
+			"rows have none, and are")+" left out", p.note)
 	}
-	return o, nil
+	return p, nil
 }
 
-// guess returns the most likely label, or nil.
-func (d *drafting) guess() *observed {
+// guessLabel returns the most likely label, or nil.
+func (d *drafter) guessLabel() *profile {
 	if d.how.Positive != "" {
-		return d.last(func(o *observed) bool {
-			return o.answers(schemas.Composed(d.how.Positive)) && !o.numbers && !o.nodes
+		return d.lastColumn(func(p *profile) bool {
+			return p.isBinaryWith(schemas.Composed(d.how.Positive)) && !p.numbers && !p.namesNodes
 		})
 	}
-	whole := func(kind schemas.Kind) func(*observed) bool {
-		return func(o *observed) bool { return o.column.Kind == kind && o.couldBePredicted(d.rows) }
+	whole := func(kind schemas.Kind) func(*profile) bool {
+		return func(p *profile) bool { return p.column.Kind == kind && p.canBeLabel(d.rows) }
 	}
-	if o := d.last(func(o *observed) bool {
-		return o.header.Outcome && o.plain() && !o.withheld
-	}); o != nil {
-		return o
+	if p := d.lastColumn(func(p *profile) bool {
+		return p.header.Outcome && p.isPlainFeature() && !p.withheld
+	}); p != nil {
+		return p
 	}
-	boolean, end := d.last(whole(schemas.Boolean)), d.last(func(o *observed) bool { return !o.nodes })
-	if item := d.item(); boolean == nil && item != nil {
+	boolean, end := d.lastColumn(whole(schemas.Boolean)),
+		d.lastColumn(func(p *profile) bool { return !p.namesNodes })
+	if item := d.itemColumn(); boolean == nil && item != nil {
 		return item
 	}
 	// A boolean that nothing predicts is more likely a feature of the number in the last column.
-	if end != nil && end.couldBePredicted(d.rows) && (boolean == nil ||
-		end.column.Kind == schemas.Numeric && d.predictable(end) > .1 && d.predictable(boolean) < .01) {
+	if end != nil && end.canBeLabel(d.rows) &&
+		(boolean == nil || end.column.Kind == schemas.Numeric && d.predictable(end) > .1 &&
+			d.predictable(boolean) < .01) {
 		return end
 	}
-	for _, fits := range []func(o *observed) bool{
+	for _, fits := range []func(p *profile) bool{
 		whole(schemas.Boolean), whole(schemas.Category),
-		func(o *observed) bool { return o.classes() && o.couldBePredicted(d.rows) },
-		func(o *observed) bool { return o.column.Kind == schemas.Boolean && !o.nodes },
+		func(p *profile) bool { return p.mayBeClasses() && p.canBeLabel(d.rows) },
+		func(p *profile) bool { return p.column.Kind == schemas.Boolean && !p.namesNodes },
 		whole(schemas.Numeric),
-		func(o *observed) bool { return o.plain() && !o.withheld && len(o.words) != 1 },
+		func(p *profile) bool { return p.isPlainFeature() && !p.withheld && len(p.words) != 1 },
 	} {
-		if o := d.last(fits); o != nil {
-			return o
+		if p := d.lastColumn(fits); p != nil {
+			return p
 		}
 	}
 	return nil
 }
 
-// last returns the last column that fits, or nil.
-func (d *drafting) last(fits func(*observed) bool) *observed {
-	for _, o := range slices.Backward(d.columns) {
-		if fits(o) {
-			return o
+// lastColumn returns the last column that fits, or nil.
+func (d *drafter) lastColumn(fits func(*profile) bool) *profile {
+	for _, p := range slices.Backward(d.columns) {
+		if fits(p) {
+			return p
 		}
 	}
 	return nil
 }
 
 // predictable returns how much of a column's variance the best other column explains.
-func (d *drafting) predictable(label *observed) (most float64) {
+func (d *drafter) predictable(label *profile) (best float64) {
 	t := newTarget(label)
-	for _, o := range d.columns {
-		if o != label && o.ignored == "" {
-			most = max(most, t.explainedBy(o))
+	for _, p := range d.columns {
+		if p != label && p.ignored == "" {
+			best = max(best, t.explainedBy(p))
 		}
 	}
-	return most
+	return best
 }
 
 // missing is the number of rows without a value of the column's kind.
-func (o *observed) missing(rows int) int {
-	if len(o.column.Categories) > 0 && !o.fits(schemas.Numeric) {
-		return rows - o.values
+func (p *profile) missing(rows int) int {
+	if len(p.column.Categories) > 0 && !p.fits(schemas.Numeric) {
+		return rows - p.values
 	}
-	return rows - o.values + o.nothing
+	return rows - p.values + p.nullWords
 }
 
-// couldBePredicted reports whether the column has classes or numbers, with more than one distinct
+// canBeLabel reports whether the column has classes or numbers, with more than one distinct
 // value and none missing.
-func (o *observed) couldBePredicted(rows int) bool {
-	return o.plain() && !o.withheld && o.missing(rows) == 0 && len(o.words) != 1
+func (p *profile) canBeLabel(rows int) bool {
+	return p.isPlainFeature() && !p.withheld && p.missing(rows) == 0 && len(p.words) != 1
 }
 
-// classes reports whether there are so few distinct numbers that they may be classes.
-func (o *observed) classes() bool {
-	return o.fits(schemas.Numeric) && o.whole && !o.units() && !o.header.Measure && len(o.words) > 1 &&
-		len(o.words)-min(o.nothing, 1) <= fewNumbers && len(o.words) < o.values
+// mayBeClasses reports whether there are so few distinct numbers that they may be classes.
+func (p *profile) mayBeClasses() bool {
+	return p.fits(schemas.Numeric) && p.whole && !p.hasUnits() && !p.header.Measure &&
+		len(p.words) > 1 && len(p.words)-min(p.nullWords, 1) <= fewNumbers &&
+		len(p.words) < p.values
 }
 
-// answered returns the column's words, without those for a missing value.
-func (o *observed) answered() []string {
-	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(o.words), byNumber), schemas.IsMissingWord)
+// nonNullWords returns the column's words, without those for a missing value.
+func (p *profile) nonNullWords() []string {
+	return slices.DeleteFunc(slices.SortedFunc(maps.Keys(p.words), compareNatural),
+		schemas.IsMissingWord)
 }
 
-// answers reports whether the column has at most two words, of which this is one.
-func (o *observed) answers(word string) bool {
-	if len(o.words) > fewNumbers || o.booleans || o.lists || o.mixed != "" {
+// isBinaryWith reports whether the column has at most two words, of which this is one.
+func (p *profile) isBinaryWith(word string) bool {
+	if len(p.words) > fewNumbers || p.booleans || p.lists || p.unusable != "" {
 		return false
 	}
-	words := o.answered()
+	words := p.nonNullWords()
 	return len(words) <= 2 && slices.Contains(words, word)
 }
 
 // positive returns the word for true in a label of two words: one that means yes, or else the rarer
 // one. It is empty for other labels.
-func (o *observed) positive() string {
-	words := o.answered()
-	if len(words) != 2 || !o.answers(words[0]) || o.fits(schemas.Numeric) && o.header.Measure {
+func (p *profile) positive() string {
+	words := p.nonNullWords()
+	if len(words) != 2 || !p.isBinaryWith(words[0]) || p.fits(schemas.Numeric) && p.header.Measure {
 		return ""
 	}
 	for _, word := range words {
@@ -149,77 +153,78 @@ func (o *observed) positive() string {
 			return word
 		}
 	}
-	if o.words[words[0]] < o.words[words[1]] {
+	if p.words[words[0]] < p.words[words[1]] {
 		return words[0]
 	}
 	return words[1]
 }
 
-// predicted turns the column into one that can be the label.
-func (o *observed) predicted(rows int, positive bool) error {
-	was, why := o.column, o.ignored
-	o.column, o.ignored, o.note = schemas.Column{Name: o.name, Required: true}, "", ""
-	h := o.header
+// asLabel turns the column into one that can be the label.
+func (p *profile) asLabel(rows int, positive bool) error {
+	was, why := p.column, p.ignored
+	p.column, p.ignored, p.note = schemas.Column{Name: p.name, Required: true}, "", ""
+	h := p.header
 	// Many whole numbers are classes only if the name says so. A "target" may be a count.
-	classes := o.classes() || o.whole && !o.units() &&
-		(h.Code || h.Item || h.ID || strings.EqualFold(o.name, "label"))
+	classes := p.mayBeClasses() || p.whole && !p.hasUnits() &&
+		(h.Code || h.Item || h.ID || strings.EqualFold(p.name, "label"))
 	switch {
-	case o.personal != "":
+	case p.personal != "":
 		return fmt.Errorf("it holds %s, which a schema would show to every node; "+
-			"predict a class or a code instead", o.personal)
-	case o.nodes, was.Kind == "":
+			"predict a class or a code instead", p.personal)
+	case p.namesNodes, was.Kind == "":
 		return errors.New(why)
 	case was.Kind == schemas.Sequence:
 		return errors.New("it holds lists of ids")
 	case was.Kind == schemas.Time:
 		return errors.New("it holds times; predict a duration instead")
-	case positive, o.fits(schemas.Boolean):
-		o.column.Kind = schemas.Boolean
-	case o.fits(schemas.Numeric) && !classes:
-		o.column.Kind = schemas.Numeric
-		o.column.Min, o.column.Max = schemas.PaddedRange(o.low, o.high)
+	case positive, p.fits(schemas.Boolean):
+		p.column.Kind = schemas.Boolean
+	case p.fits(schemas.Numeric) && !classes:
+		p.column.Kind = schemas.Numeric
+		p.column.Min, p.column.Max = schemas.PaddedRange(p.low, p.high)
 	default:
-		return o.listClasses(rows)
+		return p.listClasses(rows)
 	}
 	return nil
 }
 
 // listClasses lists all words of a label, because predictions must name them.
-func (o *observed) listClasses(rows int) error {
-	if o.words == nil || o.unique && rows >= fewRows || o.rounded {
+func (p *profile) listClasses(rows int) error {
+	if p.words == nil || p.unique && rows >= fewRows || p.rounded {
 		return fmt.Errorf("want numbers, or up to %d values that repeat", schemas.MaxNames)
 	}
-	counts := o.counts()
-	words := slices.SortedFunc(maps.Keys(counts), byNumber)
-	if o.fits(schemas.Numeric) {
-		o.note = "numbers are taken for classes"
+	counts := p.counts()
+	words := slices.SortedFunc(maps.Keys(counts), compareNatural)
+	if p.fits(schemas.Numeric) {
+		p.note = "numbers are taken for classes"
 	}
 	few := 0
 	for _, word := range words {
-		if what := o.personalValue(word); what != "" {
+		if what := p.personalValue(word); what != "" {
 			return fmt.Errorf("it holds %s, which a schema would show to every node", what)
 		}
-		if counts[word] < rare(rows) {
+		if counts[word] < minFrequency(rows) {
 			few++
 		}
 	}
-	o.column.Kind, o.column.Categories = schemas.Category, words
-	o.noteMissingWords()
+	p.column.Kind, p.column.Categories = schemas.Category, words
+	p.noteMissingWords()
 	switch {
 	case len(words) > schemas.MaxCategories:
-		o.asItem()
+		p.asItem()
 	case len(words) == 2:
-		o.note = fmt.Sprintf("with --positive %.40q here and at the import it is true or false",
-			cmp.Or(o.positive(), words[0]))
+		p.note = fmt.Sprintf("with --positive %.40q here and at the import it is true or false",
+			cmp.Or(p.positive(), words[0]))
 	}
 	if few > 0 {
-		o.note = join(o.note, fmt.Sprintf("a label lists all its values, also %d rare ones", few))
+		p.note = joinNotes(p.note,
+			fmt.Sprintf("a label lists all its values, also %d rare ones", few))
 	}
 	return nil
 }
 
 // asItem turns listed classes into listed ids.
-func (o *observed) asItem() {
-	c := &o.column
+func (p *profile) asItem() {
+	c := &p.column
 	c.Kind, c.Min, c.Max = schemas.ID, 1, float64(len(c.Categories))
 }

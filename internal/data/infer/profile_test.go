@@ -12,7 +12,7 @@ import (
 // A draft keeps only a bounded part of a file, however long that is.
 func TestDraftIsBounded(t *testing.T) {
 	tier.Long.Require(t)
-	d := &drafting{name: "long.csv", byName: map[string]int{}}
+	d := &drafter{name: "long.csv", byName: map[string]int{}}
 	text := bytes.NewBufferString("code,customer,price,bought\n")
 	for i := range 200_000 {
 		fmt.Fprintf(text, "%d-%d,customer-%d-of-many,%d.25,yes\n", i, i*7, i, i%9999)
@@ -21,13 +21,13 @@ func TestDraftIsBounded(t *testing.T) {
 	if err != nil || d.rows != 200_000 {
 		t.Fatalf("%d rows: %v", d.rows, err)
 	}
-	for _, o := range d.columns {
+	for _, p := range d.columns {
 		bytes := 0
-		for word := range o.words {
-			bytes += len(word) + wordCosts
+		for word := range p.words {
+			bytes += len(word) + wordOverhead
 		}
-		if bytes > roomOfOne || len(o.sample) > sampleRows {
-			t.Errorf("column %s holds %d bytes", o.name, bytes)
+		if bytes > maxWordBytes || len(p.sample) > sampleRows {
+			t.Errorf("column %s holds %d bytes", p.name, bytes)
 		}
 	}
 	if d.columns[1].words != nil {

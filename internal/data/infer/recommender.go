@@ -14,48 +14,48 @@ import (
 
 const (
 	historyLength = 20
-	leastItems    = 10 // fewer are classes
+	minItems      = 10 // fewer are classes
 	narrowLog     = 5  // a file with more columns is a log only if their names say so
 )
 
 // repeats reports whether the column could hold customers or items: many words or whole numbers,
 // which recur.
-func (o *observed) repeats() bool {
-	if o.nodes || o.column.Kind == "" && o.personal == "" || o.lists || o.booleans || o.rounded ||
-		o.column.Kind == schemas.Time || o.header.Measure || o.header.Reference || o.header.Time ||
-		o.fits(schemas.Numeric) && !o.whole {
+func (p *profile) repeats() bool {
+	if p.namesNodes || p.column.Kind == "" && p.personal == "" || p.lists || p.booleans ||
+		p.rounded || p.column.Kind == schemas.Time || p.header.Measure || p.header.Reference ||
+		p.header.Time || p.fits(schemas.Numeric) && !p.whole {
 		return false
 	}
-	if o.words == nil {
-		return !o.unique && !o.long
+	if p.words == nil {
+		return !p.unique && !p.long
 	}
-	return len(o.words) >= leastItems && 5*len(o.words) <= 4*o.values
+	return len(p.words) >= minItems && 5*len(p.words) <= 4*p.values
 }
 
-// saysItem reports whether the column's name, or the prefix of its ids, says that it holds items.
-func (o *observed) saysItem() bool {
-	return o.header.Item ||
-		shareOf(o.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Item }) > .5
+// namesItems reports whether the column's name, or the prefix of its ids, says that it holds items.
+func (p *profile) namesItems() bool {
+	return p.header.Item ||
+		shareOf(p.distinct(fewIDs), func(id string) bool { return coltype.Prefix(id).Item }) > .5
 }
 
-// item returns the items of a log, or nil if the file is none. It does not guess between two
+// itemColumn returns the items of a log, or nil if the file is none. It does not guess between two
 // columns that nothing tells apart, because the schema would list the customers if it erred.
-func (d *drafting) item() *observed {
-	var named, others []*observed
-	for _, o := range d.columns {
+func (d *drafter) itemColumn() *profile {
+	var named, others []*profile
+	for _, p := range d.columns {
 		switch {
-		case !o.repeats() || o.words == nil || o.personal != "":
-		case o.saysItem():
-			named = append(named, o)
-		case !o.header.Thing():
-			others = append(others, o)
+		case !p.repeats() || p.words == nil || p.personal != "":
+		case p.namesItems():
+			named = append(named, p)
+		case !p.header.Thing():
+			others = append(others, p)
 		}
 	}
 	if ids := slices.DeleteFunc(slices.Clone(named),
-		func(o *observed) bool { return !o.header.ID }); len(ids) > 0 {
+		func(p *profile) bool { return !p.header.ID }); len(ids) > 0 {
 		named = ids // rather than the items' names
 	}
-	slices.SortStableFunc(named, func(a, b *observed) int { return len(b.words) - len(a.words) })
+	slices.SortStableFunc(named, func(a, b *profile) int { return len(b.words) - len(a.words) })
 	if len(named) == 0 && len(d.columns) <= narrowLog {
 		switch {
 		case len(others) == 1:
@@ -66,32 +66,32 @@ func (d *drafting) item() *observed {
 			named = others[:1]
 		}
 	}
-	if len(named) == 0 || !d.logs(named[0]) {
+	if len(named) == 0 || !d.isEventLog(named[0]) {
 		return nil
 	}
 	return named[0]
 }
 
-// logs reports whether the file says who chose an item, and when.
-func (d *drafting) logs(item *observed) bool {
-	return d.customer(item) != nil && d.when(item) != nil
+// isEventLog reports whether the file says who chose an item, and when.
+func (d *drafter) isEventLog(item *profile) bool {
+	return d.customerColumn(item) != nil && d.orderColumn(item) != nil
 }
 
-// customer returns the column that says who chose an item, or nil.
-func (d *drafting) customer(item *observed) *observed {
-	var found, others []*observed
-	for _, o := range d.columns {
+// customerColumn returns the column that says who chose an item, or nil.
+func (d *drafter) customerColumn(item *profile) *profile {
+	var found, others []*profile
+	for _, p := range d.columns {
 		switch {
-		case o.owner && o != item && o.repeats():
-			return o
-		case o == item || !o.repeats() || o.header.Staff:
-		case o.personal != "":
-			found = append(found, o)
-		case !o.header.Thing():
-			others = append(others, o)
+		case p.owner && p != item && p.repeats():
+			return p
+		case p == item || !p.repeats() || p.header.Staff:
+		case p.personal != "":
+			found = append(found, p)
+		case !p.header.Thing():
+			others = append(others, p)
 		}
 	}
-	if i := slices.IndexFunc(found, func(o *observed) bool { return o.header.ID }); i >= 0 {
+	if i := slices.IndexFunc(found, func(p *profile) bool { return p.header.ID }); i >= 0 {
 		return found[i]
 	}
 	if len(found) == 0 && len(others) == 1 && len(d.columns) <= narrowLog {
@@ -103,33 +103,34 @@ func (d *drafting) customer(item *observed) *observed {
 	return found[0]
 }
 
-// when returns the column that orders a log: a date, a number that is named like a time, or in a
-// narrow file the rising numbers of its orders. It returns nil if there is none.
-func (d *drafting) when(item *observed) *observed {
-	if o := d.time(); o != nil && !o.clock {
-		return o
+// orderColumn returns the column that orders a log: a date, a number that is named like a time, or
+// in a narrow file the rising numbers of its orders. It returns nil if there is none.
+func (d *drafter) orderColumn(item *profile) *profile {
+	if p := d.timeColumn(); p != nil && !p.clock {
+		return p
 	}
-	number := func(o *observed) bool {
-		return o != item && o.fits(schemas.Numeric) && o.bare && (o.column.Kind == schemas.Numeric || o.column.Kind == schemas.ID)
+	number := func(p *profile) bool {
+		return p != item && p.fits(schemas.Numeric) && p.bare &&
+			(p.column.Kind == schemas.Numeric || p.column.Kind == schemas.ID)
 	}
-	return cmp.Or(d.last(func(o *observed) bool { return number(o) && o.header.Time }),
-		d.last(func(o *observed) bool {
-			return number(o) && o.header.Reference && !o.falls && len(d.columns) <= narrowLog
+	return cmp.Or(d.lastColumn(func(p *profile) bool { return number(p) && p.header.Time }),
+		d.lastColumn(func(p *profile) bool {
+			return number(p) && p.header.Reference && !p.falls && len(d.columns) <= narrowLog
 		}))
 }
 
-// recommender drafts the schema of a log. It reports false if the file is none, or the label is
-// not its item.
-func (d *drafting) recommender(item *observed, out *Draft) bool {
-	if len(item.column.Categories) < 2 || !item.repeats() ||
-		!item.saysItem() && (item.header.Thing() || len(d.columns) > narrowLog) || !d.logs(item) {
+// draftRecommender drafts the schema of a log. It reports false if the file is none, or the label
+// is not its item.
+func (d *drafter) draftRecommender(item *profile, out *Draft) bool {
+	if len(item.column.Categories) < 2 || !item.repeats() || !item.namesItems() &&
+		(item.header.Thing() || len(d.columns) > narrowLog) || !d.isEventLog(item) {
 		return false
 	}
-	customer, when := d.customer(item), d.when(item)
+	customer, when := d.customerColumn(item), d.orderColumn(item)
 	item.asItem()
-	item.note = join("the catalogue; add the items of other nodes", item.note)
-	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true, Owner: true,
-		Required: true}
+	item.note = joinNotes("the catalogue; add the items of other nodes", item.note)
+	customer.column = schemas.Column{Name: customer.name, Kind: schemas.ID, Hashed: true,
+		Owner: true, Required: true}
 	when.column = schemas.Column{Name: when.name, Kind: schemas.Time, Required: true}
 	when.note, customer.note = "", ""
 	if guests := d.rows - customer.values; guests > 0 {
@@ -140,17 +141,20 @@ func (d *drafting) recommender(item *observed, out *Draft) bool {
 		when.note = fmt.Sprintf("%d rows have none, which --skip-bad leaves out", undated)
 	}
 	out.How.SkipBad = max(out.How.SkipBad, d.skipped.Rows+undated)
-	if customer.nothing > 0 {
-		customer.note = join(customer.note, "NA and the like count as one customer without --missing")
+	if customer.nullWords > 0 {
+		customer.note = joinNotes(customer.note,
+			"NA and the like count as one customer without --missing")
 	}
-	for _, o := range d.columns {
-		if o == item || o == customer || o == when {
-			out.take(o)
+	for _, p := range d.columns {
+		if p == item || p == customer || p == when {
+			out.take(p)
 		} else {
-			out.ignore(Ignored{o.name, cmp.Or(o.ignored, "a recommender reads only the history"), nil})
+			out.ignore(Ignored{p.name,
+				cmp.Or(p.ignored, "a recommender reads only the history"), nil})
 		}
 	}
-	out.Schema.Columns = append(out.Schema.Columns, schemas.Column{Name: d.unused("history"), Kind: schemas.Sequence,
-		Length: historyLength, Max: item.column.Max, Of: item.name, By: customer.name})
+	out.Schema.Columns = append(out.Schema.Columns,
+		schemas.Column{Name: d.unusedName("history"), Kind: schemas.Sequence, Length: historyLength,
+			Max: item.column.Max, Of: item.name, By: customer.name})
 	return true
 }

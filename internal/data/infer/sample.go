@@ -17,57 +17,57 @@ const (
 // sampler draws a uniform sample of a file's rows (Vitter 1985, algorithm R), the same one in every
 // run. Each column holds its own part.
 type sampler struct {
-	slot   int // place of the present row; -1 if it is not drawn
-	chance *rand.Rand
+	slot int // place of the present row; -1 if it is not drawn
+	rng  *rand.Rand
 }
 
-// draw decides whether the next row joins the sample, and clears its place.
-func (d *drafting) draw() {
+// sampleRow decides whether the next row joins the sample, and clears its place.
+func (d *drafter) sampleRow() {
 	s := &d.sampler
-	if s.chance == nil {
-		s.chance = rand.New(rand.NewPCG(1, 2))
+	if s.rng == nil {
+		s.rng = rand.New(rand.NewPCG(1, 2))
 	}
-	most := d.sampleRoom()
-	if s.slot = d.rows; s.slot >= most {
-		s.slot = s.chance.IntN(d.rows + 1)
+	limit := d.sampleSize()
+	if s.slot = d.rows; s.slot >= limit {
+		s.slot = s.rng.IntN(d.rows + 1)
 	}
-	if s.slot >= most {
+	if s.slot >= limit {
 		s.slot = -1
 	}
-	for _, o := range d.columns {
-		if len(o.sample) > most { // JSON objects have brought more columns
-			o.resize(most)
+	for _, p := range d.columns {
+		if len(p.sample) > limit { // JSON objects have brought more columns
+			p.resize(limit)
 		}
-		if s.slot >= 0 && s.slot < len(o.sample) {
-			o.sample[s.slot] = ""
+		if s.slot >= 0 && s.slot < len(p.sample) {
+			p.sample[s.slot] = ""
 		}
 	}
 }
 
-// sampleRoom returns the largest number of rows in the sample.
-func (d *drafting) sampleRoom() int { return min(sampleRows, sampleCells/max(len(d.columns), 1)) }
+// sampleSize returns the largest number of rows in the sample.
+func (d *drafter) sampleSize() int { return min(sampleRows, sampleCells/max(len(d.columns), 1)) }
 
-// keep puts a value into the sample, if its row is drawn.
-func (o *observed) keep(text string) {
-	if slot := o.sampler.slot; slot >= 0 {
-		o.resize(max(slot+1, len(o.sample)))
-		o.sample[slot] = strings.Clone(strings.ToValidUTF8(text[:min(len(text), sampleBytes)], ""))
+// addToSample puts a value into the sample, if its row is drawn.
+func (p *profile) addToSample(text string) {
+	if slot := p.sampler.slot; slot >= 0 {
+		p.resize(max(slot+1, len(p.sample)))
+		p.sample[slot] = strings.Clone(strings.ToValidUTF8(text[:min(len(text), sampleBytes)], ""))
 	}
 }
 
 // resize cuts the sample to so many rows, or adds missing values.
-func (o *observed) resize(rows int) {
-	if rows < len(o.sample) {
-		clear(o.sample[rows:])
+func (p *profile) resize(rows int) {
+	if rows < len(p.sample) {
+		clear(p.sample[rows:])
 	}
-	o.sample = append(o.sample, make([]string, max(0, rows-len(o.sample)))...)[:rows]
+	p.sample = append(p.sample, make([]string, max(0, rows-len(p.sample)))...)[:rows]
 }
 
 // sampled returns the sample as numbers, read as a kind that fits; NaN for a missing value.
-func (o *observed) sampled(kind schemas.Kind) []float64 {
-	numbers, s := make([]float64, len(o.sample)), o.trial(kind).schema
-	for i, text := range o.sample {
-		if o.probe.Read(s, text, numbers[i:i+1]) != nil {
+func (p *profile) sampled(kind schemas.Kind) []float64 {
+	numbers, s := make([]float64, len(p.sample)), p.candidate(kind).schema
+	for i, text := range p.sample {
+		if p.probe.Read(s, text, numbers[i:i+1]) != nil {
 			numbers[i] = math.NaN()
 		}
 	}
@@ -75,10 +75,10 @@ func (o *observed) sampled(kind schemas.Kind) []float64 {
 }
 
 // distinct returns up to so many different values of the sample, without words for a missing one.
-func (o *observed) distinct(most int) (values []string) {
+func (p *profile) distinct(limit int) (values []string) {
 	seen := map[string]bool{"": true}
-	for _, text := range o.sample {
-		if !seen[text] && !schemas.IsMissingWord(text) && len(values) < most {
+	for _, text := range p.sample {
+		if !seen[text] && !schemas.IsMissingWord(text) && len(values) < limit {
 			seen[text], values = true, append(values, text)
 		}
 	}

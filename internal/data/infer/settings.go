@@ -28,28 +28,29 @@ func (s *dateOrders) add(text string) {
 }
 
 // settings returns the settings that the file's values call for, and whether any is new.
-func (d *drafting) settings() (readers.CSV, bool) {
+func (d *drafter) settings() (readers.CSV, bool) {
 	var numbers parse.NumberCounts
 	var dates dateOrders
-	var doubts error
-	for _, o := range d.columns {
-		doubts = errors.Join(doubts, o.settled())
-		if !o.trial(schemas.Numeric).out {
-			numbers.Merge(o.spelling)
-		} else if !o.trial(schemas.Time).out {
-			dates.dayFirst += o.dates.dayFirst
-			dates.monthFirst += o.dates.monthFirst
+	var ambiguities error
+	for _, p := range d.columns {
+		ambiguities = errors.Join(ambiguities, p.checkAmbiguous())
+		if !p.candidate(schemas.Numeric).rejected {
+			numbers.Merge(p.numberCounts)
+		} else if !p.candidate(schemas.Time).rejected {
+			dates.dayFirst += p.dates.dayFirst
+			dates.monthFirst += p.dates.monthFirst
 		}
 	}
 	how := d.how
-	if (errors.Is(doubts, validate.ErrThousands) || errors.Is(doubts, validate.ErrDecimalComma)) && !how.DecimalComma {
-		how.Numbers = cmp.Or(how.Numbers, numbers.Form(d.comma))
+	if (errors.Is(ambiguities, validate.ErrThousands) || errors.Is(ambiguities,
+		validate.ErrDecimalComma)) && !how.DecimalComma {
+		how.Numbers = cmp.Or(how.Numbers, numbers.Form(d.separator))
 	}
-	if errors.Is(doubts, schemas.ErrDates) {
+	if errors.Is(ambiguities, schemas.ErrDates) {
 		how.Dates = cmp.Or(how.Dates, dates.order())
 	}
-	if d.want.Assume {
-		how.Missing = cmp.Or(how.Missing, d.gaps())
+	if d.options.Assume {
+		how.Missing = cmp.Or(how.Missing, d.missingWords())
 	}
 	return how,
 		how.Numbers != d.how.Numbers || how.Dates != d.how.Dates || how.Missing != d.how.Missing
@@ -71,14 +72,14 @@ var gapWords = []string{"?", "-", "--", "—", ".", "unknown", "missing", "n.a."
 
 func isGap(word string) bool { return slices.Contains(gapWords, strings.ToLower(word)) }
 
-// gaps returns those that keep a column from being numeric, in the form of CSV.Missing.
-func (d *drafting) gaps() string {
+// missingWords returns those that keep a column from being numeric, in the form of CSV.Missing.
+func (d *drafter) missingWords() string {
 	var all []string
-	for _, o := range d.columns {
-		values, s := o.distinct(sampleRows), o.trial(schemas.Numeric).schema
-		if o.fits(schemas.Numeric) || len(values) <= fewNumbers || slices.ContainsFunc(values,
+	for _, p := range d.columns {
+		values, s := p.distinct(sampleRows), p.candidate(schemas.Numeric).schema
+		if p.fits(schemas.Numeric) || len(values) <= fewNumbers || slices.ContainsFunc(values,
 			func(word string) bool {
-				return !isGap(word) && o.probe.Read(s, word, make([]float64, 1)) != nil
+				return !isGap(word) && p.probe.Read(s, word, make([]float64, 1)) != nil
 			}) {
 			continue
 		}

@@ -39,7 +39,8 @@ func TestRowNumbersAreNoColumn(t *testing.T) {
 		"without quotes":       table("town;total;returned", "%d;%s;%d;%v", 1),
 		"a separator too much": table("town,total,returned", "%[2]s,%d,%v,", 1),
 	} {
-		if got := datatest.DraftFor(t, text, infer.DraftOptions{}); datatest.Shown(got) != datatest.Shown(want) || got.Rows != 60 {
+		if got := datatest.DraftFor(t, text,
+			infer.DraftOptions{}); datatest.Shown(got) != datatest.Shown(want) || got.Rows != 60 {
 			t.Errorf("%s: %d rows of %s", way, got.Rows, datatest.Shown(got))
 		}
 		if got, _, err := datatest.ReadAll(want.Schema, text); err != nil ||
@@ -63,9 +64,11 @@ func TestShopSpellingsAreDraftedAndRead(t *testing.T) {
 		kind  schemas.Kind
 		first float64
 	}{
-		"$%d.39": {schemas.Numeric, 4.39}, "¥%d.00": {schemas.Numeric, 4}, "%d%%": {schemas.Numeric, 4},
-		"2020/3/%d 16:30": {schemas.Time, day(3, 4, 16, 30)}, "2020年3月%d日": {schemas.Time, day(3, 4, 0, 0)},
-		"%d:30 PM": {schemas.Time, 16.5 * 3600},
+		"$%d.39": {schemas.Numeric, 4.39}, "¥%d.00": {schemas.Numeric, 4},
+		"%d%%":            {schemas.Numeric, 4},
+		"2020/3/%d 16:30": {schemas.Time, day(3, 4, 16, 30)},
+		"2020年3月%d日":      {schemas.Time, day(3, 4, 0, 0)},
+		"%d:30 PM":        {schemas.Time, 16.5 * 3600},
 	} {
 		text := datatest.MakeCSV("x,会员,退款", 90, func(i int, _ *rand.Rand) []any {
 			return []any{fmt.Sprintf(form, 4+i%9), []string{"是", "否"}[i%2],
@@ -73,8 +76,9 @@ func TestShopSpellingsAreDraftedAndRead(t *testing.T) {
 		})
 		d := datatest.DraftFor(t, text, infer.DraftOptions{})
 		rows, _, err := datatest.ReadAll(d.Schema, text)
-		if err != nil || datatest.Drafted(d, "x").Kind != want.kind || datatest.Drafted(d, "会员").Kind != schemas.Boolean ||
-			d.Schema.Label != "退款" || datatest.Drafted(d, "退款").Kind != schemas.Boolean {
+		if err != nil || datatest.Drafted(d, "x").Kind != want.kind ||
+			datatest.Drafted(d, "会员").Kind != schemas.Boolean || d.Schema.Label != "退款" ||
+			datatest.Drafted(d, "退款").Kind != schemas.Boolean {
 			t.Fatalf("%s: %v, %s", form, err, datatest.Shown(d))
 		}
 		if rows[0][0] != want.first || rows[0].Label(d.Schema) != 0 || rows[7].Label(d.Schema) != 1 {

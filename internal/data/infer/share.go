@@ -12,7 +12,9 @@ import (
 // its rows might list: frequent ones that do not look personal. A label keeps its rare classes. set
 // has the words of people. rows is called at most once, and passes on all rows of the table.
 // The result never has the placeholders of removed words, even if set is the table's schema.
-func ToShare(table, set *schemas.Schema, rows func(each func(schemas.Row)) error) (*schemas.Schema, error) {
+func ToShare(
+	table, set *schemas.Schema, rows func(each func(schemas.Row)) error,
+) (*schemas.Schema, error) {
 	var grown []*tally
 	for k := range table.Columns {
 		if t := newTally(table, k, set); t != nil {
@@ -26,7 +28,7 @@ func ToShare(table, set *schemas.Schema, rows func(each func(schemas.Row)) error
 	if err := rows(func(row schemas.Row) {
 		n++
 		for _, t := range grown {
-			t.see(row, owner)
+			t.observe(row, owner)
 		}
 	}); err != nil {
 		return nil, err
@@ -35,7 +37,7 @@ func ToShare(table, set *schemas.Schema, rows func(each func(schemas.Row)) error
 	shared.Columns = slices.Clone(table.Columns)
 	for _, t := range grown {
 		c := &shared.Columns[t.column]
-		c.Categories = t.listable(c, c.Name == table.Label, max(rare(n), 2))
+		c.Categories = t.listable(c, c.Name == table.Label, max(minFrequency(n), 2))
 		if c.Kind == schemas.ID {
 			shrinkIDs(&shared, c)
 		}
@@ -105,7 +107,7 @@ func newTally(table *schemas.Schema, k int, set *schemas.Schema) *tally {
 	return t
 }
 
-func (t *tally) see(row schemas.Row, owner int) {
+func (t *tally) observe(row schemas.Row, owner int) {
 	if math.IsNaN(row[t.place]) {
 		return
 	}
@@ -122,23 +124,24 @@ func (t *tally) see(row schemas.Row, owner int) {
 
 // listable returns the column's words that may be shared. least is the number of rows that a word
 // needs. The first word always stays, because a list cannot be empty; it came with the column.
-func (t *tally) listable(c *schemas.Column, label bool, least int) (words []string) {
-	o := &observed{header: coltype.Of(c.Name), words: map[string]int{}}
+func (t *tally) listable(c *schemas.Column, label bool, minRows int) (words []string) {
+	p := &profile{header: coltype.Of(c.Name), words: map[string]int{}}
 	for i, word := range c.Categories {
-		o.words[word] = t.words[i].rows
-		if w := t.words[i]; !w.set && (label || w.rows >= least) {
-			o.values, o.sample = o.values+1, append(o.sample, word)
-			o.count(word)
+		p.words[word] = t.words[i].rows
+		if w := t.words[i]; !w.set && (label || w.rows >= minRows) {
+			p.values, p.sample = p.values+1, append(p.sample, word)
+			p.countCharacters(word)
 		}
 	}
-	personal := c.Owner || o.personalValues() != "" || !label && (o.saysWho() || o.suspect())
+	personal := c.Owner || p.personalValues() != "" ||
+		!label && (p.namesPeople() || p.mayBePersonal())
 	for i, word := range c.Categories {
 		switch w := t.words[i]; {
 		case w.set, i == 0:
-		case personal, w.rows == 0, schemas.IsPlaceholder(word), o.personalValue(word) != "":
+		case personal, w.rows == 0, schemas.IsPlaceholder(word), p.personalValue(word) != "":
 			continue
-		case label && (o.header.Item || !coltype.FullName(word)):
-		case w.rows < least, w.owners == 1, !o.listable(word):
+		case label && (p.header.Item || !coltype.FullName(word)):
+		case w.rows < minRows, w.owners == 1, !p.listable(word):
 			continue
 		}
 		words = append(words, word)

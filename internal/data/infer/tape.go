@@ -2,14 +2,15 @@ package infer
 
 import "encoding/binary"
 
-// tape holds the values of a column in all rows, in about as many bytes as the file has for them.
-type tape struct {
+// valueLog holds the values of a column in all rows, in about as many bytes as the file has for
+// them.
+type valueLog struct {
 	bytes []byte // each value after its length
 	rows  int
 }
 
-// put adds the value of a row. Rows that were passed over have none.
-func (t *tape) put(row int, text string) {
+// add adds the value of a row. Rows that were passed over have none.
+func (t *valueLog) add(row int, text string) {
 	for ; t.rows < row; t.rows++ {
 		t.bytes = append(t.bytes, 0)
 	}
@@ -19,8 +20,8 @@ func (t *tape) put(row int, text string) {
 	}
 }
 
-// play returns a function that returns the value of one row after the other; empty for none.
-func (t *tape) play() func() string {
+// reader returns a function that returns the value of one row after the other; empty for none.
+func (t *valueLog) reader() func() string {
 	rest := t.bytes
 	return func() string {
 		size, n := binary.Uvarint(rest)

@@ -12,44 +12,45 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// giveZone gives a draft's time column its zone. If none is known, it takes one that keeps the
+// setZone gives a draft's time column its zone. If none is known, it takes one that keeps the
 // file's hours as they are written, and says so: without a zone one instant would have many hours.
-func (d *drafting) giveZone(out *Draft) {
+func (d *drafter) setZone(out *Draft) {
 	columns := out.Schema.Columns
 	at := slices.IndexFunc(columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
 		return
 	}
 	when := d.columns[slices.IndexFunc(d.columns,
-		func(o *observed) bool { return o.name == columns[at].Name })]
+		func(p *profile) bool { return p.name == columns[at].Name })]
 	columns[at].Zone = readers.NewParser(d.how).FileZone(when.zone)
 	if columns[at].Zone != "" || !schemas.HasParts(out.Schema) {
 		return
 	}
-	const cure = "draft again with --zone, such as --zone Asia/Shanghai"
+	const hint = "draft again with --zone, such as --zone Asia/Shanghai"
 	zone := when.offsets.zone()
 	columns[at].Zone = cmp.Or(zone, "UTC")
-	note := "its times name no zone, so they count as UTC; if requests will name one, " + cure
-	t, named := parse.Instant(when.before)
+	note := "its times name no zone, so they count as UTC; if requests will name one, " + hint
+	t, named := parse.Instant(when.previous)
 	switch {
 	case zone != "":
 		note = fmt.Sprintf("its zone, %s, is guessed from the offsets of its times; for a place with "+
-			"another summer time, %s", zone, cure)
+			"another summer time, %s", zone, hint)
 	case named:
-		note = "its times are in UTC, and so are their hours and days; for local ones, " + cure
+		note = "its times are in UTC, and so are their hours and days; for local ones, " + hint
 	}
-	if slices.ContainsFunc(columns, func(c schemas.Column) bool { return c.Part == schemas.PartHour }) ||
-		zone != "" || named && !parse.IsMidnight(t) {
+	if slices.ContainsFunc(columns,
+		func(c schemas.Column) bool { return c.Part == schemas.PartHour }) || zone != "" ||
+		named && !parse.IsMidnight(t) {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("column %s: %s", when.name, note))
 	}
-	out.Notes[when.name] = join(out.Notes[when.name], note)
+	out.Notes[when.name] = joinNotes(out.Notes[when.name], note)
 }
 
 // offsets has the earliest and the latest time that a column has with each offset from UTC.
 type offsets map[int][2]time.Time
 
-// see takes a time. One that names no zone is left out.
-func (o offsets) see(text string) {
+// observe takes a time. One that names no zone is left out.
+func (o offsets) observe(text string) {
 	if schemas.Zoneless(text) {
 		return
 	}
@@ -109,7 +110,7 @@ func (o offsets) fit(name string) bool {
 }
 
 // localTime returns a drafted column's time on the clock of its file.
-func (d *drafting) localTime(when *observed, x float64) time.Time {
+func (d *drafter) localTime(when *profile, x float64) time.Time {
 	t, unit := schemas.TimeOf(x)
 	zone, _ := parse.LoadZone(readers.NewParser(d.how).FileZone(when.zone))
 	if !unit.SinceEpoch() {

@@ -30,7 +30,8 @@ func TestADraftRefusesTooManyColumnsFromTheHeader(t *testing.T) {
 		"wide.jsonl": []byte("{" + each(`"x%d":1`, ",") + "}\n"),
 		"wide.xlsx":  datatest.Workbook(t, zip.Store, "<row>"+cells+"</row>", "", ""),
 	} {
-		_, err := infer.FromReader(readers.Format(""), bytes.NewReader(file), name, readers.CSV{SkipBad: 10})
+		_, err := infer.FromReader(readers.Format(""), bytes.NewReader(file), name,
+			readers.CSV{SkipBad: 10})
 		if !errors.Is(err, parse.ErrTooWide) || !strings.HasPrefix(err.Error(), name+":1: ") {
 			t.Errorf("%s: %.200v", name, err)
 		}
@@ -39,7 +40,8 @@ func TestADraftRefusesTooManyColumnsFromTheHeader(t *testing.T) {
 	// The error suggests a schema that picks some columns.
 	s := datatest.SchemaOf(t, `{"name":"w","unit":"row","label":"x1","grow":true,"columns":[
 		{"name":"x7","kind":"numeric","max":9999},{"name":"x1","kind":"boolean"}]}`)
-	rows, err := datatest.RowsOf(strings.NewReader(each("x%d", ",")+"\n"+each("%d", ",")+"\n"), s, readers.CSV{})
+	rows, err := datatest.RowsOf(strings.NewReader(each("x%d", ",")+"\n"+each("%d", ",")+"\n"), s,
+		readers.CSV{})
 	if err != nil || fmt.Sprint(rows) != "[[7 1]]" {
 		t.Errorf("got %v, %v", rows, err)
 	}

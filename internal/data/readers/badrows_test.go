@@ -32,8 +32,10 @@ func TestAllBadRows(t *testing.T) {
 	} {
 		for most, refused := range []bool{true, true, true, false} {
 			var told faultLines
-			skipped, err := readers.Format("").Check(strings.NewReader(text), "v", s, readers.CSV{SkipBad: most, Bad: &told})
-			if (err != nil) != refused || refused && !errors.As(err, new(*validate.BadRow)) || skipped.Rows != 3 {
+			skipped, err := readers.Format("").Check(strings.NewReader(text), "v", s,
+				readers.CSV{SkipBad: most, Bad: &told})
+			if (err != nil) != refused || refused && !errors.As(err, new(*validate.BadRow)) ||
+				skipped.Rows != 3 {
 				t.Errorf("%d bad rows may be left out, and %d were: %v", most, skipped.Rows, err)
 			}
 			for i, part := range strings.Split(want, "; ") {
@@ -59,8 +61,8 @@ func TestNoClassOfALabelIsLeftOut(t *testing.T) {
 			t.Errorf("%q with %d bad rows: %v", text, most, err)
 		}
 	}
-	skipped, err := readers.Format("").Check(strings.NewReader("x,y\n1,yes\n2,yess\n3,no\n"), "v", s,
-		readers.CSV{SkipBad: 1})
+	skipped, err := readers.Format("").Check(strings.NewReader("x,y\n1,yes\n2,yess\n3,no\n"), "v",
+		s, readers.CSV{SkipBad: 1})
 	if err != nil || skipped.Rows != 1 {
 		t.Errorf("a slip of the pen among both classes: %v, %v", skipped, err)
 	}

@@ -10,7 +10,8 @@ import (
 
 // Column is ColumnOf with the zero CSV.
 func (f Format) Column(
-	r io.Reader, name string, s *schemas.Schema, column string, each func(line int, text string) error,
+	r io.Reader, name string, s *schemas.Schema, column string,
+	each func(line int, text string) error,
 ) error {
 	return f.ColumnOf(r, name, s, CSV{}, column, each)
 }

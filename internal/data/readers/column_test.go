@@ -29,7 +29,8 @@ func TestColumn(t *testing.T) {
 		{readers.FormatCSV, "store; price;buys\n north ;1;1\n\"a\nb\";2;0\n;3;1\n", "store",
 			"2 north|3 a\nb|5 |"},
 		{"", "price,buys,store\n1,1,x\n", "price", "2 1|"},
-		{readers.FormatJSONL, `{"store": "north", "price": 1, "buys": true}` + "\n" + `{"store": 7, "buys": true}` + "\n" + `{"buys": false}`, "store", "1 north|2 7|3 |"},
+		{readers.FormatJSONL, `{"store": "north", "price": 1, "buys": true}` + "\n" +
+			`{"store": 7, "buys": true}` + "\n" + `{"buys": false}`, "store", "1 north|2 7|3 |"},
 	} {
 		got := ""
 		err := c.format.Column(strings.NewReader(c.text), "f", s, c.column,
@@ -46,7 +47,8 @@ func TestColumn(t *testing.T) {
 		format     readers.Format
 		text, want string
 	}{
-		{readers.FormatCSV, "price,buys\n1,1\n", `f:1: there is no column "store" among price, buys`},
+		{readers.FormatCSV, "price,buys\n1,1\n",
+			`f:1: there is no column "store" among price, buys`},
 		{readers.FormatCSV, "price,store,buys\n1,1\n", "f:2: wrong number of fields"},
 		{readers.FormatCSV, "price,store,buys\n1,1,1\n", "f:2: stop"},
 		{readers.FormatCSV, "", "f:1: the file is empty"},

@@ -43,14 +43,16 @@ func TestDraftLeavesOutASecondHeader(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "--skip-bad 1") {
 		t.Errorf("no cure: %v", err)
 	}
-	want, _ := infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows), "f", readers.CSV{})
+	want, _ := infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows), "f",
+		readers.CSV{})
 	for _, text := range []string{file, tillBook(t, file)} {
 		for _, how := range []readers.CSV{{SkipBad: 1}, {SkipBad: 1, AsIs: true}} {
 			d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(text), "f", how)
 			if err != nil || d.Skipped.Rows != 1 || d.Schema.Digest() != want.Schema.Digest() {
 				t.Fatalf("%+v, %v", d, err)
 			}
-			if got, err := datatest.RowsOf(strings.NewReader(text), d.Schema, d.How); len(got) == 0 || err != nil {
+			if got, err := datatest.RowsOf(strings.NewReader(text), d.Schema,
+				d.How); len(got) == 0 || err != nil {
 				t.Error(err)
 			}
 		}
@@ -62,7 +64,8 @@ func TestRepeatedHeaderIsNamed(t *testing.T) {
 	for _, mark := range []string{"", "\ufeff"} {
 		file := strings.Repeat(mark+datatest.TillHeader+rows, 2)
 		_, _, err := readTill(t, file, readers.CSV{})
-		_, drafted := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f", readers.CSV{})
+		_, drafted := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f",
+			readers.CSV{})
 		if strings.Count(fmt.Sprint(err, drafted), "f:32: the header repeats") != 2 {
 			t.Errorf("%v; draft: %v", err, drafted)
 		}

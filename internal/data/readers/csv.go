@@ -36,7 +36,9 @@ func NewParser(how CSV) parse.Parser {
 }
 
 // ReadCSV reads a file with the zero CSV.
-func ReadCSV(r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error) error {
+func ReadCSV(
+	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
+) error {
 	_, err := CSV{}.Read(r, name, s, each)
 	return err
 }
@@ -70,7 +72,8 @@ func (c CSV) Read(
 // Errors begin with "name:line:" and name the key. Each row belongs to each. Memory grows as for
 // CSV.
 func ReadJSONL(
-	r io.Reader, name string, s *schemas.Schema, skipBad int, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, s *schemas.Schema, skipBad int,
+	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	return NewParser(CSV{SkipBad: skipBad}).ReadJSON(r, name, s, each)
 }
@@ -79,7 +82,8 @@ func ReadJSONL(
 // to the end of the line. There is no header and no quoting. The schema has exactly two columns,
 // its label and a text. Bad lines, errors and rows are handled as in ReadJSONL.
 func ReadText(
-	r io.Reader, name string, s *schemas.Schema, skipBad int, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, s *schemas.Schema, skipBad int,
+	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	return NewParser(CSV{SkipBad: skipBad}).ReadText(r, name, s, each)
 }

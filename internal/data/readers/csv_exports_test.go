@@ -57,21 +57,25 @@ func TestEverydayFiles(t *testing.T) {
 		"UTF-16 without one":       {encodedAs(t, bare, sales), readers.CSV{}},
 		"UTF-16, said so":          {encodedAs(t, utf16, sales), readers.CSV{Encoding: "utf-16"}},
 		"Windows, words are known": {encodedAs(t, windows, sales), readers.CSV{}},
-		"Windows, said so":         {encodedAs(t, windows, sales), readers.CSV{Encoding: "windows-1252"}},
-		"accents apart":            {norm.NFD.String(sales), readers.CSV{}},
-		"Macintosh":                {swap("\n", "\r"), readers.CSV{}},
-		"sep=":                     {"sep=;\r\n" + strings.ReplaceAll(sales, ",", ";"), readers.CSV{}},
-		"a title":                  {"Sales of March\n\n" + sales, readers.CSV{}},
-		"a title in its cells":     {"Sales of March,,,,\n,,,,\n" + sales, readers.CSV{}},
-		"rows of separators":       {sales + ",,,,\n,,,,\n", readers.CSV{}},
-		"empty lines":              {swap("\n2026-03-04", "\n\n  \n2026-03-04") + "\n\n", readers.CSV{}},
-		"an empty last column":     {swap("\n", ",\n"), readers.CSV{}},
+		"Windows, said so": {encodedAs(t, windows, sales),
+			readers.CSV{Encoding: "windows-1252"}},
+		"accents apart": {norm.NFD.String(sales), readers.CSV{}},
+		"Macintosh":     {swap("\n", "\r"), readers.CSV{}},
+		"sep=": {"sep=;\r\n" + strings.ReplaceAll(sales, ",", ";"),
+			readers.CSV{}},
+		"a title":              {"Sales of March\n\n" + sales, readers.CSV{}},
+		"a title in its cells": {"Sales of March,,,,\n,,,,\n" + sales, readers.CSV{}},
+		"rows of separators":   {sales + ",,,,\n,,,,\n", readers.CSV{}},
+		"empty lines": {swap("\n2026-03-04", "\n\n  \n2026-03-04") + "\n\n",
+			readers.CSV{}},
+		"an empty last column": {swap("\n", ",\n"), readers.CSV{}},
 		"numbers of rows, as pandas": {swap("day", ",day", "\n2026-03-02", "\n0,2026-03-02",
 			"\n2026-03-04", "\n1,2026-03-04"), readers.CSV{}},
 		"dates of SQL": {swap("T09:15:00Z", " 09:15:00", "T00:00:00Z", ""), readers.CSV{}},
 		"dates with a zone": {swap("T09:15:00Z", "T10:15:00+0100", "T00:00:00Z",
 			" 01:00:00.000 +01:00"), readers.CSV{}},
-		"dates without seconds": {swap("T09:15:00Z", " 09:15", "T00:00:00Z", " 00:00 UTC"), readers.CSV{}},
+		"dates without seconds": {swap("T09:15:00Z", " 09:15", "T00:00:00Z", " 00:00 UTC"),
+			readers.CSV{}},
 		"day first": {swap("2026-03-02T09:15:00Z", "02.03.2026 09:15",
 			"2026-03-04T00:00:00Z", "4/3/2026"), readers.CSV{Dates: schemas.DatesDayFirst}},
 		"month first": {swap("2026-03-02T09:15:00Z", "03/02/2026 09:15",
@@ -90,14 +94,16 @@ func TestEverydayFiles(t *testing.T) {
 		"NA of R":                   {swap("12,,", "12,NA,"), readers.CSV{}},
 		"NULL of databases":         {swap("12,,", "12,NULL,"), readers.CSV{}},
 		`\N of MySQL`:               {swap("12,,", `12,\N,`), readers.CSV{}},
-		"a word of one's own":       {swap("12,,", "12,unknown,"), readers.CSV{Missing: "k. A., unknown"}},
+		"a word of one's own": {swap("12,,", "12,unknown,"),
+			readers.CSV{Missing: "k. A., unknown"}},
 		"a label of one's own": {swap("true,false", "true,nein", "12,,true", "12,,ja"),
 			readers.CSV{Positive: "ja"}},
 		"a label of numbers": {swap("true,false", "true,1", "12,,true", "12,,2"),
 			readers.CSV{Positive: "2"}},
 		"JSON lines": {object + "\n\n" + other + "\n\n", readers.CSV{}},
-		"JSON, numbers for words": {strings.NewReplacer(`"bought":false`, `"bought":1`, `"bought":1.0`,
-			`"bought":2`, "null", "-99").Replace(object + "\n" + other), readers.CSV{Positive: "2", Missing: "-99"}},
+		"JSON, numbers for words": {strings.NewReplacer(`"bought":false`, `"bought":1`,
+			`"bought":1.0`, `"bought":2`, "null", "-99").Replace(object + "\n" + other),
+			readers.CSV{Positive: "2", Missing: "-99"}},
 		"a JSON array": {"[\n  " + object + ",\n  " + other + "\n]\n", readers.CSV{}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,8 +113,8 @@ func TestEverydayFiles(t *testing.T) {
 					got = append(got, r)
 					return nil
 				})
-			if err != nil || skipped.Rows != 0 || len(got) != 2 || !datatest.Equal(got[0], want[0]) ||
-				!datatest.Equal(got[1], want[1]) {
+			if err != nil || skipped.Rows != 0 || len(got) != 2 ||
+				!datatest.Equal(got[0], want[0]) || !datatest.Equal(got[1], want[1]) {
 				t.Errorf("%v, %+v, %v; want %v", got, skipped, err, want)
 			}
 		})
@@ -130,8 +136,8 @@ func TestEverydayFilesInDoubt(t *testing.T) {
 	}{
 		"day or month": {row("03/04/2026", "1", "true", "true"), readers.CSV{}, schemas.ErrDates,
 			`sales:2: column day: "03/04/2026" is a date in which day and month could be swapped`},
-		"thousands or decimals, US": {row("1", "1,249", "true", "true"), readers.CSV{}, validate.ErrThousands,
-			`sales:2: column price: "1,249": is it 1249 or 1.249?`},
+		"thousands or decimals, US": {row("1", "1,249", "true", "true"), readers.CSV{},
+			validate.ErrThousands, `sales:2: column price: "1,249": is it 1249 or 1.249?`},
 		"thousands or decimals, German": {row("1", "1.249", "true", "true"), readers.CSV{}, validate.ErrThousands,
 			`sales: column price: all of its 1 numbers with a decimal sign have three digits after it, as in "1.249"`},
 		"decimal comma": {row("1", "12,5", "true", "true"), readers.CSV{}, validate.ErrDecimalComma,
@@ -149,13 +155,14 @@ func TestEverydayFilesInDoubt(t *testing.T) {
 			readers.CSV{}, nil, `sales:2: column 2 has the value "x", and no name in the header`},
 		"no header": {"1,Köln,1,true,true\n", readers.CSV{}, validate.ErrUnknownColumn,
 			"is there a header?"},
-		"all unknown columns at once": {"day,a,Straße,b,price,member,bought\n", readers.CSV{}, validate.ErrUnknownColumn,
-			`sales:1: columns ["a", "b"] are not in schema sales`},
+		"all unknown columns at once": {"day,a,Straße,b,price,member,bought\n", readers.CSV{},
+			validate.ErrUnknownColumn, `sales:1: columns ["a", "b"] are not in schema sales`},
 		"a workbook that is cut": {"PK\x03\x04\x14\x00", readers.CSV{}, nil,
 			"sales: the file is damaged or incomplete"},
 		"text after an array": {`[{"day":1,"bought":true}] {}`, readers.CSV{}, nil,
 			"there is text after the end of the array"},
-		"an array that is cut": {`[{"day":1,"bought":true}`, readers.CSV{}, nil, "the array is cut"},
+		"an array that is cut": {`[{"day":1,"bought":true}`, readers.CSV{}, nil,
+			"the array is cut"},
 		"a word that no option has": {sales, readers.CSV{Numbers: "1 249"}, nil,
 			`numbers is "1 249", want 1249.5, 1249,5`},
 	} {
@@ -263,16 +270,20 @@ func TestPlain(t *testing.T) {
 		text string
 		how  readers.CSV
 	}{
-		"CSV":  {"text;user;price;about\n\"wo; ist \"\"es\"\"?\";u1;1.249,50;ja\nbad;u2;x;nein\nund was;u2;;nein\n", readers.CSV{Numbers: dialects.NumbersGroupedByPoint, Positive: "ja", SkipBad: 1}},
-		"JSON": {`{"text":"wo; ist \"es\"?","user":"u1","price":1249.5,"about":true}` + "\n{}\n" + `{"text":"und was","user":"u2","about":0}`, readers.CSV{SkipBad: 1}},
+		"CSV": {"text;user;price;about\n\"wo; ist " +
+			"\"\"es\"\"?\";u1;1.249,50;ja\nbad;u2;x;nein\nund was;u2;;nein\n",
+			readers.CSV{Numbers: dialects.NumbersGroupedByPoint, Positive: "ja", SkipBad: 1}},
+		"JSON": {`{"text":"wo; ist \"es\"?","user":"u1","price":1249.5,"about":true}` + "\n{}\n" +
+			`{"text":"und was","user":"u2","about":0}`, readers.CSV{SkipBad: 1}},
 	} {
 		var out strings.Builder
-		rows, skipped, err := readers.Format("").Plain(strings.NewReader(c.text), "q", s, c.how, &out)
+		rows, skipped, err := readers.Format("").Plain(strings.NewReader(c.text), "q", s,
+			c.how, &out)
 		if err != nil || rows != 2 || skipped.Rows != 1 {
 			t.Fatalf("%s: %d rows, %+v, %v", name, rows, skipped, err)
 		}
-		if want, got := read("", c.how, c.text),
-			read(readers.FormatCSV, readers.CSV{}, out.String()); !slices.EqualFunc(got, want, datatest.Equal) {
+		if want, got := read("", c.how, c.text), read(readers.FormatCSV, readers.CSV{},
+			out.String()); !slices.EqualFunc(got, want, datatest.Equal) {
 			t.Errorf("%s: %v of %q, want %v", name, got, out.String(), want)
 		}
 	}

@@ -32,21 +32,26 @@ func TestCSVForms(t *testing.T) {
 		{"tabs", with("\t"), readers.CSV{}},
 		{"bars", with("|"), readers.CSV{}},
 		{"semicolons, said so", with(";"), readers.CSV{Separator: ';'}},
-		{"semicolons, mark, CRLF", "\ufeff" + strings.ReplaceAll(with(";"), "\n", "\r\n"), readers.CSV{}},
-		{"decimal commas", strings.ReplaceAll(with(";"), "12.5", "12,5"), readers.CSV{DecimalComma: true}},
+		{"semicolons, mark, CRLF", "\ufeff" + strings.ReplaceAll(with(";"), "\n", "\r\n"),
+			readers.CSV{}},
+		{"decimal commas", strings.ReplaceAll(with(";"), "12.5", "12,5"),
+			readers.CSV{DecimalComma: true}},
 		{"decimal commas in quotes", strings.ReplaceAll(plain, "12.5", `"12,5"`),
 			readers.CSV{DecimalComma: true}},
 		{"gzip", string(datatest.Gzip(t, plain)), readers.CSV{}},
-		{"gzip of two members", string(datatest.Gzip(t, plain[:50])) + string(datatest.Gzip(t, plain[50:])), readers.CSV{}},
-		{"quoted header", `"age";"spent";"day";"member";"shop";"bought"` + with(";")[len(visitsHeader)-1:], readers.CSV{}},
+		{"gzip of two members", string(datatest.Gzip(t, plain[:50])) +
+			string(datatest.Gzip(t, plain[50:])), readers.CSV{}},
+		{"quoted header", `"age";"spent";"day";"member";"shop";"bought"` +
+			with(";")[len(visitsHeader)-1:], readers.CSV{}},
 		{"commas, said so", plain, readers.CSV{Separator: ','}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var rows []schemas.Row
-			skipped, err := c.csv.Read(strings.NewReader(c.text), "v.csv", s, func(_ int, row schemas.Row) error {
-				rows = append(rows, row)
-				return nil
-			})
+			skipped, err := c.csv.Read(strings.NewReader(c.text), "v.csv", s,
+				func(_ int, row schemas.Row) error {
+					rows = append(rows, row)
+					return nil
+				})
 			if err != nil || skipped.Rows != 0 || !slices.EqualFunc(rows, want, datatest.Equal) {
 				t.Errorf("%v, %+v, %v; want %v", rows, skipped, err, want)
 			}
@@ -72,16 +77,19 @@ func TestCSVFormsRefused(t *testing.T) {
 			readers.CSV{DecimalComma: true}, "v.csv:2: column spent"},
 		{"another separator than said", strings.ReplaceAll(visitsHeader+good, ",", ";"),
 			readers.CSV{Separator: ','}, `v.csv:1: column "age;spent;`},
-		{"a separator that is none", visitsHeader, readers.CSV{Separator: 'x'}, `read v.csv: separator is 'x'`},
+		{"a separator that is none", visitsHeader, readers.CSV{Separator: 'x'},
+			`read v.csv: separator is 'x'`},
 		{"gzip cut", string(whole[:len(whole)-20]), readers.CSV{}, "read v.csv: unexpected EOF"},
 		{"gzip damaged", string(flipped), readers.CSV{}, "read v.csv: gzip: invalid checksum"},
 		{"not gzip after all", "\x1f\x8bage", readers.CSV{}, "read v.csv: "},
-		{"field count", visitsHeader + "31,12.5\n", readers.CSV{}, "v.csv:2: wrong number of fields: 2, want 6"},
+		{"field count", visitsHeader + "31,12.5\n", readers.CSV{},
+			"v.csv:2: wrong number of fields: 2, want 6"},
 		{"text after a quote", visitsHeader + `31,"1"2.5,Tue,TRUE,a,FALSE`, readers.CSV{},
 			`v.csv:2: extraneous or missing " in quoted-field, at byte 6`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, err := c.csv.Read(strings.NewReader(c.text), "v.csv", s, func(int, schemas.Row) error { return nil })
+			_, err := c.csv.Read(strings.NewReader(c.text), "v.csv", s,
+				func(int, schemas.Row) error { return nil })
 			if err == nil || !strings.HasPrefix(err.Error(), c.want) {
 				t.Errorf("error %v, want %q", err, c.want)
 			}
@@ -200,12 +208,13 @@ func FuzzCSV(f *testing.F) {
 		if k := int(separator) % (len(separators) + 1); k > 0 {
 			c.Separator = separators[k-1]
 		}
-		skipped, err := c.Read(bytes.NewReader(text), "f", s, func(line int, row schemas.Row) error {
-			if line < 2 {
-				return fmt.Errorf("line %d", line)
-			}
-			return schemas.CheckRow(s, row)
-		})
+		skipped, err := c.Read(bytes.NewReader(text), "f", s,
+			func(line int, row schemas.Row) error {
+				if line < 2 {
+					return fmt.Errorf("line %d", line)
+				}
+				return schemas.CheckRow(s, row)
+			})
 		if skipped.Rows > max(limit, 0) || len(skipped.First) > min(skipped.Rows, 5) {
 			t.Fatalf("%+v with a limit of %d", skipped, limit)
 		}

@@ -40,7 +40,8 @@ func TestReadCSV(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			rows, lines, err := datatest.ReadAll(s, c.text)
-			if err != nil || !slices.EqualFunc(rows, c.rows, datatest.Equal) || !slices.Equal(lines, c.lines) {
+			if err != nil || !slices.EqualFunc(rows, c.rows, datatest.Equal) ||
+				!slices.Equal(lines, c.lines) {
 				t.Errorf("%v at %v, error %v; want %v at %v", rows, lines, err, c.rows, c.lines)
 			}
 		})
@@ -77,7 +78,8 @@ func TestReadCSVRefuses(t *testing.T) {
 			"v.csv:4: column age"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if _, _, err := datatest.ReadAll(s, c.text); err == nil || !strings.HasPrefix(err.Error(), c.want) {
+			if _, _, err := datatest.ReadAll(s,
+				c.text); err == nil || !strings.HasPrefix(err.Error(), c.want) {
 				t.Errorf("error %v, want %q", err, c.want)
 			}
 		})
@@ -87,11 +89,13 @@ func TestReadCSVRefuses(t *testing.T) {
 func TestReadCSVPassesErrors(t *testing.T) {
 	s, broken := datatest.Visits(t), errors.New("store is full")
 	text := visitsHeader + "31,12.5,Tue,TRUE,a,FALSE\n"
-	err := readers.ReadCSV(strings.NewReader(text), "v.csv", s, func(int, schemas.Row) error { return broken })
+	err := readers.ReadCSV(strings.NewReader(text), "v.csv", s,
+		func(int, schemas.Row) error { return broken })
 	if !errors.Is(err, broken) || !strings.HasPrefix(err.Error(), "v.csv:2: ") {
 		t.Errorf("error of the callback: %v", err)
 	}
-	err = readers.ReadCSV(iotest.ErrReader(broken), "v.csv", s, func(int, schemas.Row) error { return nil })
+	err = readers.ReadCSV(iotest.ErrReader(broken), "v.csv", s,
+		func(int, schemas.Row) error { return nil })
 	if !errors.Is(err, broken) || !strings.Contains(err.Error(), "v.csv") {
 		t.Errorf("error of the reader: %v", err)
 	}
@@ -150,19 +154,20 @@ func FuzzReadCSV(f *testing.F) {
 	f.Add(visitsHeader + "-0,0x1p-1074,Mon,no,a,0\n")
 	s := datatest.Visits(f)
 	f.Fuzz(func(t *testing.T, text string) {
-		err := readers.ReadCSV(strings.NewReader(text), "f", s, func(line int, row schemas.Row) error {
-			if line < 2 {
-				return fmt.Errorf("line %d", line)
-			}
-			b, err := s.EncodeRow(row)
-			if err != nil {
-				t.Fatalf("a row that was read cannot be encoded: %v", err)
-			}
-			if again, err := s.DecodeRow(b); err != nil || !datatest.Equal(again, row) {
-				t.Fatalf("%v became %v, error %v", row, again, err)
-			}
-			return nil
-		})
+		err := readers.ReadCSV(strings.NewReader(text), "f", s,
+			func(line int, row schemas.Row) error {
+				if line < 2 {
+					return fmt.Errorf("line %d", line)
+				}
+				b, err := s.EncodeRow(row)
+				if err != nil {
+					t.Fatalf("a row that was read cannot be encoded: %v", err)
+				}
+				if again, err := s.DecodeRow(b); err != nil || !datatest.Equal(again, row) {
+					t.Fatalf("%v became %v, error %v", row, again, err)
+				}
+				return nil
+			})
 		if err != nil && !strings.HasPrefix(err.Error(), "f:") &&
 			!strings.HasPrefix(err.Error(), "read f:") {
 			t.Fatalf("error without file: %v", err)
@@ -174,8 +179,8 @@ func FuzzReadCSV(f *testing.F) {
 func TestWriteCSV(t *testing.T) {
 	s, nan := datatest.Visits(t), math.NaN()
 	s.Columns[2].Categories[1] = "Tue, \"late\"\nshift"
-	rows := []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {nan, nan, nan, nan, 1, 1}, {-10, 1.0 / 3, 2, 0, 0, 1},
-		{5e-324, 1e-7, 0, 0, 0, 0}}
+	rows := []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {nan, nan, nan, nan, 1, 1},
+		{-10, 1.0 / 3, 2, 0, 0, 1}, {5e-324, 1e-7, 0, 0, 0, 0}}
 	var text bytes.Buffer
 	if err := readers.WriteCSV(&text, s, rows); err != nil {
 		t.Fatal(err)
@@ -199,12 +204,14 @@ func TestWriteCSVRefuses(t *testing.T) {
 		{"no values", nil, "write CSV: row 2: 0 values, want 6"},
 		{"short row", schemas.Row{31, 12.5, 1, 1, 0}, "write CSV: row 2: 5 values, want 6"},
 		{"long row", append(slices.Clone(good), 1), "write CSV: row 2: 7 values, want 6"},
-		{"infinite", schemas.Row{math.Inf(1), 12.5, 1, 1, 0, 0}, "write CSV: row 2: column age: +Inf is outside"},
+		{"infinite", schemas.Row{math.Inf(1), 12.5, 1, 1, 0, 0},
+			"write CSV: row 2: column age: +Inf is outside"},
 		{"category out of range", schemas.Row{31, 12.5, 3, 1, 0, 0},
 			"write CSV: row 2: column day: 3 is not the index"},
 		{"negative category", schemas.Row{31, 12.5, -1, 1, 0, 0},
 			"write CSV: row 2: column day: -1 is not the index"},
-		{"boolean of two", schemas.Row{31, 12.5, 1, 2, 0, 0}, "write CSV: row 2: column member: 2 is neither"},
+		{"boolean of two", schemas.Row{31, 12.5, 1, 2, 0, 0},
+			"write CSV: row 2: column member: 2 is neither"},
 		{"required value missing", schemas.Row{31, 12.5, 1, 1, nan, 0},
 			"write CSV: row 2: column shop: the value is missing"},
 		{"label missing", schemas.Row{31, 12.5, 1, 1, 0, nan},
@@ -239,11 +246,13 @@ func (d fullDisk) Write([]byte) (int, error) { return 0, d.err }
 // A file without any positive row is read, and named.
 func TestOneLabelIsNamed(t *testing.T) {
 	s := &schemas.Schema{Name: "s", Unit: "loan", Label: "lost",
-		Columns: []schemas.Column{{Name: "new", Kind: schemas.Boolean}, {Name: "lost", Kind: schemas.Boolean}}}
+		Columns: []schemas.Column{{Name: "new", Kind: schemas.Boolean},
+			{Name: "lost", Kind: schemas.Boolean}}}
 	for last, want := range map[string]string{"1,0": "f.csv: label lost is false in all 61 rows",
 		"1,1": ""} {
 		file := strings.NewReader("new,lost\n" + strings.Repeat("0,0\n", 60) + last + "\n")
-		got, err := readers.FormatCSV.Read(file, "f.csv", s, readers.CSV{}, func(int, schemas.Row) error { return nil })
+		got, err := readers.FormatCSV.Read(file, "f.csv", s, readers.CSV{},
+			func(int, schemas.Row) error { return nil })
 		if err != nil || got.OneLabel != want {
 			t.Errorf("%q, %v, want %q", got.OneLabel, err, want)
 		}

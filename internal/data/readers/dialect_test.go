@@ -23,10 +23,13 @@ import (
 func ordersWithTime(t *testing.T, zone string) *schemas.Schema {
 	t.Helper()
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "back", Columns: []schemas.Column{
-		{Name: "at", Kind: schemas.Time, Zone: zone}, {Name: "price", Kind: schemas.Numeric, Max: 1e7},
-		{Name: "city", Kind: schemas.Category, Categories: []string{"Ulm", "Köln", "女装", "上海", "Café"}},
+		{Name: "at", Kind: schemas.Time, Zone: zone},
+		{Name: "price", Kind: schemas.Numeric, Max: 1e7},
+		{Name: "city", Kind: schemas.Category,
+			Categories: []string{"Ulm", "Köln", "女装", "上海", "Café"}},
 		{Name: "back", Kind: schemas.Boolean},
-		{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "weekday", Part: schemas.PartWeekday, Of: "at"},
+		{Name: "hour", Part: schemas.PartHour, Of: "at"},
+		{Name: "weekday", Part: schemas.PartWeekday, Of: "at"},
 	}}
 	s.Complete()
 	if err := s.Validate(); err != nil {
@@ -63,8 +66,10 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 	german := dialects.Dialect{Separator: ",", Numbers: dialects.NumbersGroupedByPoint}
 	point := dialects.Dialect{Separator: ",", Numbers: dialects.NumbersPoint}
 	english := dialects.Dialect{Separator: ",", Numbers: dialects.NumbersGroupedByComma}
-	western, chinese := dialects.Dialect{Encoding: dialects.EncodingWindows}, dialects.Dialect{Encoding: dialects.EncodingGBK}
-	ja, two := dialects.Dialect{Positive: "ja", Negative: "nein"}, dialects.Dialect{Positive: "2", Negative: "1"}
+	western, chinese := dialects.Dialect{Encoding: dialects.EncodingWindows},
+		dialects.Dialect{Encoding: dialects.EncodingGBK}
+	ja, two := dialects.Dialect{Positive: "ja", Negative: "nein"},
+		dialects.Dialect{Positive: "2", Negative: "1"}
 	nein := dialects.Dialect{Positive: "nein", Negative: "ja"}
 	for _, c := range []struct {
 		earlier           dialects.Dialect
@@ -80,26 +85,33 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		{earlier: dayFirst, column: "at", values: "03/12/2026", last: "2026-12-03"},
 		{earlier: dayFirst, column: "at", values: "12/25/2026 03/12/2026", last: "2026-03-12",
 			remembers: "day-first (but one file since: --dates month-first)"},
-		{earlier: dayFirst, how: readers.CSV{Dates: schemas.DatesMonthFirst}, column: "at", values: "03/12/2026",
-			last: "2026-03-12", remembers: "day-first (but one file since: --dates month-first)"},
+		{earlier: dayFirst, how: readers.CSV{Dates: schemas.DatesMonthFirst},
+			column: "at", values: "03/12/2026", last: "2026-03-12",
+			remembers: "day-first (but one file since: --dates month-first)"},
 		{earlier: dayFirst, column: "at", values: "11/11/2026 … 12/25/2026", last: "2026-12-25"},
-		{earlier: dayFirst, how: readers.CSV{SkipBad: 9}, column: "at", values: "03/12/2026 … 12/25/2026",
-			err: schemas.ErrDates},
+		{earlier: dayFirst, how: readers.CSV{SkipBad: 9}, column: "at",
+			values: "03/12/2026 … 12/25/2026", err: schemas.ErrDates},
 
 		{column: "price", values: "1,5", err: validate.ErrDecimalComma},
-		{column: "price", values: "1,249.5", last: "1249.5", remembers: dialects.NumbersGroupedByComma},
-		{column: "price", values: "1.249,5 1.250", last: "1250", remembers: dialects.NumbersGroupedByPoint},
-		{earlier: point, column: "price", values: "1,5 1,249", last: "1.249", remembers: dialects.NumbersComma},
+		{column: "price", values: "1,249.5", last: "1249.5",
+			remembers: dialects.NumbersGroupedByComma},
+		{column: "price", values: "1.249,5 1.250", last: "1250",
+			remembers: dialects.NumbersGroupedByPoint},
+		{earlier: point, column: "price", values: "1,5 1,249", last: "1.249",
+			remembers: dialects.NumbersComma},
 		{earlier: point, column: "price", values: "$1,249", last: "1249"},
 		{earlier: point, column: "price", values: "1,249", err: validate.ErrThousands},
 		{earlier: point, column: "price", values: "1,5 2.5", err: validate.ErrDecimalComma},
-		{earlier: point, separator: ";", column: "price", values: "1.249", err: validate.ErrThousands},
+		{earlier: point, separator: ";", column: "price", values: "1.249",
+			err: validate.ErrThousands},
 		{earlier: english, column: "price", values: "2.5 1,249", last: "1249"},
 		{earlier: english, how: readers.CSV{SkipBad: 9}, column: "price", values: "1,249 … 1,5",
 			err: validate.ErrThousands},
 		{earlier: german, column: "price", values: "1.249", last: "1249"},
-		{earlier: german, column: "price", values: "2.5 1.249", last: "1.249", remembers: dialects.NumbersPoint},
-		{earlier: german, column: "price", values: "… 2.5 1.249", last: "1.249", remembers: dialects.NumbersPoint},
+		{earlier: german, column: "price", values: "2.5 1.249", last: "1.249",
+			remembers: dialects.NumbersPoint},
+		{earlier: german, column: "price", values: "… 2.5 1.249", last: "1.249",
+			remembers: dialects.NumbersPoint},
 		{earlier: german, separator: "|", column: "price", values: "1.249", last: "1.249"},
 		{earlier: german, how: readers.CSV{SkipBad: 9}, column: "price", values: "1.249 … 2.5",
 			err: validate.ErrThousands},
@@ -112,7 +124,8 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		{earlier: chinese, column: "city", values: "Café", last: "Café"},
 
 		{earlier: dialects.Dialect{Missing: "-"}, column: "price", values: "-", last: "NaN"},
-		{how: readers.CSV{Positive: "ja"}, column: "back", values: "ja nein", last: "0", remembers: "ja"},
+		{how: readers.CSV{Positive: "ja"}, column: "back", values: "ja nein", last: "0",
+			remembers: "ja"},
 		{earlier: ja, column: "back", values: "nein nein", last: "0", remembers: "ja"},
 		{earlier: ja, column: "back", values: "no yes", last: "1"},
 		{earlier: ja, column: "back", values: "jaa", err: validate.ErrLabelWords},
@@ -121,7 +134,8 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 		{earlier: nein, column: "back", values: "false true", last: "1"},
 		{earlier: two, column: "back", values: "2 1", last: "0"},
 		{earlier: two, column: "back", values: "1 0 1", last: "1"},
-		{earlier: two, how: readers.CSV{SkipBad: 9}, column: "back", values: "… 0", err: validate.ErrLabelWords},
+		{earlier: two, how: readers.CSV{SkipBad: 9}, column: "back", values: "… 0",
+			err: validate.ErrLabelWords},
 	} {
 		file := ordersFile(cmp.Or(c.separator, ","), c.column, strings.Fields(c.values)...)
 		c.how.Earlier = &c.earlier
@@ -152,8 +166,8 @@ func TestMemoryDecidesOnlyWhatAFileLeavesOpen(t *testing.T) {
 
 func TestALateOrdinaryWordContradictsNoJaAndNein(t *testing.T) {
 	t.Parallel()
-	file := "at,price,city,back\n" + strings.Repeat("2026-01-01,7,Ulm,nein\n", parse.BufferSize/10) +
-		"2026-01-01,7,Ulm,yes\n"
+	file := "at,price,city,back\n" + strings.Repeat("2026-01-01,7,Ulm,nein\n",
+		parse.BufferSize/10) + "2026-01-01,7,Ulm,yes\n"
 	s, yes := ordersWithTime(t, ""), 0.0
 	how := readers.CSV{Earlier: &dialects.Dialect{Positive: "ja", Negative: "nein"}}
 	_, err := how.Read(strings.NewReader(file), "f", s,
@@ -166,10 +180,12 @@ func TestALateOrdinaryWordContradictsNoJaAndNein(t *testing.T) {
 func TestJSONNumbersKeepTheirSyntax(t *testing.T) {
 	t.Parallel()
 	for _, separator := range []string{"", ";"} {
-		how := readers.CSV{Earlier: &dialects.Dialect{Separator: separator, Numbers: dialects.NumbersGroupedByPoint}}
+		how := readers.CSV{Earlier: &dialects.Dialect{Separator: separator,
+			Numbers: dialects.NumbersGroupedByPoint}}
 		var price float64
-		got, err := readers.FormatJSONL.Read(strings.NewReader("{\n \"price\": 1.249,\n \"back\": true\n}\n"), "f",
-			ordersWithTime(t, ""), how, func(_ int, row schemas.Row) error { price = row[1]; return nil })
+		got, err := readers.FormatJSONL.Read(strings.NewReader("{\n \"price\": "+
+			"1.249,\n \"back\": true\n}\n"), "f", ordersWithTime(t, ""), how,
+			func(_ int, row schemas.Row) error { price = row[1]; return nil })
 		if err != nil || price != 1.249 || *got.Dialect != *how.Earlier {
 			t.Errorf("price %v, remembers [%v], error %v", price, got.Dialect, err)
 		}
@@ -184,8 +200,10 @@ func TestTextsOfAWorkbookAreReadLikeEarlierCSVFiles(t *testing.T) {
 	s.Complete()
 	text := func(v string) string { return `<c t="inlineStr"><is><t>` + v + `</t></is></c>` }
 	for _, c := range [][3]string{
-		{dialects.NumbersComma, "1,12", "[1.125 1.12]"}, {dialects.NumbersGroupedByPoint, "1.249", "[1.125 1249]"},
-		{dialects.NumbersGroupedByComma, "1,249", "[1.125 1249]"}, {dialects.NumbersComma, "1.12", "[1.125 1.12]"},
+		{dialects.NumbersComma, "1,12", "[1.125 1.12]"},
+		{dialects.NumbersGroupedByPoint, "1.249", "[1.125 1249]"},
+		{dialects.NumbersGroupedByComma, "1,249", "[1.125 1249]"},
+		{dialects.NumbersComma, "1.12", "[1.125 1.12]"},
 	} {
 		const size = `<c><v>1.5</v></c></row>`
 		file := datatest.Workbook(t, zip.Store, "<row>"+text("price")+text("y")+"</row><row><c><v>1.125</v></c>"+

@@ -37,8 +37,8 @@ func TestOnlyASecondFileChangesTheMemory(t *testing.T) {
 		{two, "back", "0 2 1", "0", nil},
 		{two, "back", "0 0 1", "1", nil},
 		{dialects.Dialect{Positive: "ja", Negative: "nein"}, "back", "yes nein", "0", nil},
-		{dialects.Dialect{Encoding: dialects.EncodingWindows, Odd: dialects.OddForms{Encoding: dialects.EncodingGBK}}, "city", "K\xf6ln",
-			"1", nil},
+		{dialects.Dialect{Encoding: dialects.EncodingWindows,
+			Odd: dialects.OddForms{Encoding: dialects.EncodingGBK}}, "city", "K\xf6ln", "1", nil},
 	} {
 		var last schemas.Row
 		var err error
@@ -52,8 +52,9 @@ func TestOnlyASecondFileChangesTheMemory(t *testing.T) {
 				separator, value = ";", value[1:]
 			}
 			var got validate.Skipped
-			got, err = readers.CSV{Earlier: memory}.Read(strings.NewReader(ordersFile(separator, c.column, value)),
-				"f", s, func(_ int, row schemas.Row) error { last = row; return nil })
+			got, err = readers.CSV{Earlier: memory}.Read(strings.NewReader(ordersFile(separator,
+				c.column, value)), "f", s,
+				func(_ int, row schemas.Row) error { last = row; return nil })
 			memory = got.Dialect
 		}
 		at, _ := s.Place(c.column)

@@ -57,7 +57,8 @@ func TestNoAdviceGarblesText(t *testing.T) {
 			file := encodedAs(t, c.in.NewEncoder(), text)
 			for _, given := range []string{"", dialects.EncodingUTF8, dialects.EncodingUTF16,
 				dialects.EncodingWindows, dialects.EncodingGBK} {
-				got, err := datatest.RowsOf(strings.NewReader(file), s, readers.CSV{Encoding: given})
+				got, err := datatest.RowsOf(strings.NewReader(file), s,
+					readers.CSV{Encoding: given})
 				if err == nil {
 					if !slices.EqualFunc(got, want, datatest.Equal) {
 						t.Errorf("%s in %v is garbled as %q", c.values, c.in, given)
@@ -71,7 +72,8 @@ func TestNoAdviceGarblesText(t *testing.T) {
 					t.Errorf("%s in %v as %q: %v", c.values, c.in, given, err)
 				}
 			}
-			d, err := infer.FromFile(readers.Format(""), strings.NewReader(file), "f", readers.CSV{}, infer.DraftOptions{})
+			d, err := infer.FromFile(readers.Format(""), strings.NewReader(file), "f",
+				readers.CSV{}, infer.DraftOptions{})
 			if c.right == "" && !errors.Is(err, validate.ErrEncoding) ||
 				d != nil && d.How.Encoding != "" && d.How.Encoding != c.right {
 				t.Errorf("%s in %v: draft %v, %v", c.values, c.in, d, err)
@@ -84,12 +86,14 @@ func TestBytesThatAnEncodingLacks(t *testing.T) {
 	const column = `{"name":"x","kind":"id","hashed":true,"min":1,"max":99}`
 	good := encodedAs(t, simplifiedchinese.GBK.NewEncoder(), "这双鞋什么时候发货")
 	for _, how := range []readers.CSV{{}, {Encoding: dialects.EncodingGBK}} {
-		if _, err := datatest.ReadColumn(t, column, how, good, good[:5]); !errors.Is(err, validate.ErrEncoding) {
+		if _, err := datatest.ReadColumn(t, column, how, good, good[:5]); !errors.Is(err,
+			validate.ErrEncoding) {
 			t.Errorf("half a character with %q: %v", how.Encoding, err)
 		}
 	}
 	header := encodedAs(t, traditionalchinese.Big5.NewEncoder(), "問題,意圖\n")
-	if _, _, err := datatest.ReadAll(datatest.SchemaOf(t, salesSchema), header); !errors.Is(err, validate.ErrEncoding) {
+	if _, _, err := datatest.ReadAll(datatest.SchemaOf(t, salesSchema), header); !errors.Is(err,
+		validate.ErrEncoding) {
 		t.Errorf("in the header: %v", err)
 	}
 }

@@ -15,7 +15,8 @@ func TestFilterSkipsOtherRowsUnread(t *testing.T) {
 		Columns: []schemas.Column{{Name: "price", Kind: schemas.Numeric, Max: 100},
 			{Name: "back", Kind: schemas.Boolean, Required: true}}}
 	// Only the other shop has the positive word, and a bad price.
-	how := readers.CSV{Positive: "ja", Filter: &readers.Filter{Column: "shop", Values: []string{"a", ""}}}
+	how := readers.CSV{Positive: "ja", Filter: &readers.Filter{Column: "shop",
+		Values: []string{"a", ""}}}
 	for _, text := range []string{
 		"shop,price,back\n a ,1,nein\nb,many,ja\nA,3,nein\n,4,nein\n",
 		`

@@ -43,7 +43,7 @@ func (c *CSV) Open(name string, s *schemas.Schema) (io.ReadSeekCloser, error) {
 		return nil, err
 	}
 	if s.ImageInput() != "" {
-		(*parse.Config)(c).SetImageDir(within(filepath.Dir(name)))
+		(*parse.Config)(c).SetImageDir(rootedFS(filepath.Dir(name)))
 	}
 	return file, nil
 }
@@ -54,13 +54,13 @@ func (c *CSV) openFolder(name string, s *schemas.Schema) (io.ReadSeekCloser, err
 		(*parse.Config)(c).SetImageDir(dir)
 		c.Separator, c.Encoding = ',', dialects.EncodingUTF8
 		list, err := listImages(dir, s, c.Unlabelled)
-		return listing{bytes.NewReader(list)}, err
+		return nopCloser{bytes.NewReader(list)}, err
 	}
 	parts, err := parquet.OpenFolder(name)
 	switch {
 	case errors.Is(err, parquet.ErrNoRows) && len(s.Columns) > 0:
 		c.Separator, c.Encoding = ',', dialects.EncodingUTF8
-		return onlyHeader(s)
+		return headerOnlyCSV(s)
 	case !errors.Is(err, parquet.ErrNoParts):
 		return parts, err
 	case wantsImages:
@@ -73,27 +73,27 @@ func (c *CSV) openFolder(name string, s *schemas.Schema) (io.ReadSeekCloser, err
 		"give other files one by one")
 }
 
-// onlyHeader returns CSV without rows.
-func onlyHeader(s *schemas.Schema) (io.ReadSeekCloser, error) {
+// headerOnlyCSV returns CSV without rows.
+func headerOnlyCSV(s *schemas.Schema) (io.ReadSeekCloser, error) {
 	var header []string
 	for _, k := range schemas.AbsentColumns(s, make([]bool, len(s.Columns))) {
 		header = append(header, s.Columns[k].Name)
 	}
 	var text bytes.Buffer
 	err := csv.NewWriter(&text).WriteAll([][]string{header})
-	return listing{bytes.NewReader(text.Bytes())}, err
+	return nopCloser{bytes.NewReader(text.Bytes())}, err
 }
 
-type listing struct{ io.ReadSeeker }
+type nopCloser struct{ io.ReadSeeker }
 
-func (listing) Close() error { return nil }
+func (nopCloser) Close() error { return nil }
 
-// within is the files in a folder. No link leads out of it.
-type within string
+// rootedFS is the files in a folder. No link leads out of it.
+type rootedFS string
 
-func (dir within) Open(name string) (fs.File, error) { return os.OpenInRoot(string(dir), name) }
+func (dir rootedFS) Open(name string) (fs.File, error) { return os.OpenInRoot(string(dir), name) }
 
-func (dir within) Stat(name string) (fs.FileInfo, error) {
+func (dir rootedFS) Stat(name string) (fs.FileInfo, error) {
 	root, err := os.OpenRoot(string(dir))
 	if err != nil {
 		return nil, err

@@ -50,14 +50,16 @@ func (f Format) Detect(r io.Reader) (Format, io.Reader) {
 // Read calls each for every row of a file in this format; an empty format is detected. how
 // describes the file, see CSV.
 func (f Format) Read(
-	r io.Reader, name string, s *schemas.Schema, how CSV, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, s *schemas.Schema, how CSV,
+	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	return f.read(r, name, s, NewParser(how), each)
 }
 
 // ReadForScoring is Read for rows that a model with this schema is to score.
 func (f Format) ReadForScoring(
-	r io.Reader, name string, s *schemas.Schema, how CSV, scoring *Scoring, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, s *schemas.Schema, how CSV, scoring *Scoring,
+	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	p, s := NewParser(how).ForScoring(scoring, s)
 	return f.parse(r, name, s, p, each)
@@ -65,7 +67,8 @@ func (f Format) ReadForScoring(
 
 // read chooses the schema that the file is parsed with.
 func (f Format) read(
-	r io.Reader, name string, s *schemas.Schema, p parse.Parser, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, s *schemas.Schema, p parse.Parser,
+	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	if p.Growth != nil {
 		return f.parse(r, name, p.Growth.Schema(), p, each)
@@ -77,11 +80,12 @@ func (f Format) read(
 }
 
 func (f Format) parse(
-	r io.Reader, name string, s *schemas.Schema, p parse.Parser, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, s *schemas.Schema, p parse.Parser,
+	each func(line int, row schemas.Row) error,
 ) (_ validate.Skipped, err error) {
 	p = p.WithEarlier()
-	p.Clues = &parse.EncodingSample{}
-	defer func() { err = p.Clues.Explain(err) }()
+	p.Sample = &parse.EncodingSample{}
+	defer func() { err = p.Sample.Explain(err) }()
 	switch f, r = f.Detect(r); f {
 	case FormatCSV:
 		return p.ReadTable(r, name, s, each)

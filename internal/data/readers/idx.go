@@ -21,7 +21,8 @@ import (
 // its index, from 0. It is an error if the files do not belong together, are cut, or are longer
 // than their headers say. Each row belongs to each.
 func ReadIDX(
-	images, labels io.Reader, s *schemas.Schema, positive int, each func(n int, row schemas.Row) error,
+	images, labels io.Reader, s *schemas.Schema, positive int,
+	each func(n int, row schemas.Row) error,
 ) error {
 	if positive < 0 || positive > 255 {
 		return fmt.Errorf("read IDX: positive label %d, want 1 to 255, or 0 for labels that are 0 and 1",
@@ -63,10 +64,11 @@ func ReadIDX(
 func PixelSchema(name string, pixels int, label string) (*schemas.Schema, error) {
 	s := &schemas.Schema{Name: name, Label: label, Unit: "image"}
 	for k := range min(pixels, schemas.MaxPixels+1) {
-		s.Columns = append(s.Columns,
-			schemas.Column{Name: "p" + strconv.Itoa(k), Kind: schemas.Numeric, Max: 255, Required: true})
+		s.Columns = append(s.Columns, schemas.Column{Name: "p" + strconv.Itoa(k),
+			Kind: schemas.Numeric, Max: 255, Required: true})
 	}
-	s.Columns = append(s.Columns, schemas.Column{Name: label, Kind: schemas.Boolean, Required: true})
+	s.Columns = append(s.Columns, schemas.Column{Name: label, Kind: schemas.Boolean,
+		Required: true})
 	return s, s.Validate()
 }
 
@@ -94,7 +96,9 @@ func pixelColumns(s *schemas.Schema, height, width int) ([]int, error) {
 }
 
 // imageRow converts an image to a row.
-func imageRow(s *schemas.Schema, columns []int, pixels []byte, label byte, positive int) (schemas.Row, error) {
+func imageRow(
+	s *schemas.Schema, columns []int, pixels []byte, label byte, positive int,
+) (schemas.Row, error) {
 	row := make(schemas.Row, len(s.Columns))
 	for k, c := range columns {
 		row[c] = float64(pixels[k])
@@ -160,7 +164,8 @@ func (f *IDXFile) read(b []byte, n int) error {
 // end returns an error if more content follows.
 func (f *IDXFile) end() error {
 	if n, err := io.ReadFull(f.r, make([]byte, 1)); n > 0 {
-		return fmt.Errorf("read IDX %s: the file goes on after its %d %s", f.name, f.Size[0], f.name)
+		return fmt.Errorf("read IDX %s: the file goes on after its %d %s", f.name,
+			f.Size[0], f.name)
 	} else if !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read IDX %s: %w", f.name, err)
 	}

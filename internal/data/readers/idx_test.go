@@ -22,7 +22,9 @@ func pixelSchema(t testing.TB, pixels int) *schemas.Schema {
 	return s
 }
 
-func readIDX(s *schemas.Schema, images, labels string, positive int) (rows []schemas.Row, err error) {
+func readIDX(
+	s *schemas.Schema, images, labels string, positive int,
+) (rows []schemas.Row, err error) {
 	err = readers.ReadIDX(strings.NewReader(images), strings.NewReader(labels), s, positive,
 		func(n int, row schemas.Row) error {
 			if rows = append(rows, row); n != len(rows) {
@@ -43,7 +45,8 @@ func TestReadIDX(t *testing.T) {
 	}{
 		"labels of two kinds": {images, datatest.IDXLabels(1, 0), 0},
 		"one label of ten":    {images, datatest.IDXLabels(7, 9), 7},
-		"gzip":                {string(datatest.Gzip(t, images)), string(datatest.Gzip(t, datatest.IDXLabels(7, 0))), 7},
+		"gzip": {string(datatest.Gzip(t, images)),
+			string(datatest.Gzip(t, datatest.IDXLabels(7, 0))), 7},
 	} {
 		rows, err := readIDX(s, c.images, c.labels, c.positive)
 		if err != nil || !slices.EqualFunc(rows, want, datatest.Equal) {
@@ -94,8 +97,9 @@ func TestReadIDXRefuses(t *testing.T) {
 		"a pixel of a kind": {category, images, labels, 0, "no numeric column p2"},
 		"a pixel out of range": {narrow, images, labels, 0,
 			"image 2: column p3: 104 is outside [0, 100]"},
-		"no pixels":       {s, datatest.IDXImages(0, 4, "", ""), labels, 0, "0 × 4 pixels"},
-		"too many pixels": {s, datatest.IDXImages(1<<20, 1<<20, "", ""), labels, 0, "pixels, want 1 to 4095"},
+		"no pixels": {s, datatest.IDXImages(0, 4, "", ""), labels, 0, "0 × 4 pixels"},
+		"too many pixels": {s, datatest.IDXImages(1<<20, 1<<20, "", ""), labels, 0,
+			"pixels, want 1 to 4095"},
 		"more than there are": {s, "\x00\x00\x08\x03\xff\xff\xff\xff" + images[8:], labels, 0,
 			"dimension 1 is 4294967295"},
 	} {
@@ -144,7 +148,8 @@ func FuzzReadIDX(f *testing.F) {
 // category.
 func TestReadIDXClasses(t *testing.T) {
 	s := pixelSchema(t, 4)
-	s.Columns[4] = schemas.Column{Name: "seven", Kind: schemas.Category, Categories: []string{"coat", "bag", "boot"}}
+	s.Columns[4] = schemas.Column{Name: "seven", Kind: schemas.Category,
+		Categories: []string{"coat", "bag", "boot"}}
 	rows, err := readIDX(s, datatest.IDXImages(2, 2, "abcd", "efgh"), datatest.IDXLabels(2, 0), 0)
 	if err != nil || rows[0].Label(s) != 2 || rows[1].Label(s) != 0 {
 		t.Errorf("%v, %v", rows, err)
@@ -154,8 +159,8 @@ func TestReadIDXClasses(t *testing.T) {
 		positive int
 	}{"image 1: column seven: 3 is not the index of a category": {3, 0},
 		"a positive label is for a boolean one": {1, 1}} {
-		if _, err := readIDX(s, datatest.IDXImages(2, 2, "abcd"), datatest.IDXLabels(c.label), c.positive); err == nil ||
-			!strings.Contains(err.Error(), want) {
+		if _, err := readIDX(s, datatest.IDXImages(2, 2, "abcd"), datatest.IDXLabels(c.label),
+			c.positive); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 
 func petSchema(shape []int, more ...schemas.Column) *schemas.Schema {
 	s := &schemas.Schema{Name: "pets", Unit: "image", Label: "pet", Image: shape,
-		Columns: append(more, schemas.Column{Name: "pet", Kind: schemas.Category, Categories: []string{"cat", "dog"}})}
+		Columns: append(more, schemas.Column{Name: "pet", Kind: schemas.Category,
+			Categories: []string{"cat", "dog"}})}
 	s.Complete()
 	return s
 }
@@ -49,16 +50,19 @@ func folderOf(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-func rowsAt(path string, s *schemas.Schema, how readers.CSV) (rows []schemas.Row, _ validate.Skipped, err error) {
+func rowsAt(
+	path string, s *schemas.Schema, how readers.CSV,
+) (rows []schemas.Row, _ validate.Skipped, err error) {
 	file, err := how.Open(path, s)
 	if err != nil {
 		return nil, validate.Skipped{}, err
 	}
 	defer file.Close()
-	skipped, err := readers.Format("").Read(file, "rows", s, how, func(_ int, row schemas.Row) error {
-		rows = append(rows, row)
-		return s.Check(row)
-	})
+	skipped, err := readers.Format("").Read(file, "rows", s, how,
+		func(_ int, row schemas.Row) error {
+			rows = append(rows, row)
+			return s.Check(row)
+		})
 	return rows, skipped, err
 }
 
@@ -78,10 +82,12 @@ func TestLargeImagesHaveOneColumnAndNoStatistics(t *testing.T) {
 		"want at most 1048576": petSchema([]int{1024, 1024, 3}),
 		"the channels last":    petSchema([]int{3, 224, 224}),
 		"needs its size":       petSchema(nil, schemas.Column{Name: "photo", Kind: schemas.Image}),
-		"cannot be a key":      petSchema([]int{9, 9}, schemas.Column{Name: "photo", Kind: schemas.Image, Key: true}),
-		"needs shape":          petSchema([]int{9, 9}, schemas.Column{Name: "x", Kind: schemas.Image, Shape: []int{-1}}),
-		"want only the label": petSchema([]int{9, 9}, schemas.Column{Name: "photo", Kind: schemas.Image},
-			schemas.Column{Name: "wet", Kind: schemas.Boolean}),
+		"cannot be a key": petSchema([]int{9, 9},
+			schemas.Column{Name: "photo", Kind: schemas.Image, Key: true}),
+		"needs shape": petSchema([]int{9, 9},
+			schemas.Column{Name: "x", Kind: schemas.Image, Shape: []int{-1}}),
+		"want only the label": petSchema([]int{9, 9}, schemas.Column{Name: "photo",
+			Kind: schemas.Image}, schemas.Column{Name: "wet", Kind: schemas.Boolean}),
 	} {
 		if err := s.Validate(); err == nil || !strings.Contains(err.Error(), say) {
 			t.Errorf("%v, want %s", err, say)
@@ -159,7 +165,8 @@ func TestBadImagesAreBadRows(t *testing.T) {
 			t.Errorf("%s: %d rows, %v, %v; want %s", path, len(rows), skipped, err, say)
 		}
 	}
-	if _, _, err := rowsAt(list, s, readers.CSV{Room: &readers.Room{Memory: 1 << 20}}); err == nil ||
+	if _, _, err := rowsAt(list, s,
+		readers.CSV{Room: &readers.Room{Memory: 1 << 20}}); err == nil ||
 		!strings.Contains(err.Error(), "scale it down") {
 		t.Errorf("without memory: %v", err)
 	}

@@ -13,7 +13,8 @@ import (
 func TestIDsInFilesAndRequests(t *testing.T) {
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "item", Columns: []schemas.Column{
 		{Name: "customer", Kind: schemas.ID, Min: 1, Max: schemas.MaxID, Hashed: true},
-		{Name: "item", Kind: schemas.ID, Min: 1, Max: 2, Categories: []string{"9007199254740993", "77"}},
+		{Name: "item", Kind: schemas.ID, Min: 1, Max: 2,
+			Categories: []string{"9007199254740993", "77"}},
 	}}
 	var rows []schemas.Row
 	skipped, err := readers.ReadJSONL(strings.NewReader(`{"customer" : 9007199254740992,"item":"77.0"}

@@ -14,7 +14,8 @@ import (
 // readForJob reads a file as a table would, and passes on its rows as a job gets them from that
 // table. The job's schema does not grow.
 func (f Format) readForJob(
-	r io.Reader, name string, job, table *schemas.Schema, p parse.Parser, each func(line int, row schemas.Row) error,
+	r io.Reader, name string, job, table *schemas.Schema, p parse.Parser,
+	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
 	if !table.Grow {
 		return f.read(r, name, table, p, each)
@@ -29,14 +30,14 @@ func (f Format) readForJob(
 		}
 		return each(line, confined)
 	})
-	if beyond := beyondSchema(p.Growth.Grown(), left); err == nil && beyond != "" {
+	if beyond := unknownValuesWarning(p.Growth.Grown(), left); err == nil && beyond != "" {
 		skipped.Warnings = append(skipped.Warnings, name+": "+beyond)
 	}
 	return skipped, err
 }
 
-// beyondSchema says what has become of the values that a job's schema lacks; empty if none.
-func beyondSchema(grown growth.Grown, left int) (text string) {
+// unknownValuesWarning says what has become of the values that a job's schema lacks; empty if none.
+func unknownValuesWarning(grown growth.Grown, left int) (text string) {
 	var columns []string
 	for _, c := range grown {
 		if c.Added > 0 || c.Range != nil {

@@ -32,7 +32,8 @@ func TestJobsSchemaReadsTheFilesOfItsTable(t *testing.T) {
 		t.Errorf("got %v, %v, %v", rows, skipped.Warnings, err)
 	}
 	var plain bytes.Buffer
-	_, _, err = readers.Format("").Plain(strings.NewReader(file), "day.csv", job, readers.CSV{}, &plain)
+	_, _, err = readers.Format("").Plain(strings.NewReader(file), "day.csv", job,
+		readers.CSV{}, &plain)
 	if err != nil || plain.String() != "n,pay,y\n10,cash,kept\n3,,back\n" {
 		t.Errorf("a public set is %q, %v", &plain, err)
 	}

@@ -44,13 +44,15 @@ func TestReadJSONL(t *testing.T) {
 		"escapes": strings.Replace(plain, `"age":31`, `"\u0061ge":31`, 1),
 	} {
 		rows, lines, _, err := readLines(readers.FormatJSONL, s, text, 0)
-		if err != nil || !slices.EqualFunc(rows, want, datatest.Equal) || !slices.Equal(lines, []int{1, 2}) {
+		if err != nil || !slices.EqualFunc(rows, want, datatest.Equal) ||
+			!slices.Equal(lines, []int{1, 2}) {
 			t.Errorf("%s: %v at %v, %v", name, rows, lines, err)
 		}
 	}
-	rows, _, _, err := readLines(readers.FormatJSONL, datatest.SchemaOf(t, datatest.NoteJSON), `{"past":[1,2,3,4,5],"next":6}`,
-		0)
-	if err != nil || len(rows) != 1 || !datatest.Equal(rows[0], schemas.Row{2, 3, 4, 5, 0, 0, 0, 6}) {
+	rows, _, _, err := readLines(readers.FormatJSONL, datatest.SchemaOf(t, datatest.NoteJSON),
+		`{"past":[1,2,3,4,5],"next":6}`, 0)
+	if err != nil || len(rows) != 1 ||
+		!datatest.Equal(rows[0], schemas.Row{2, 3, 4, 5, 0, 0, 0, 6}) {
 		t.Errorf("%v, %v", rows, err)
 	}
 	rows, _, _, err = readLines(readers.FormatJSONL, datatest.SchemaOf(t, datatest.EventsJSON),
@@ -99,7 +101,8 @@ func TestReadJSONLRefuses(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		rows, lines, skipped, err := readLines(readers.FormatJSONL, s, good+"\n"+c.line+"\n"+good, 1)
+		rows, lines, skipped, err := readLines(readers.FormatJSONL, s,
+			good+"\n"+c.line+"\n"+good, 1)
 		if err != nil || len(rows) != 2 || skipped.Rows != 1 || !slices.Equal(lines, []int{1, 3}) {
 			t.Errorf("%s, left out: %d rows at %v, %+v, %v", name, len(rows), lines, skipped, err)
 		}
@@ -122,8 +125,8 @@ func TestReadJSONLRefuses(t *testing.T) {
 		}
 	}
 	broken := errors.New("disk gone")
-	_, err := readers.ReadJSONL(io.MultiReader(strings.NewReader(good+"\n"), iotest.ErrReader(broken)),
-		"v.jsonl", s, 0, func(int, schemas.Row) error { return nil })
+	_, err := readers.ReadJSONL(io.MultiReader(strings.NewReader(good+"\n"),
+		iotest.ErrReader(broken)), "v.jsonl", s, 0, func(int, schemas.Row) error { return nil })
 	if !errors.Is(err, broken) || !strings.HasPrefix(err.Error(), "read v.jsonl: ") {
 		t.Error(err)
 	}
@@ -165,14 +168,17 @@ func TestReadText(t *testing.T) {
 	for i, text := range []string{"Where is my card?", "Why\t\"two\""} {
 		ids := make([]float32, 4)
 		tok.IDs(text, ids)
-		want[i] = schemas.Row{float64(ids[0]), float64(ids[1]), float64(ids[2]), float64(ids[3]), float64(i)}
+		want[i] = schemas.Row{float64(ids[0]), float64(ids[1]), float64(ids[2]), float64(ids[3]),
+			float64(i)}
 	}
-	rows, lines, _, err := readLines(readers.FormatText, s, "card\tWhere is my card?\nfee\tWhy\t\"two\"\r\n",
-		0)
-	if err != nil || !slices.EqualFunc(rows, want, datatest.Equal) || !slices.Equal(lines, []int{1, 2}) {
+	rows, lines, _, err := readLines(readers.FormatText, s,
+		"card\tWhere is my card?\nfee\tWhy\t\"two\"\r\n", 0)
+	if err != nil || !slices.EqualFunc(rows, want, datatest.Equal) ||
+		!slices.Equal(lines, []int{1, 2}) {
 		t.Errorf("%v at %v, %v; want %v", rows, lines, err, want)
 	}
-	rows, _, err = datatest.ReadAll(s, "question,intent\nWhere is my card?,card\n\"Why\t\"\"two\"\"\",fee\n")
+	rows, _, err = datatest.ReadAll(s,
+		"question,intent\nWhere is my card?,card\n\"Why\t\"\"two\"\"\",fee\n")
 	if err != nil || !slices.EqualFunc(rows, want, datatest.Equal) {
 		t.Errorf("as CSV: %v, %v; want %v", rows, err, want)
 	}
@@ -188,12 +194,13 @@ func TestReadText(t *testing.T) {
 			!strings.Contains(err.Error(), wanted) {
 			t.Errorf("%q: %v, want %q", line, err, wanted)
 		}
-		if rows, _, skipped, err := readLines(readers.FormatText, s, line+"\ncard\tWhere\n", 1); err != nil ||
-			len(rows) != 1 || skipped.Rows != 1 {
+		if rows, _, skipped, err := readLines(readers.FormatText, s, line+"\ncard\tWhere\n",
+			1); err != nil || len(rows) != 1 || skipped.Rows != 1 {
 			t.Errorf("%q, left out: %v, %+v, %v", line, rows, skipped, err)
 		}
 	}
-	for _, other := range []*schemas.Schema{datatest.Visits(t), datatest.SchemaOf(t, datatest.NoteJSON)} {
+	for _, other := range []*schemas.Schema{datatest.Visits(t),
+		datatest.SchemaOf(t, datatest.NoteJSON)} {
 		if _, _, _, err := readLines(readers.FormatText, other, "card\tWhere", 0); err == nil ||
 			!strings.Contains(err.Error(), "needs a schema with two columns") {
 			t.Errorf("schema %s: %v", other.Name, err)

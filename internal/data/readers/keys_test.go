@@ -25,14 +25,15 @@ func keysIn(t *testing.T, s *schemas.Schema, file string) (keys [][16]byte) {
 	if err := s.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	_, err := readers.Format("").Read(strings.NewReader(file), "f", s, readers.CSV{}, func(_ int, row schemas.Row) error {
-		key, ok := schemas.NewKeys(s).Of(row)
-		keys = append(keys, key)
-		if !ok {
-			t.Errorf("row %v has no key", row)
-		}
-		return s.Check(row)
-	})
+	_, err := readers.Format("").Read(strings.NewReader(file), "f", s, readers.CSV{},
+		func(_ int, row schemas.Row) error {
+			key, ok := schemas.NewKeys(s).Of(row)
+			keys = append(keys, key)
+			if !ok {
+				t.Errorf("row %v has no key", row)
+			}
+			return s.Check(row)
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +57,9 @@ func TestKeyIsTheSameHoweverItIsWritten(t *testing.T) {
 	}
 	for name, values := range map[string]*schemas.Values{"numbers": {Numbers: []float64{77}},
 		"texts": {Texts: []string{"77"}}, "JSON": {Mixed: []any{json.Number("77")}}} {
-		rows, err := s.ReadInputs(1, func(yield func(string, *schemas.Values) bool) { yield("id", values) },
-			nil, &schemas.RowBuffer{})
+		rows, err := s.ReadInputs(1,
+			func(yield func(string, *schemas.Values) bool) { yield("id", values) }, nil,
+			&schemas.RowBuffer{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +149,8 @@ func TestKeyAndOwnerAreGrowth(t *testing.T) {
 		!slices.Equal(narrow, schemas.Row{5, 1}) {
 		t.Errorf("the row came back as %v", narrow)
 	}
-	if terms := schemas.NewTerms(held, job); terms.Keep() || terms.Into(make(schemas.Row, job.Values()), wide) {
+	if terms := schemas.NewTerms(held, job); terms.Keep() ||
+		terms.Into(make(schemas.Row, job.Values()), wide) {
 		t.Error("a job that requires the owner gets a row without one")
 	}
 }

@@ -15,7 +15,8 @@ func Configure(o dialects.Options) (Format, CSV, error) {
 	format := Format(o.Format)
 	switch {
 	case format != "" && format != FormatCSV && format != FormatJSONL && format != FormatText:
-		return "", how, setting.Errorf("format", " is %s, want csv, jsonl or text", schemas.Quoted(o.Format))
+		return "", how, setting.Errorf("format", " is %s, want csv, jsonl or text",
+			schemas.Quoted(o.Format))
 	case o.Separator != "" && format != "" && format != FormatCSV:
 		return "", how, setting.Errorf("separator", " is for csv, not for %s", format)
 	case o.SkipBad < 0:
@@ -23,7 +24,8 @@ func Configure(o dialects.Options) (Format, CSV, error) {
 	case o.Separator == "tab" || o.Separator == `\t`:
 		how.Separator = '\t'
 	case o.Separator != "" && !strings.Contains(",;|\t", o.Separator):
-		return "", how, setting.Errorf("separator", " is %s, want , ; | or tab", schemas.Quoted(o.Separator))
+		return "", how, setting.Errorf("separator", " is %s, want , ; | or tab",
+			schemas.Quoted(o.Separator))
 	case o.Separator != "":
 		how.Separator = rune(o.Separator[0])
 	}

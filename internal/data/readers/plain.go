@@ -74,7 +74,8 @@ func (f Format) Plain(
 func plainDate(text string, s *schemas.Schema, forImport bool) string {
 	t, err := schemas.ReadTime(text, time.UTC)
 	_, offset := t.Zone()
-	needed := forImport || schemas.HasParts(s) && (offset != 0 && s.Zone() == "" || schemas.ClockOnly(text))
+	needed := forImport ||
+		schemas.HasParts(s) && (offset != 0 && s.Zone() == "" || schemas.ClockOnly(text))
 	switch {
 	case err != nil || !needed:
 		return ""
@@ -99,7 +100,9 @@ func objectWriter(w io.Writer, names []string, g *growth.Growth) func(texts []st
 }
 
 // Check reads a file of rows as an import would, but keeps none, and grows no schema.
-func (f Format) Check(r io.Reader, name string, s *schemas.Schema, how CSV) (validate.Skipped, error) {
+func (f Format) Check(
+	r io.Reader, name string, s *schemas.Schema, how CSV,
+) (validate.Skipped, error) {
 	s = fileSchema(cmp.Or(schemas.ForFiles(s), s))
 	how.Growth = growth.New(s)
 	return f.Read(r, name, s, how, func(int, schemas.Row) error { return nil })
@@ -109,6 +112,7 @@ func (f Format) Check(r io.Reader, name string, s *schemas.Schema, how CSV) (val
 // all rows in memory.
 func fileSchema(s *schemas.Schema) *schemas.Schema {
 	in := *s
-	in.Columns = slices.DeleteFunc(slices.Clone(s.Columns), func(c schemas.Column) bool { return c.Of != "" })
+	in.Columns = slices.DeleteFunc(slices.Clone(s.Columns),
+		func(c schemas.Column) bool { return c.Of != "" })
 	return &in
 }

@@ -62,7 +62,8 @@ func TestGatherByHand(t *testing.T) {
 
 // TestGatherAgainstNaive searches all earlier rows for every row.
 func TestGatherAgainstNaive(t *testing.T) {
-	s := datatest.SchemaOf(t, strings.Replace(datatest.EventsJSON, `{"name":"at","kind":"time"},`, "", 1))
+	s := datatest.SchemaOf(t, strings.Replace(datatest.EventsJSON,
+		`{"name":"at","kind":"time"},`, "", 1))
 	rng := rand.New(rand.NewPCG(8, 1))
 	text := "user,item,shop,bought\n"
 	for range 400 {
@@ -141,12 +142,13 @@ func TestSequenceSchemaRefuses(t *testing.T) {
 		"label a text": {strings.Replace(datatest.NoteJSON, `"label":"next"`, `"label":"text"`, 1),
 			`label "text" is not a boolean, category, id or numeric column`},
 	} {
-		if _, err := schemas.ParseSchema([]byte(c.json)); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := schemas.ParseSchema([]byte(c.json)); err == nil ||
+			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if s := datatest.SchemaOf(t, datatest.EventsJSON); s.Features() != 1+1+3+1+2 || s.Values() != 10 ||
-		s.CheckBinary() == nil {
+	if s := datatest.SchemaOf(t, datatest.EventsJSON); s.Features() != 1+1+3+1+2 ||
+		s.Values() != 10 || s.CheckBinary() == nil {
 		t.Errorf("%d features, %d values, %v", s.Features(), s.Values(), s.CheckBinary())
 	}
 	if s := datatest.SchemaOf(t, datatest.NoteJSON); !strings.Contains(s.CheckBinary().Error(),
@@ -188,8 +190,9 @@ func TestReadSequences(t *testing.T) {
 		!strings.Contains(err.Error(), `"history" is gathered from column "item"`) {
 		t.Error(err)
 	}
-	if _, _, err := datatest.ReadAll(events, "user,item,at,shop,bought\n1,2,today,1,yes\n"); err == nil ||
-		!strings.Contains(err.Error(), `column at: "today" is neither a number nor a time`) {
+	if _, _, err := datatest.ReadAll(events,
+		"user,item,at,shop,bought\n1,2,today,1,yes\n"); err == nil || !strings.Contains(err.Error(),
+		`column at: "today" is neither a number nor a time`) {
 		t.Error(err)
 	}
 }
@@ -206,8 +209,8 @@ func TestGatherSkipsBadRows(t *testing.T) {
 	if err != nil || skipped.Rows != 1 || len(rows) != 2 || rows[1][4] != 5 || rows[1][3] != 0 {
 		t.Errorf("%v, %+v, %v", rows, skipped, err)
 	}
-	err = readers.ReadCSV(strings.NewReader("user,item,at,shop,bought\n1,5,2,,yes\n1,7,1,,yes\n"), "v.csv", s,
-		func(line int, _ schemas.Row) error {
+	err = readers.ReadCSV(strings.NewReader("user,item,at,shop,bought\n1,5,2,,yes\n1,7,1,,yes\n"),
+		"v.csv", s, func(line int, _ schemas.Row) error {
 			if line == 2 {
 				return fmt.Errorf("full")
 			}
@@ -223,7 +226,8 @@ func TestGatherSkipsBadRows(t *testing.T) {
 func TestStatisticsOfIDs(t *testing.T) {
 	s := datatest.SchemaOf(t, strings.Replace(datatest.NoteJSON, `{"name":"next"`,
 		`{"name":"age","kind":"numeric","max":4},{"name":"when","kind":"time"},{"name":"next"`, 1))
-	rows := []schemas.Row{{0, 0, 1, 2, 900, 0, 0, 4, 12345, 3}, {9, 8, 7, 6, 1, 2, 3, 0, math.NaN(), 1}}
+	rows := []schemas.Row{{0, 0, 1, 2, 900, 0, 0, 4, 12345, 3},
+		{9, 8, 7, 6, 1, 2, 3, 0, math.NaN(), 1}}
 	sums := schemas.Collect(s, rows)
 	if want := []int64{2, 1, schemas.StatGrid, schemas.StatGrid, 2}; !slices.Equal(sums, want) ||
 		s.StatLen() != len(want) {
@@ -249,7 +253,8 @@ func TestStatisticsOfIDs(t *testing.T) {
 			t.Fatalf("value %d is %v", i, v)
 		}
 	}
-	if _, err := schemas.NewStatistics(s, []int64{2, 1, schemas.StatGrid, schemas.StatGrid, 0}); err == nil {
+	if _, err := schemas.NewStatistics(s, []int64{2, 1, schemas.StatGrid, schemas.StatGrid,
+		0}); err == nil {
 		t.Error("statistics of no rows are taken")
 	}
 }
@@ -260,23 +265,30 @@ func TestRowOfIDsRefused(t *testing.T) {
 		row  schemas.Row
 		want string
 	}{
-		"fine":        {schemas.Row{0, 0, 1, 2, 5, 5, 0, 3}, ""},
-		"full":        {schemas.Row{1, 2, 3, 4, 5, 6, 7, 3}, ""},
-		"no text":     {schemas.Row{0, 0, 0, 2, 0, 0, 0, 3}, ""},
-		"short":       {schemas.Row{0, 0, 1, 2, 5, 5, 0}, ", want "},
-		"gap":         {schemas.Row{0, 1, 0, 2, 5, 5, 0, 3}, "column past: a place among its ids is empty"},
-		"behind":      {schemas.Row{0, 0, 2, 0, 5, 5, 0, 3}, "column past: a place among its ids is empty"},
-		"text later":  {schemas.Row{0, 0, 0, 2, 0, 5, 0, 3}, "column text: a place among its ids is empty"},
+		"fine":    {schemas.Row{0, 0, 1, 2, 5, 5, 0, 3}, ""},
+		"full":    {schemas.Row{1, 2, 3, 4, 5, 6, 7, 3}, ""},
+		"no text": {schemas.Row{0, 0, 0, 2, 0, 0, 0, 3}, ""},
+		"short":   {schemas.Row{0, 0, 1, 2, 5, 5, 0}, ", want "},
+		"gap": {schemas.Row{0, 1, 0, 2, 5, 5, 0, 3},
+			"column past: a place among its ids is empty"},
+		"behind": {schemas.Row{0, 0, 2, 0, 5, 5, 0, 3},
+			"column past: a place among its ids is empty"},
+		"text later": {schemas.Row{0, 0, 0, 2, 0, 5, 0, 3},
+			"column text: a place among its ids is empty"},
 		"no sequence": {schemas.Row{0, 0, 0, 0, 5, 5, 0, 3}, "column past: the value is missing"},
-		"id beyond":   {schemas.Row{0, 0, 0, 10, 5, 5, 0, 3}, "column past: 10 is not an id from 1 to 9"},
+		"id beyond": {schemas.Row{0, 0, 0, 10, 5, 5, 0, 3},
+			"column past: 10 is not an id from 1 to 9"},
 		"bucket beyond": {schemas.Row{0, 0, 0, 1, 1001, 5, 0, 3},
 			"column text: 1001 is not an id from 1 to 1000"},
-		"half":              {schemas.Row{0, 0, 0, 1, .5, 5, 0, 3}, "column text: 0.5"},
-		"negative":          {schemas.Row{0, 0, 0, -1, 5, 5, 0, 3}, "column past: -1"},
-		"NaN":               {schemas.Row{0, 0, 0, math.NaN(), 5, 5, 0, 3}, "column past: NaN"},
-		"a second zero":     {schemas.Row{math.Copysign(0, -1), 0, 0, 1, 5, 5, 0, 3}, "column past: -0"},
-		"label half":        {schemas.Row{0, 0, 0, 1, 5, 5, 0, 2.5}, "column next: 2.5 is not a whole number"},
-		"label out of room": {schemas.Row{0, 0, 0, 1, 5, 5, 0, 10}, "column next: 10 is outside [1, 9]"},
+		"half":     {schemas.Row{0, 0, 0, 1, .5, 5, 0, 3}, "column text: 0.5"},
+		"negative": {schemas.Row{0, 0, 0, -1, 5, 5, 0, 3}, "column past: -1"},
+		"NaN":      {schemas.Row{0, 0, 0, math.NaN(), 5, 5, 0, 3}, "column past: NaN"},
+		"a second zero": {schemas.Row{math.Copysign(0, -1), 0, 0, 1, 5, 5, 0, 3},
+			"column past: -0"},
+		"label half": {schemas.Row{0, 0, 0, 1, 5, 5, 0, 2.5},
+			"column next: 2.5 is not a whole number"},
+		"label out of room": {schemas.Row{0, 0, 0, 1, 5, 5, 0, 10},
+			"column next: 10 is outside [1, 9]"},
 	} {
 		_, err := s.EncodeRow(c.row)
 		_, again := s.DecodeRow(datatest.RowBytes(c.row...))
@@ -288,8 +300,9 @@ func TestRowOfIDsRefused(t *testing.T) {
 		}
 	}
 	other := math.Float64frombits(math.Float64bits(math.NaN()) ^ 1<<63)
-	if _, err := datatest.SchemaOf(t, datatest.EventsJSON).DecodeRow(datatest.RowBytes(1, 2, 0, 0, 0, 5, other, 0, 0,
-		1)); err == nil || !strings.Contains(err.Error(), "column shop: not a value") {
+	if _, err := datatest.SchemaOf(t, datatest.EventsJSON).DecodeRow(datatest.RowBytes(1,
+		2, 0, 0, 0, 5, other, 0, 0, 1)); err == nil || !strings.Contains(err.Error(),
+		"column shop: not a value") {
 		t.Error(err)
 	}
 }
@@ -304,7 +317,8 @@ func TestInputsOfIDs(t *testing.T) {
 		row        schemas.Row
 		want       string
 	}{
-		"list and text":     {[]any{3.0, 4.0}, "Hello?", schemas.Row{0, 0, 3, 4, hello, 0, 0, 0}, ""},
+		"list and text": {[]any{3.0, 4.0}, "Hello?",
+			schemas.Row{0, 0, 3, 4, hello, 0, 0, 0}, ""},
 		"text and null":     {"5 6", nil, schemas.Row{0, 0, 5, 6, 0, 0, 0, 0}, ""},
 		"null":              {nil, "x", nil, "input past: the value is missing"},
 		"empty list":        {[]any{}, "x", nil, "input past: the value is missing"},
@@ -317,8 +331,8 @@ func TestInputsOfIDs(t *testing.T) {
 		rows, err := s.RowsFromInputs(1, func(yield func(string, []any) bool) {
 			_ = yield("past", []any{c.past}) && yield("text", []any{c.text})
 		})
-		if c.want == "" &&
-			(err != nil || !datatest.Equal(rows[0], append(c.row[:7:7], math.NaN())) && !datatest.Equal(rows[0], c.row)) {
+		if c.want == "" && (err != nil || !datatest.Equal(rows[0],
+			append(c.row[:7:7], math.NaN())) && !datatest.Equal(rows[0], c.row)) {
 			t.Errorf("%s: %v, %v; want %v", name, rows, err, c.row)
 		}
 		if c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -326,7 +340,8 @@ func TestInputsOfIDs(t *testing.T) {
 		}
 	}
 	row, err := s.WithLabel(schemas.Row{0, 0, 5, 6, 0, 0, 0, 0}, 4.0)
-	if err != nil || !datatest.Equal(row, schemas.Row{0, 0, 5, 6, 0, 0, 0, 4}) || row.Label(s) != 4 {
+	if err != nil || !datatest.Equal(row, schemas.Row{0, 0, 5, 6, 0, 0, 0, 4}) ||
+		row.Label(s) != 4 {
 		t.Errorf("%v, %v", row, err)
 	}
 	if _, err := s.WithLabel(schemas.Row{0, 0, 5, 6, 0, 0, 0, 0}, 40.0); err == nil {
@@ -432,20 +447,22 @@ func FuzzDecodeRowOfIDs(f *testing.F) {
 // The owner of a row groups histories. Models do not read it, and predictions do not need it,
 // though files must have it.
 func TestOwnerIsNoFeature(t *testing.T) {
-	s, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"purchase","label":"item","columns":[` +
-		`{"name":"customer","kind":"id","min":1,"max":9,"owner":true,"required":true},` +
-		`{"name":"at","kind":"time","required":true},` +
-		`{"name":"history","kind":"sequence","length":2,"max":5,"of":"item","by":"customer"},` +
-		`{"name":"item","kind":"id","min":1,"max":5,"required":true}]}`))
+	s, err :=
+		schemas.ParseSchema([]byte(`{"name":"s","unit":"purchase","label":"item","columns":[` +
+			`{"name":"customer","kind":"id","min":1,"max":9,"owner":true,"required":true},` +
+			`{"name":"at","kind":"time","required":true},` +
+			`{"name":"history","kind":"sequence","length":2,"max":5,"of":"item","by":"customer"},` +
+			`{"name":"item","kind":"id","min":1,"max":5,"required":true}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var rows []schemas.Row
 	read := func(csv string) error {
-		return readers.ReadCSV(strings.NewReader(csv), "p.csv", s, func(_ int, row schemas.Row) error {
-			rows = append(rows, row)
-			return nil
-		})
+		return readers.ReadCSV(strings.NewReader(csv), "p.csv", s,
+			func(_ int, row schemas.Row) error {
+				rows = append(rows, row)
+				return nil
+			})
 	}
 	if err := read("customer,at,item\n7,2,4\n8,3,1\n7,1,5\n7,3,2\n"); err != nil {
 		t.Fatal(err)

@@ -74,7 +74,8 @@ func TestTheLastRowOfAShortFileIsNoHeader(t *testing.T) {
 			t.Errorf("%q: %+v, %v", text, d, err)
 		}
 	}
-	_, err := infer.FromReader(readers.FormatCSV, strings.NewReader("Till 3,May,\na,b,y\n"), "f", readers.CSV{})
+	_, err := infer.FromReader(readers.FormatCSV, strings.NewReader("Till 3,May,\na,b,y\n"), "f",
+		readers.CSV{})
 	if fmt.Sprint(err) != "f has no rows" {
 		t.Errorf("only a title and a header: %v", err)
 	}

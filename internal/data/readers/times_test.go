@@ -11,7 +11,8 @@ import (
 )
 
 func TestZonesAndWarningsOfTimes(t *testing.T) {
-	s := &schemas.Schema{Label: "y", Columns: []schemas.Column{{Name: "at", Kind: schemas.Time}, {Name: "y", Kind: schemas.Boolean}}}
+	s := &schemas.Schema{Label: "y", Columns: []schemas.Column{{Name: "at", Kind: schemas.Time},
+		{Name: "y", Kind: schemas.Boolean}}}
 	for _, c := range []struct{ zone, at, want string }{
 		{"+08:00", "2020-03-05 00:30", "1583339400 [] <nil>"},
 		{"+08:00", "2020-03-04 16:30 UTC", "1583339400 [] <nil>"},
@@ -21,8 +22,8 @@ func TestZonesAndWarningsOfTimes(t *testing.T) {
 		{"", "1583339400,1\n1583339400000", "different units"},
 	} {
 		var at float64
-		skipped, err := readers.CSV{Zone: c.zone}.Read(strings.NewReader("at,y\n"+c.at+",1\n"), "f", s,
-			func(_ int, row schemas.Row) error { at = row[0]; return nil })
+		skipped, err := readers.CSV{Zone: c.zone}.Read(strings.NewReader("at,y\n"+c.at+",1\n"), "f",
+			s, func(_ int, row schemas.Row) error { at = row[0]; return nil })
 		if got := fmt.Sprintf("%.0f %v %v", at, skipped.Warnings, err); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}

@@ -31,15 +31,18 @@ func TestATimeHasOneMeaning(t *testing.T) {
 		{zone: berlin, at: "2026-07-02T03:00:00+09:00", want: evening, warns: "written at +09:00"},
 		{zone: berlin, at: "2026-12-01T23:30:00Z", want: "12-01 23:30 hour 0 wednesday"},
 		{zone: berlin, at: "202607012000", want: "07-01 20:00 hour 20 wednesday"},
-		{zone: berlin, how: readers.CSV{Zone: "UTC", SetsZone: true}, at: "2026-07-01 18:00", want: evening},
+		{zone: berlin, how: readers.CSV{Zone: "UTC", SetsZone: true}, at: "2026-07-01 18:00",
+			want: evening},
 		{zone: berlin, how: readers.CSV{Zone: tokyo}, at: "2026-07-02 03:00", want: evening,
 			warns: "written in Asia/Tokyo"},
-		{zone: "-05:00", how: readers.CSV{Zone: "UTC"}, at: "2026-07-01", want: "07-01 00:00 hour 0 wednesday"},
-		{zone: tokyo, how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01 20:00", want: evening,
+		{zone: "-05:00", how: readers.CSV{Zone: "UTC"}, at: "2026-07-01",
+			want: "07-01 00:00 hour 0 wednesday"},
+		{zone: tokyo, how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01 20:00",
+			want: evening, sets: berlin},
+		{how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01T18:00:00Z", want: evening,
 			sets: berlin},
-		{how: readers.CSV{Zone: berlin, SetsZone: true}, at: "2026-07-01T18:00:00Z", want: evening, sets: berlin},
-		{zone: berlin, how: readers.CSV{Earlier: &dialects.Dialect{Zone: "UTC"}}, at: "2026-07-01 18:00", want: evening,
-			warns: "read in UTC, as an earlier --zone said"},
+		{zone: berlin, how: readers.CSV{Earlier: &dialects.Dialect{Zone: "UTC"}},
+			at: "2026-07-01 18:00", want: evening, warns: "read in UTC, as an earlier --zone said"},
 
 		{at: "2026-07-01 20:00", want: "07-01 20:00 hour 20 wednesday"},
 		{at: "2026-07-01T20:00:00+02:00", want: evening},
@@ -47,8 +50,8 @@ func TestATimeHasOneMeaning(t *testing.T) {
 	} {
 		s, read := ordersWithTime(t, c.zone), ""
 		describe := func(row schemas.Row) string {
-			return fmt.Sprintf("%s hour %v %s", schemas.StoredTime(row[0]).Format("01-02 15:04"), row[4],
-				s.Columns[5].Categories[int(row[5])])
+			return fmt.Sprintf("%s hour %v %s", schemas.StoredTime(row[0]).Format("01-02 15:04"),
+				row[4], s.Columns[5].Categories[int(row[5])])
 		}
 		got, err := c.how.Read(strings.NewReader(ordersFile(",", "at", c.at)), "f", s,
 			func(_ int, row schemas.Row) error { read = describe(row); return nil })
@@ -83,7 +86,8 @@ func TestDraftGivesAnInstantOneHour(t *testing.T) {
 			at := time.Date(2026, 3, 1, 1+23*i, 30, 0, 0, time.UTC) // summer time begins meanwhile
 			file += fmt.Sprintf("%s,%d,%v\n", at.Format(c.layout), i%7, i%3 == 0)
 		}
-		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f", readers.CSV{Zone: c.flag})
+		d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f",
+			readers.CSV{Zone: c.flag})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,10 +138,11 @@ func TestDraftGuessesAZoneFromAllOffsets(t *testing.T) {
 func TestPlainRowsKeepTheirHours(t *testing.T) {
 	t.Parallel()
 	read := func(s *schemas.Schema, file string, how readers.CSV) (got string) {
-		_, err := readers.FormatCSV.Read(strings.NewReader(file), "f", s, how, func(_ int, row schemas.Row) error {
-			got = fmt.Sprint(row)
-			return nil
-		})
+		_, err := readers.FormatCSV.Read(strings.NewReader(file), "f", s, how,
+			func(_ int, row schemas.Row) error {
+				got = fmt.Sprint(row)
+				return nil
+			})
 		if err != nil {
 			t.Errorf("%q: %v", file, err)
 		}
@@ -147,13 +152,15 @@ func TestPlainRowsKeepTheirHours(t *testing.T) {
 		"2026-07-01 23:30", "25/07/2026 23:30", "2026-07-01", "20260701", "1782948600", ""} {
 		for _, zone := range []string{"", "Europe/Berlin"} {
 			s := &schemas.Schema{Name: "z", Unit: "row", Label: "y", Columns: []schemas.Column{
-				{Name: "at", Kind: schemas.Time, Zone: zone}, {Name: "hour", Part: schemas.PartHour, Of: "at"},
+				{Name: "at", Kind: schemas.Time, Zone: zone},
+				{Name: "hour", Part: schemas.PartHour, Of: "at"},
 				{Name: "y", Kind: schemas.Boolean}}}
 			s.Complete()
 			for _, growth := range []*growth.Growth{nil, growth.New(s)} {
 				var plain strings.Builder
 				file := "at,y\n" + at + ",true\n"
-				_, _, err := readers.FormatCSV.Plain(strings.NewReader(file), "f", s, readers.CSV{Growth: growth}, &plain)
+				_, _, err := readers.FormatCSV.Plain(strings.NewReader(file), "f", s,
+					readers.CSV{Growth: growth}, &plain)
 				got, want := read(s, plain.String(), readers.CSV{}), read(s, file, readers.CSV{})
 				if err != nil || got != want {
 					t.Errorf("%q in zone %q becomes %q: %s, want %s; %v", at, zone, &plain, got, want, err)
@@ -165,9 +172,11 @@ func TestPlainRowsKeepTheirHours(t *testing.T) {
 
 func TestParquetGivesItsZoneToASchemaWithoutOne(t *testing.T) {
 	t.Parallel()
-	s := &schemas.Schema{Name: "z", Unit: "row", Label: "y", Ignore: []string{"ids", "utc"}, Columns: []schemas.Column{
-		{Name: "tokyo", Kind: schemas.Time}, {Name: "hour", Part: schemas.PartHour, Of: "tokyo"},
-		{Name: "y", Kind: schemas.Boolean}}}
+	s := &schemas.Schema{Name: "z", Unit: "row", Label: "y", Ignore: []string{"ids", "utc"},
+		Columns: []schemas.Column{
+			{Name: "tokyo", Kind: schemas.Time},
+			{Name: "hour", Part: schemas.PartHour, Of: "tokyo"},
+			{Name: "y", Kind: schemas.Boolean}}}
 	s.Complete()
 	for _, c := range []struct {
 		zone, sets string
@@ -204,7 +213,8 @@ func TestArrowsOtherNamesOfZones(t *testing.T) {
 	t.Parallel()
 	const want = "2026-03-03T23:00:00Z|2026-03-04T00:00:00+01:00|2026-03-03T18:00:00-05:00|" +
 		"2026-03-03T23:00:00Z"
-	if got, err := textsOf(stream(sample(t, "zone-names.parquet")), readers.CSV{}); err != nil || got[1] != want {
+	if got, err := textsOf(stream(sample(t, "zone-names.parquet")),
+		readers.CSV{}); err != nil || got[1] != want {
 		t.Errorf("%q, %v", got, err)
 	}
 }

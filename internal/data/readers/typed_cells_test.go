@@ -57,7 +57,8 @@ func TestInlineTextBesideAValue(t *testing.T) {
 	file := datatest.Workbook(t, zip.Store, `<row><c t="inlineStr"><v>a</v><is><t>a</t></is></c>`+
 		`<c t="inlineStr"><is><r><t>b</t></r><r><t>c</t></r></is><v>bc</v></c>`+
 		`<c t="inlineStr"><v>d</v></c></row>`, "", "")
-	if got, err := textsOf(stream(file), readers.CSV{}); err != nil || !slices.Equal(got, []string{"a|bc|d"}) {
+	if got, err := textsOf(stream(file), readers.CSV{}); err != nil || !slices.Equal(got,
+		[]string{"a|bc|d"}) {
 		t.Error(got, err)
 	}
 }
@@ -108,7 +109,8 @@ func TestFormulasAndLongNumbers(t *testing.T) {
 			!strings.Contains(said, c.place) || !strings.Contains(said, c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
-		_, err = datatest.RowsOf(stream(sample(t, c.name)), s, readers.CSV{Sheet: c.sheet, AsIs: true})
+		_, err = datatest.RowsOf(stream(sample(t, c.name)), s,
+			readers.CSV{Sheet: c.sheet, AsIs: true})
 		if err != nil && c.columns != needed {
 			t.Errorf("%+v as it is: %v", c, err)
 		}
@@ -125,12 +127,13 @@ func TestFormulasThatAreNotRead(t *testing.T) {
 	for _, key := range []string{`"ignore":["note"]`, `"grow":true`} {
 		s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"paid",`+key+`,"columns":[
 			{"name":"x","kind":"numeric","max":9},{"name":"paid","kind":"boolean"}]}`)
-		if got, err := datatest.RowsOf(stream(file), s, readers.CSV{}); err != nil || len(got) != 30 {
+		if got, err := datatest.RowsOf(stream(file), s,
+			readers.CSV{}); err != nil || len(got) != 30 {
 			t.Errorf("%s: %d rows, %v", key, len(got), err)
 		}
 	}
-	if d := datatest.DraftFor(t, string(file), infer.DraftOptions{}); !strings.Contains(datatest.Shown(d),
-		"never calculated") {
+	if d := datatest.DraftFor(t, string(file),
+		infer.DraftOptions{}); !strings.Contains(datatest.Shown(d), "never calculated") {
 		t.Error(datatest.Shown(d))
 	}
 	d, err := infer.FromReader(readers.FormatCSV, stream(file), "f", readers.CSV{AsIs: true})
@@ -144,7 +147,8 @@ func TestZonesOfArrow(t *testing.T) {
 	for name, want := range map[string]string{
 		"zone-pyarrow.parquet": row + "|2026-03-03T19:30:00-03:30", "zone-polars.parquet": row,
 	} {
-		if got, err := textsOf(stream(sample(t, name)), readers.CSV{}); err != nil || got[1] != want {
+		if got, err := textsOf(stream(sample(t, name)),
+			readers.CSV{}); err != nil || got[1] != want {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 		table, err := readers.NewParser(readers.CSV{}).OpenTable(stream(sample(t, name)), name, nil)
@@ -162,7 +166,8 @@ func TestOwnFilesPackWithoutLimit(t *testing.T) {
 	tier.Long.Require(t)
 	text := strings.Repeat("x", 1<<19)
 	for name, file := range map[string][]byte{
-		"gzip": append(datatest.Gzip(t, "town\n"), bytes.Repeat(datatest.Gzip(t, text+"\n"), 40)...),
+		"gzip": append(datatest.Gzip(t, "town\n"),
+			bytes.Repeat(datatest.Gzip(t, text+"\n"), 40)...),
 		"JSON": bytes.Repeat(datatest.Gzip(t, `{"town":"`+text+`"}`+"\n"), 40),
 		"workbook": datatest.Workbook(t, zip.Deflate, `<row><c t="str"><v>town</v></c></row>`+
 			strings.Repeat(`<row><c t="s"><v>0</v></c></row>`, 40), "<si><t>"+text+"</t></si>", ""),
@@ -172,8 +177,8 @@ func TestOwnFilesPackWithoutLimit(t *testing.T) {
 			{"name":"town","kind":"id","hashed":true,"min":1,"max":9},{"name":"paid","kind":"boolean"}]}`)
 		for own, want := range map[bool]error{false: grid.ErrUnpacks, true: errEnough} {
 			read := 0
-			err := readers.Format("").ColumnOf(stream(file), "f", s, readers.CSV{Own: own, Unlabelled: true}, "town",
-				func(_ int, text string) error {
+			err := readers.Format("").ColumnOf(stream(file), "f", s,
+				readers.CSV{Own: own, Unlabelled: true}, "town", func(_ int, text string) error {
 					if read += len(text); read > 18<<20 {
 						return errEnough
 					}

@@ -91,7 +91,8 @@ func TestFolderWithoutRowsHasItsColumns(t *testing.T) {
 	if err == nil {
 		file, err = joinedParts(dir)
 	}
-	if got, read := textsOf(stream(file), readers.CSV{}); err != nil || !slices.Equal(got, []string{"id"}) {
+	if got, read := textsOf(stream(file), readers.CSV{}); err != nil || !slices.Equal(got,
+		[]string{"id"}) {
 		t.Error(got, err, read)
 	}
 }

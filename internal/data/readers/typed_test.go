@@ -83,7 +83,8 @@ func TestTypedFilesReadLikeTheirCSV(t *testing.T) {
 		}
 		for _, r := range []io.Reader{bytes.NewReader(file), stream(file),
 			stream(datatest.Gzip(t, string(file)))} {
-			if got, err := datatest.RowsOf(r, s, readers.CSV{}); err != nil || !slices.EqualFunc(got, want, datatest.Equal) {
+			if got, err := datatest.RowsOf(r, s,
+				readers.CSV{}); err != nil || !slices.EqualFunc(got, want, datatest.Equal) {
 				t.Errorf("%s as %T: %v\n%v", name, r, err, got)
 			}
 		}
@@ -110,10 +111,12 @@ func TestTypedValues(t *testing.T) {
 				"2020-03-04T16:30:05.25Z|16:30:00|3 17 4||",
 			"77||0||1969-12-31|1969-12-31T23:59:59.5|||||"}},
 		{"int96.parquet", readers.CSV{}, []string{"at", "2020-03-04T16:30:05.25"}},
-		{"int96.parquet", readers.CSV{Zone: "-05:00"}, []string{"at", "2020-03-04T11:30:05.25-05:00"}},
+		{"int96.parquet", readers.CSV{Zone: "-05:00"},
+			[]string{"at", "2020-03-04T11:30:05.25-05:00"}},
 		{"zone.parquet", readers.CSV{}, []string{"at|id|paid",
 			"2020-03-04T16:30:00+08:00|1234567890123456800|true"}},
-		{"float16.parquet", readers.CSV{}, []string{"x", "1.5", "-0.099975586", "5.9604645e-08", "65504", ""}},
+		{"float16.parquet", readers.CSV{}, []string{"x", "1.5", "-0.099975586", "5.9604645e-08",
+			"65504", ""}},
 		{"report.xlsx", readers.CSV{}, report},
 		{"report-1904.xlsx", readers.CSV{Sheet: "三月"}, report},
 		// the setting is for texts, and must not make 1125 of a number
@@ -138,7 +141,8 @@ func TestTypedFilesRefused(t *testing.T) {
 		how    readers.CSV
 		want   string
 	}{
-		{sample(t, "sheets.xlsx"), ids, readers.CSV{}, `with --sheet among "Rounded", "Formula", "German"`},
+		{sample(t, "sheets.xlsx"), ids, readers.CSV{},
+			`with --sheet among "Rounded", "Formula", "German"`},
 		{sample(t, "sheets.xlsx"), ids, readers.CSV{Sheet: "April"},
 			`no sheet "April"; --sheet takes "Rounded"`},
 		{sample(t, "sheets.xlsx"), ids, readers.CSV{Sheet: "Rounded"}, "f:2: column id: "},
@@ -148,14 +152,16 @@ func TestTypedFilesRefused(t *testing.T) {
 		{sample(t, "report.xlsx"), ids, readers.CSV{}, `f:3: columns ["day", "clock", `},
 		{sample(t, "report.xlsx")[:3000], ids, readers.CSV{}, "damaged or incomplete"},
 		{[]byte("\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1"), ids, readers.CSV{}, "save it as .xlsx"},
-		{sample(t, "zone.parquet"), ids, readers.CSV{}, "lost its last digits; export long ids as texts"},
+		{sample(t, "zone.parquet"), ids, readers.CSV{},
+			"lost its last digits; export long ids as texts"},
 		{sample(t, "kinds.parquet"), ids, readers.CSV{},
 			`"record" holds records, maps or lists of lists; list it`},
-		{sample(t, "brotli.parquet"), orderSchema, readers.CSV{}, "BROTLI; write the file with snappy"},
+		{sample(t, "brotli.parquet"), orderSchema, readers.CSV{},
+			"BROTLI; write the file with snappy"},
 		{sample(t, "orders-pandas.parquet")[:3000], ids, readers.CSV{}, "damaged or incomplete"},
 		{flipped, orderSchema, readers.CSV{}, `row 1, column "id": the file is damaged`},
-		{sample(t, "orders-duckdb.parquet"), orderSchema, readers.CSV{Room: &readers.Room{Memory: 3000}},
-			"with smaller row groups"},
+		{sample(t, "orders-duckdb.parquet"), orderSchema,
+			readers.CSV{Room: &readers.Room{Memory: 3000}}, "with smaller row groups"},
 	} {
 		_, err := datatest.RowsOf(bytes.NewReader(c.file), datatest.SchemaOf(t, c.schema), c.how)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -165,7 +171,8 @@ func TestTypedFilesRefused(t *testing.T) {
 }
 
 func TestIgnoredColumnsOfParquet(t *testing.T) {
-	d := datatest.DraftFor(t, string(sample(t, "kinds.parquet")), infer.DraftOptions{Label: "decimal"})
+	d := datatest.DraftFor(t, string(sample(t, "kinds.parquet")),
+		infer.DraftOptions{Label: "decimal"})
 	if !strings.Contains(datatest.Shown(d), "it holds records") ||
 		!strings.Contains(datatest.Shown(d), "lists of ids") {
 		t.Error(datatest.Shown(d))
@@ -173,8 +180,8 @@ func TestIgnoredColumnsOfParquet(t *testing.T) {
 	s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"paid","ignore":["id","town","count"],"columns":[
 		{"name":"price","kind":"numeric","min":-1,"max":1},{"name":"paid","kind":"boolean"}]}`)
 	towns := map[int]string{}
-	err := readers.Format("").ColumnOf(bytes.NewReader(sample(t, "orders-pandas.parquet")), "f", s, readers.CSV{},
-		"town", func(line int, text string) error { towns[line] = text; return nil })
+	err := readers.Format("").ColumnOf(bytes.NewReader(sample(t, "orders-pandas.parquet")), "f", s,
+		readers.CSV{}, "town", func(line int, text string) error { towns[line] = text; return nil })
 	if err != nil || len(towns) != 150 || towns[4] != "北京" {
 		t.Error(err, towns)
 	}
@@ -213,7 +220,8 @@ func TestWorkbookBeyondMemory(t *testing.T) {
 	}
 	file := datatest.Workbook(t, zip.Store, rows.String(), shared.String(), "")
 	room := &readers.Room{Dir: t.TempDir(), Memory: 200 << 10}
-	if got, err := textsOf(stream(file), readers.CSV{Room: room}); err != nil || !slices.Equal(got, want) {
+	if got, err := textsOf(stream(file),
+		readers.CSV{Room: room}); err != nil || !slices.Equal(got, want) {
 		t.Errorf("%d rows, %v", len(got), err)
 	}
 	full := errors.New("the disk is full")
@@ -235,8 +243,8 @@ func TestBombsAreRefusedEarly(t *testing.T) {
 		"runs": sample(t, "bomb-runs.parquet"),
 		"xlsx": datatest.Workbook(t, zip.Deflate, strings.Repeat("<row></row>", 17<<20/11), "", ""),
 	} {
-		if rows, err := datatest.RowsOf(stream(file), s, readers.CSV{}); !errors.Is(err, grid.ErrUnpacks) ||
-			rows != nil {
+		if rows, err := datatest.RowsOf(stream(file), s, readers.CSV{}); !errors.Is(err,
+			grid.ErrUnpacks) || rows != nil {
 			t.Errorf("%s: %d rows, %v", name, len(rows), err)
 		}
 	}
@@ -286,7 +294,8 @@ func FuzzTyped(f *testing.F) {
 		`<c t="inlineStr"><is><t>_x000D_</t></is></c></row><row><c><v>1e16</v></c></row>`+
 		`<mergeCell ref="C2:D3"/>`), "[$€-407]0.0%")
 	f.Fuzz(func(t *testing.T, file []byte, format string) {
-		if !readers.NewParser(readers.CSV{}).Decoder.Detects(file) { // checksums would keep changes from reaching the XML
+		// checksums would keep changes from reaching the XML
+		if !readers.NewParser(readers.CSV{}).Decoder.Detects(file) {
 			file = datatest.Workbook(t, zip.Store, string(file), "<si><t>a</t></si>",
 				`<numFmts><numFmt numFmtId="5" formatCode="`+cmp.Or(format, "d")+`"/></numFmts>`+
 					`<cellXfs><xf/><xf numFmtId="5"/></cellXfs>`)

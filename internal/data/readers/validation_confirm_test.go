@@ -23,15 +23,15 @@ type nights struct {
 // want checks that a file is "refused", "warned" or "taken", and returns the number of its rows.
 func (n *nights) want(want, file string, how readers.CSV) int {
 	n.t.Helper()
-	how.Review = &validate.Review{Past: map[string]*validate.Past{}}
+	how.Review = &validate.Review{Past: map[string]*validate.History{}}
 	for name, note := range n.notes {
-		how.Review.Past[name] = &validate.Past{}
-		how.Review.Past[name].Import(note)
+		how.Review.Past[name] = &validate.History{}
+		how.Review.Past[name].StartImport(note)
 	}
 	rows, skipped, err := readTill(n.t, file, how)
 	got := "taken"
 	switch {
-	case errors.Is(err, validate.ErrDoubt):
+	case errors.Is(err, validate.ErrRejected):
 		got = "refused"
 	case err != nil:
 		n.t.Fatal(err)
@@ -83,7 +83,8 @@ func TestFewIDsMayEndInZerosByChance(t *testing.T) {
 		idsFile("1826300012345670000", "1826300012345680000", "1826300012345690000"), readers.CSV{})
 	four := []string{"4826300012345610", "4826300012345620", "4826300012345630", "4826300012345640"}
 	n.want("warned", idsFile(four...), readers.CSV{})
-	n.want("refused", idsFile(append(four, "4826300012345650", "4826300012345660")...), readers.CSV{})
+	n.want("refused", idsFile(append(four, "4826300012345650", "4826300012345660")...),
+		readers.CSV{})
 }
 
 func TestConfirmedIDsStayConfirmed(t *testing.T) {
@@ -150,11 +151,13 @@ func TestConfirmedUnitMayBeAnException(t *testing.T) {
 
 func TestStrayCurrencyIsABadRow(t *testing.T) {
 	n, stray := nights{t: t}, amountsFile("€4", "$5", "6 €")
-	n.want("refused", amountsFile("$5", "€4", "€6"), readers.CSV{SkipBad: 9}) // only $5 would be kept
+	// only $5 would be kept
+	n.want("refused", amountsFile("$5", "€4", "€6"), readers.CSV{SkipBad: 9})
 	lines := `{"amount":"€4","paid":1}` + "\n" + `{"amount":"$5","paid":1}` + "\n" +
 		`{"amount":6,"paid":1}`
 	for _, file := range []string{stray, lines, amountsFile("$5", "€4", "€6")} {
-		if rows := n.want("taken", file, readers.CSV{SkipBad: 1}); rows != 2 || n.notes["amount"].Units != "€" {
+		if rows := n.want("taken", file, readers.CSV{SkipBad: 1}); rows != 2 ||
+			n.notes["amount"].Units != "€" {
 			t.Errorf("%q: %d rows, %v", file, rows, n.notes)
 		}
 	}
@@ -164,7 +167,8 @@ func TestStrayCurrencyIsABadRow(t *testing.T) {
 		t.Errorf("as it is: %d rows", rows)
 	}
 	rows, _ := datatest.TillRows(1, 60)
-	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(stray+rows), "f", readers.CSV{SkipBad: 1})
+	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(stray+rows), "f",
+		readers.CSV{SkipBad: 1})
 	if err != nil || !strings.Contains(fmt.Sprint(d.Skipped.Warnings), "f:3: column amount") {
 		t.Errorf("draft: %+v, %v", d, err)
 	}
@@ -176,7 +180,8 @@ func TestFormulasOfRowsLeftOutStopNothing(t *testing.T) {
 		rows, _ := datatest.TillRows(1, n)
 		total := "Total,," + sum + ",\n"
 		for _, last := range []string{total, "c1,many," + sum + ",1\n"} {
-			got, _, err := readTill(t, tillBook(t, datatest.TillHeader+rows+last), readers.CSV{SkipBad: 1})
+			got, _, err := readTill(t, tillBook(t, datatest.TillHeader+rows+last),
+				readers.CSV{SkipBad: 1})
 			if got != n || err != nil {
 				t.Errorf("%d rows and %q: %d are read, %v", n, last, got, err)
 			}
@@ -189,7 +194,8 @@ func TestFormulasOfRowsLeftOutStopNothing(t *testing.T) {
 	}
 	rows, _ := datatest.TillRows(1, 40)
 	file := tillBook(t, datatest.TillHeader+rows+"Total,,"+sum+",\n")
-	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f", readers.CSV{SkipBad: 1})
+	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(file), "f",
+		readers.CSV{SkipBad: 1})
 	if err != nil || strings.Contains(fmt.Sprint(d.Ignored, d.Skipped.Warnings), "never calculated") {
 		t.Errorf("draft: %+v, %v", d, err)
 	}

@@ -34,12 +34,13 @@ func TestOnlyTheScaleOfMostPixelsIsDoubted(t *testing.T) {
 	s := &schemas.Schema{Name: "images", Unit: "image", Label: "ok", Image: []int{2, 3},
 		Columns: []schemas.Column{{Name: "ok", Kind: schemas.Boolean}}}
 	s.Complete()
-	past := map[string]*validate.Past{}
+	past := map[string]*validate.History{}
 	for _, c := range s.Columns[:6] {
-		past[c.Name] = &validate.Past{}
-		past[c.Name].Import(validate.Note{})
+		past[c.Name] = &validate.History{}
+		past[c.Name].StartImport(validate.Note{})
 	}
-	read := func(file string, r *validate.Review, each func(schemas.Row)) (validate.Skipped, error) {
+	read := func(file string, r *validate.Review, each func(schemas.Row)) (validate.Skipped,
+		error) {
 		return readers.FormatCSV.Read(strings.NewReader(file), "f", s, readers.CSV{Review: r},
 			func(_ int, row schemas.Row) error { each(row); return nil })
 	}
@@ -52,8 +53,9 @@ func TestOnlyTheScaleOfMostPixelsIsDoubted(t *testing.T) {
 	if err != nil || len(skipped.Warnings) > 0 || len(first.Notes) > 0 {
 		t.Errorf("a dark edge: %v, warnings %q, notes %v", err, skipped.Warnings, first.Notes)
 	}
-	_, err = read(pixelFile(1./255), &validate.Review{Strict: true, Past: past}, func(schemas.Row) {})
-	if !errors.Is(err, validate.ErrDoubt) {
+	_, err = read(pixelFile(1./255), &validate.Review{Strict: true, Past: past},
+		func(schemas.Row) {})
+	if !errors.Is(err, validate.ErrRejected) {
 		t.Errorf("pixels from 0 to 1 after ones from 0 to 255: %v", err)
 	}
 }

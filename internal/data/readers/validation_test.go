@@ -19,9 +19,11 @@ const tillSchema = `{"name":"till","unit":"row","label":"paid","grow":true,"colu
 	{"name":"qty","kind":"numeric","min":-1e9,"max":1e9},
 	{"name":"amount","kind":"numeric","min":-1e9,"max":1e9},{"name":"paid","kind":"boolean"}]}`
 
-func readTill(t *testing.T, text string, how readers.CSV) (rows int, skipped validate.Skipped, err error) {
-	skipped, err = readers.Format("").Read(strings.NewReader(text), "f", datatest.SchemaOf(t, tillSchema), how,
-		func(int, schemas.Row) error { rows++; return nil })
+func readTill(
+	t *testing.T, text string, how readers.CSV,
+) (rows int, skipped validate.Skipped, err error) {
+	skipped, err = readers.Format("").Read(strings.NewReader(text), "f",
+		datatest.SchemaOf(t, tillSchema), how, func(int, schemas.Row) error { rows++; return nil })
 	return rows, skipped, err
 }
 
@@ -42,7 +44,8 @@ func TestTotalsAreNamedAndCanBeLeftOut(t *testing.T) {
 					!strings.HasPrefix(err.Error(), fmt.Sprintf("f:%d: ", line)) {
 					t.Errorf("%d rows, %q in line %d: %v", n, total, line, err)
 				}
-				got, skipped, err := readTill(t, datatest.TillHeader+body, readers.CSV{SkipBad: 1, AsIs: n == 20})
+				got, skipped, err := readTill(t, datatest.TillHeader+body,
+					readers.CSV{SkipBad: 1, AsIs: n == 20})
 				if got != n || skipped.Rows != 1 || err != nil {
 					t.Errorf("%d rows, %q in line %d: %d are read, %v", n, total, line, got, err)
 				}
@@ -71,7 +74,8 @@ func TestOrdinaryRowsAreNoTotals(t *testing.T) {
 	s := datatest.SchemaOf(t, tillSchema)
 	for seed := range uint64(1000) {
 		rows, _ := datatest.TillRows(seed, 1+int(seed%10))
-		if _, err := readers.FormatCSV.Check(strings.NewReader(datatest.TillHeader+rows), "f", s, readers.CSV{}); err != nil {
+		if _, err := readers.FormatCSV.Check(strings.NewReader(datatest.TillHeader+rows), "f", s,
+			readers.CSV{}); err != nil {
 			t.Errorf("%v in\n%s", err, rows)
 		}
 	}
@@ -110,7 +114,7 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 		}
 		_, skipped, err := readTill(t, rows, readers.CSV{})
 		got := ""
-		if errors.Is(err, validate.ErrDoubt) {
+		if errors.Is(err, validate.ErrRejected) {
 			got = "error " + err.Error()
 		} else if err != nil || len(skipped.Warnings) > 0 {
 			got = fmt.Sprint("warning ", strings.Join(skipped.Warnings, ""), err)
@@ -126,12 +130,15 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 
 func TestDraftDoubtsOnlyTheColumnsThatItTakes(t *testing.T) {
 	rows, _ := datatest.TillRows(1, 60)
-	_, err := infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows+"c1,1,$5,1\nc1,1,¥5,1\n"), "f", readers.CSV{})
-	if !errors.Is(err, validate.ErrDoubt) || !strings.HasPrefix(err.Error(), "f:63: column amount") {
+	_, err := infer.FromReader(readers.FormatCSV,
+		strings.NewReader(datatest.TillHeader+rows+"c1,1,$5,1\nc1,1,¥5,1\n"), "f", readers.CSV{})
+	if !errors.Is(err, validate.ErrRejected) ||
+		!strings.HasPrefix(err.Error(), "f:63: column amount") {
 		t.Error(err)
 	}
 	cents := "c1,1,999,1\nc2,1,1250,1\nc3,2,4000,0\nc1,1,499,1\nc2,2,2500,0\nc4,3,2997,0\n"
-	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows+cents), "f", readers.CSV{})
+	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader(datatest.TillHeader+rows+cents),
+		"f", readers.CSV{})
 	if err != nil || len(d.Skipped.Warnings) != 1 ||
 		!strings.HasPrefix(d.Skipped.Warnings[0], "f:62: column amount: from this line on") {
 		t.Errorf("%+v, %v", d, err)
@@ -157,8 +164,9 @@ func TestDraftJudgesTheHeader(t *testing.T) {
 			t.Errorf("%.60q: %v, want %q", text, err, want)
 		}
 	}
-	d, err := infer.FromReader(readers.FormatCSV, strings.NewReader("who,qty,amount,paid,,\nc1,2,9.99,1,checked,ok\n"+spare),
-		"f", readers.CSV{AsIs: true})
+	d, err := infer.FromReader(readers.FormatCSV,
+		strings.NewReader("who,qty,amount,paid,,\nc1,2,9.99,1,checked,ok\n"+spare), "f",
+		readers.CSV{AsIs: true})
 	if err != nil || d.Rows != 41 || d.Schema.Label != "paid" {
 		t.Errorf("notes beside the table, as it is: %+v, %v", d, err)
 	}
@@ -167,7 +175,8 @@ func TestDraftJudgesTheHeader(t *testing.T) {
 func TestSecondRowOfTheHeaderIsNamed(t *testing.T) {
 	rows, _ := datatest.TillRows(1, 9)
 	text := datatest.TillHeader + ",pieces,euros,\n" + rows
-	if _, _, err := readTill(t, text, readers.CSV{}); !strings.Contains(fmt.Sprint(err), "have two rows") {
+	if _, _, err := readTill(t, text, readers.CSV{}); !strings.Contains(fmt.Sprint(err),
+		"have two rows") {
 		t.Error(err)
 	}
 	if got, _, err := readTill(t, text, readers.CSV{SkipBad: 1}); got != 9 || err != nil {

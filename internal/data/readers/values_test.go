@@ -19,7 +19,8 @@ func TestAmounts(t *testing.T) {
 		"$2.39 ": 2.39, "¥12.00": 12, "12%": 12, "-$5": -5, "$-5": -5, "($5.50)": -5.5, "$.5": .5,
 		"$1,249": 1249, "R$ 1.249,50": 1249.5, "12.5 EUR": 12.5, "30元": 30, "Rs. 40": 40,
 	} {
-		if row, err := datatest.ReadColumn(t, column, readers.CSV{}, text); err != nil || row[0] != want {
+		if row, err := datatest.ReadColumn(t, column, readers.CSV{},
+			text); err != nil || row[0] != want {
 			t.Errorf("%s: %v, %v", text, row, err)
 		}
 	}
@@ -83,8 +84,9 @@ func TestSpellingsOfTimes(t *testing.T) {
 
 // A time that lacks its date, or is absent from a JSON object, is no Thursday or Monday.
 func TestPartsOfMissingTimes(t *testing.T) {
-	s := &schemas.Schema{Name: "s", Unit: "u", Label: "y", Columns: []schemas.Column{{Name: "x", Kind: schemas.Time},
-		{Name: "day", Part: schemas.PartWeekday, Of: "x"}, {Name: "y", Kind: schemas.Boolean}}}
+	s := &schemas.Schema{Name: "s", Unit: "u", Label: "y",
+		Columns: []schemas.Column{{Name: "x", Kind: schemas.Time},
+			{Name: "day", Part: schemas.PartWeekday, Of: "x"}, {Name: "y", Kind: schemas.Boolean}}}
 	s.Complete()
 	if _, _, err := datatest.ReadAll(s, "x,y\n16:30,1\n"); err == nil ||
 		!strings.Contains(err.Error(), "has no date, and so no weekday") {
@@ -107,7 +109,8 @@ func TestHeaderInAnotherCase(t *testing.T) {
 	header, rows, _ := strings.Cut(sales, "\n")
 	capitals := strings.ToUpper(header) + "\n"
 	for _, text := range []string{capitals + rows, capitals + sales} {
-		if got, _, err := datatest.ReadAll(s, text); err != nil || !slices.EqualFunc(got, want, datatest.Equal) {
+		if got, _, err := datatest.ReadAll(s, text); err != nil || !slices.EqualFunc(got, want,
+			datatest.Equal) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}

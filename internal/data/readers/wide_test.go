@@ -48,8 +48,12 @@ func TestAWideRowIsReadByName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := readers.FormatJSONL.Read(strings.NewReader(wideLines(names, values, 2)), "f", s, readers.CSV{},
-		func(_ int, row schemas.Row) error { rows = append(rows, slices.Clone(row)); return nil }); err != nil {
+	if _, err := readers.FormatJSONL.Read(strings.NewReader(wideLines(names, values, 2)),
+		"f", s, readers.CSV{}, func(_ int, row schemas.Row) error {
+			rows = append(rows,
+				slices.Clone(row))
+			return nil
+		}); err != nil {
 		t.Fatal(err)
 	}
 	if len(rows) != 3 {

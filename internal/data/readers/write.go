@@ -14,7 +14,8 @@ import (
 // the original values of a file, because of a text or a gathered sequence.
 func WriteCSV(w io.Writer, s *schemas.Schema, rows []schemas.Row) error {
 	for i := range s.Columns {
-		if c := &s.Columns[i]; c.Kind == schemas.Text || c.Kind == schemas.Key || c.Hashed || schemas.Gathered(c) {
+		if c := &s.Columns[i]; c.Kind == schemas.Text || c.Kind == schemas.Key || c.Hashed ||
+			schemas.Gathered(c) {
 			return fmt.Errorf("write CSV: column %s: its rows hold ids and not what they come from", c.Name)
 		}
 	}

@@ -32,10 +32,11 @@ func TestZoneless(t *testing.T) {
 func zonesOf(t *testing.T, file []byte, s *schemas.Schema, how readers.CSV) (all []bool) {
 	t.Helper()
 	how.Zoneless = new(bool)
-	_, err := readers.Format("").Read(bytes.NewReader(file), "rows", s, how, func(int, schemas.Row) error {
-		all = append(all, *how.Zoneless)
-		return nil
-	})
+	_, err := readers.Format("").Read(bytes.NewReader(file), "rows", s, how,
+		func(int, schemas.Row) error {
+			all = append(all, *how.Zoneless)
+			return nil
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,8 +57,10 @@ func TestGatheredRowsKeepTheirZones(t *testing.T) {
 }
 
 func TestTypedFilesSayWhetherTimesHaveAZone(t *testing.T) {
-	timed := &schemas.Schema{Name: "s", Unit: "u", Label: "paid", Ignore: []string{"id"}, Columns: []schemas.Column{
-		{Name: "at", Kind: schemas.Time}, {Name: "hour", Part: "hour", Of: "at"}, {Name: "paid", Kind: schemas.Boolean}}}
+	timed := &schemas.Schema{Name: "s", Unit: "u", Label: "paid", Ignore: []string{"id"},
+		Columns: []schemas.Column{
+			{Name: "at", Kind: schemas.Time}, {Name: "hour", Part: "hour", Of: "at"},
+			{Name: "paid", Kind: schemas.Boolean}}}
 	timed.Complete()
 	sheet := datatest.Workbook(t, zip.Store, `<row><c t="str"><v>at</v></c><c t="str"><v>paid</v></c></row>`+
 		`<row><c s="1"><v>43894.5</v></c><c t="b"><v>1</v></c></row>`, "",

@@ -13,9 +13,9 @@ import (
 	"choir.example/internal/data/readers/parse"
 )
 
-// readEither reads a file in a directory, or the one with .gz after its name, and decompresses
+// readMaybeGzip reads a file in a directory, or the one with .gz after its name, and decompresses
 // gzip.
-func readEither(dir, name string, read func(path string, r io.Reader) error) error {
+func readMaybeGzip(dir, name string, read func(path string, r io.Reader) error) error {
 	path := filepath.Join(dir, name)
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {

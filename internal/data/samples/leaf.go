@@ -103,8 +103,8 @@ func (p *leafPart) set() (s datasets.Set, owners []int32, err error) {
 			return s, nil, fmt.Errorf("user %s has no user_data", schemas.Quoted(name))
 		}
 		if len(u.X) != len(u.Y) || len(p.Samples) > i && p.Samples[i] != len(u.Y) {
-			return s, nil, fmt.Errorf("user %s: %d x and %d y, and num_samples %v", schemas.Quoted(name),
-				len(u.X), len(u.Y), p.Samples[i:min(i+1, len(p.Samples))])
+			return s, nil, fmt.Errorf("user %s: %d x and %d y, and num_samples %v",
+				schemas.Quoted(name), len(u.X), len(u.Y), p.Samples[i:min(i+1, len(p.Samples))])
 		}
 		for k, x := range u.X {
 			if err := addExample(&s, x, u.Y[k]); err != nil {

@@ -20,8 +20,8 @@ func FashionMNIST(dir string) (train, test datasets.Set, err error) {
 		return datasets.Set{}, datasets.Set{}, err
 	}
 	if train.Input[0] != test.Input[0] || train.Input[1] != test.Input[1] {
-		return datasets.Set{}, datasets.Set{}, fmt.Errorf("%s: images to learn from are %v, those to test with %v",
-			dir, train.Input, test.Input)
+		return datasets.Set{}, datasets.Set{}, fmt.Errorf("%s: images to learn from are %v, "+
+			"those to test with %v", dir, train.Input, test.Input)
 	}
 	return train, test, nil
 }
@@ -49,7 +49,7 @@ const maxImageValues = 1 << 29
 // imageSet reads the images and labels of one part.
 func imageSet(dir, part string, classes int) (datasets.Set, error) {
 	s := datasets.Set{Targets: 1, Classes: classes}
-	err := readEither(dir, part+"-images-idx3-ubyte", func(_ string, r io.Reader) (err error) {
+	err := readMaybeGzip(dir, part+"-images-idx3-ubyte", func(_ string, r io.Reader) (err error) {
 		x, err := readers.OpenIDX("images", r, 0x803, 3)
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ func imageSet(dir, part string, classes int) (datasets.Set, error) {
 		return datasets.Set{}, err
 	}
 	images := len(s.X) / s.Values()
-	err = readEither(dir, part+"-labels-idx1-ubyte", func(_ string, r io.Reader) (err error) {
+	err = readMaybeGzip(dir, part+"-labels-idx1-ubyte", func(_ string, r io.Reader) (err error) {
 		y, err := readers.OpenIDX("labels", r, 0x801, 1)
 		if err != nil {
 			return err

@@ -51,7 +51,8 @@ func GenerateOrders(seed uint64) (files []OrderExport) {
 		}
 		first := days * dailyOrders
 		files = append(files, OrderExport{s.name + ".csv", s.export(orders[:first], true)},
-			OrderExport{"day2/" + s.name + ".csv", s.export(orders[first-overlapDays*dailyOrders:], true)})
+			OrderExport{"day2/" + s.name + ".csv",
+				s.export(orders[first-overlapDays*dailyOrders:], true)})
 		if i == 0 {
 			files = append(files, OrderExport{"open-orders.csv", s.export(orders[first:], false)})
 		}

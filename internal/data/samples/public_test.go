@@ -49,10 +49,12 @@ func TestFashionMNIST(t *testing.T) {
 			datatest.IDXImages(1, 1, "x"))),
 		"t10k-images-idx3-ubyte: 0 images":                    datatest.IDXImages(2, 3),
 		"t10k-images-idx3-ubyte: 1 images of 4096 × 1 pixels": datatest.IDXImages(4096, 1, "x"),
-		"t10k-images-idx3-ubyte: read IDX images: the file goes on": datatest.IDXImages(2, 3, "abcdef",
-			"ghijkl")[:16+6] + "x",
-		"t10k-images-idx3-ubyte: read IDX images: the file ends with":  datatest.IDXImages(2, 3, "abcde"),
-		"images to learn from are [2 3 1], those to test with [3 2 1]": datatest.IDXImages(3, 2, "abcdef"),
+		"t10k-images-idx3-ubyte: read IDX images: the file goes on": datatest.IDXImages(2, 3,
+			"abcdef", "ghijkl")[:16+6] + "x",
+		"t10k-images-idx3-ubyte: read IDX images: the file ends with": datatest.IDXImages(2, 3,
+			"abcde"),
+		"images to learn from are [2 3 1], those to test with [3 2 1]": datatest.IDXImages(3, 2,
+			"abcdef"),
 	} {
 		file, _, found := strings.Cut(name, ": ")
 		if !found {
@@ -119,8 +121,8 @@ func TestBANKING77(t *testing.T) {
 			tok.Buckets = 0
 		}
 		files[file] = text
-		if _, _, _, err := samples.BANKING77(datatest.Directory(t, files), tok, length); err == nil ||
-			!strings.Contains(err.Error(), name) {
+		if _, _, _, err := samples.BANKING77(datatest.Directory(t, files), tok,
+			length); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%v, want %q", err, name)
 		}
 		files[file] = old
@@ -155,7 +157,8 @@ func TestTinyShakespeare(t *testing.T) {
 		"input.txt: 0 characters are too few":        {"", 1},
 		"input.txt: the text is not UTF-8":           {"\xff", 1},
 	} {
-		if _, _, _, err := samples.TinyShakespeare(datatest.Directory(t, map[string]string{"input.txt": c.text}),
+		if _, _, _, err := samples.TinyShakespeare(datatest.Directory(t,
+			map[string]string{"input.txt": c.text}),
 			c.window); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -182,8 +185,8 @@ func TestOnlineRetail(t *testing.T) {
 		t.Fatalf("%+v, %v", h, err)
 	}
 	nowhere := strings.ReplaceAll(files["purchases.csv"], "country", "county")
-	if other, err := samples.OnlineRetail(datatest.Directory(t, map[string]string{"purchases.csv": nowhere}),
-		3); err != nil || other.Country != nil {
+	if other, err := samples.OnlineRetail(datatest.Directory(t,
+		map[string]string{"purchases.csv": nowhere}), 3); err != nil || other.Country != nil {
 		t.Errorf("without countries: %+v, %v", other, err)
 	}
 	w := h.Windows(2)
@@ -211,8 +214,8 @@ func TestOnlineRetail(t *testing.T) {
 			t.Errorf("user %v, item %d: %v", user, item, y)
 		}
 	}
-	if h, err = samples.OnlineRetail(datatest.Directory(t, files), 4); err != nil || len(h.User) != 1 ||
-		h.MaxItem != 11 {
+	if h, err = samples.OnlineRetail(datatest.Directory(t, files),
+		4); err != nil || len(h.User) != 1 || h.MaxItem != 11 {
 		t.Errorf("%+v, %v", h, err)
 	}
 	for text, want := range map[string]string{
@@ -225,7 +228,8 @@ func TestOnlineRetail(t *testing.T) {
 		"customer,minute,item\n1,2,3\n1,3,4\n": "purchases.csv: no user has 3 items",
 		"":                                     "purchases.csv: header",
 	} {
-		if _, err := samples.OnlineRetail(datatest.Directory(t, map[string]string{"purchases.csv": text}),
+		if _, err := samples.OnlineRetail(datatest.Directory(t,
+			map[string]string{"purchases.csv": text}),
 			3); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

@@ -85,12 +85,15 @@ func addSplit(h *datasets.Histories, c customer, validation, test int) {
 // Schema describes a purchase with a history of the given length.
 func (p *Purchases) Schema(length int) *schemas.Schema {
 	items := float64(len(p.Items))
-	return &schemas.Schema{Name: "purchases", Unit: "purchase", Label: "item", Columns: []schemas.Column{
-		{Name: "customer", Kind: schemas.ID, Min: 1, Max: schemas.MaxID, Owner: true, Required: true},
-		{Name: "order", Kind: schemas.Time, Required: true},
-		{Name: "item", Kind: schemas.ID, Min: 1, Max: items, Required: true},
-		{Name: "history", Kind: schemas.Sequence, Max: items, Length: length, Of: "item", By: "customer"},
-	}}
+	return &schemas.Schema{Name: "purchases", Unit: "purchase", Label: "item",
+		Columns: []schemas.Column{
+			{Name: "customer", Kind: schemas.ID, Min: 1, Max: schemas.MaxID, Owner: true,
+				Required: true},
+			{Name: "order", Kind: schemas.Time, Required: true},
+			{Name: "item", Kind: schemas.ID, Min: 1, Max: items, Required: true},
+			{Name: "history", Kind: schemas.Sequence, Max: items, Length: length, Of: "item",
+				By: "customer"},
+		}}
 }
 
 // Rows returns the purchases of every n-th customer as rows of Schema, and each row's customer.

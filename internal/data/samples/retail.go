@@ -17,15 +17,16 @@ import (
 // customers and items are then numbered from 1. An optional column country keeps its numbers. Other
 // columns are ignored. Purchases in the same minute keep the order of the file. Users with fewer
 // than least items, at least 3, are left out.
-func OnlineRetail(dir string, least int) (*datasets.Histories, error) {
-	if least < 3 {
-		return nil, fmt.Errorf("histories of at least %d items, want at least 3: one to learn from, to validate and to test with", least)
+func OnlineRetail(dir string, minItems int) (*datasets.Histories, error) {
+	if minItems < 3 {
+		return nil, fmt.Errorf("histories of at least %d items, want at least 3: one to learn "+
+			"from, to validate and to test with", minItems)
 	}
 	var h *datasets.Histories
-	err := readEither(dir, "purchases.csv", func(_ string, r io.Reader) error {
+	err := readMaybeGzip(dir, "purchases.csv", func(_ string, r io.Reader) error {
 		all, countries, err := readPurchases(r)
 		if err == nil {
-			h, err = histories(all, least)
+			h, err = histories(all, minItems)
 		}
 		if err == nil && !countries {
 			h.Country = nil
@@ -79,7 +80,7 @@ func readPurchases(r io.Reader) (all []purchase, countries bool, err error) {
 	}
 }
 
-func histories(all []purchase, least int) (*datasets.Histories, error) {
+func histories(all []purchase, minItems int) (*datasets.Histories, error) {
 	slices.SortStableFunc(all, func(a, b purchase) int {
 		return cmp.Or(cmp.Compare(a.user, b.user), cmp.Compare(a.minute, b.minute))
 	})
@@ -89,17 +90,17 @@ func histories(all []purchase, least int) (*datasets.Histories, error) {
 		if n < 0 {
 			n = len(all)
 		}
-		addUser(h, all[:n], least)
+		addUser(h, all[:n], minItems)
 		all = all[n:]
 	}
 	if len(h.User) == 0 {
-		return nil, fmt.Errorf("no user has %d items", least)
+		return nil, fmt.Errorf("no user has %d items", minItems)
 	}
 	return h, nil
 }
 
 // addUser adds the purchases of one user.
-func addUser(h *datasets.Histories, of []purchase, least int) {
+func addUser(h *datasets.Histories, of []purchase, minItems int) {
 	var items []int32
 	seen := map[int32]bool{}
 	for _, p := range of {
@@ -110,7 +111,7 @@ func addUser(h *datasets.Histories, of []purchase, least int) {
 		}
 	}
 	n := len(items)
-	if n < least {
+	if n < minItems {
 		return
 	}
 	h.MaxUser = max(h.MaxUser, int(of[0].user))

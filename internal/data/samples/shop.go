@@ -141,8 +141,8 @@ func pick(rng *rand.Rand, shares ...float64) int {
 	return len(shares)
 }
 
-// chance is the probability of a purchase.
-func (s *Shop) chance(v session) float64 {
+// probability is the probability of a purchase.
+func (s *Shop) probability(v session) float64 {
 	u, it := &s.users[v.user], &s.items[v.item]
 	z := -4 - 2*max(0, math.Log(v.paid/u.spend)) + 1.2*(it.rating-3.8) + 1.1*math.Log(float64(v.pages))
 	if v.favourite {
@@ -170,7 +170,7 @@ func (s *Shop) Sessions(sessions, purchases io.Writer, progress func(done, all i
 	rng := rand.New(rand.NewPCG(s.seed, 0x76697369747300))
 	for i := 1; i <= s.sessions && err == nil; i++ {
 		v := s.draw(rng)
-		purchase := rng.Float64() < s.chance(v)
+		purchase := rng.Float64() < s.probability(v)
 		u, it := &s.users[v.user], &s.items[v.item]
 		names := []string{strconv.Itoa(i), "u" + strconv.Itoa(v.user+1), "i" + strconv.Itoa(v.item+1)}
 		err = out.Write(append(names, strconv.Itoa(v.hour), shopDevices[v.device], shopSources[v.source],
@@ -200,25 +200,27 @@ func (s *Shop) Rows() (schema *schemas.Schema, rows []schemas.Row, users []int32
 	if err := s.Sessions(&text, io.Discard, nil); err != nil {
 		return nil, nil, nil, err
 	}
-	err = readers.ReadCSV(bytes.NewReader(text.Bytes()), "sessions.csv", schema, func(_ int, row schemas.Row) error {
-		rows = append(rows, row)
-		return nil
-	})
+	err = readers.ReadCSV(bytes.NewReader(text.Bytes()), "sessions.csv", schema,
+		func(_ int, row schemas.Row) error {
+			rows = append(rows, row)
+			return nil
+		})
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	err = readers.FormatCSV.Column(&text, "sessions.csv", schema, "user", func(_ int, user string) error {
-		n, err := strconv.Atoi(strings.TrimPrefix(user, "u"))
-		users = append(users, int32(n-1))
-		return err
-	})
+	err = readers.FormatCSV.Column(&text, "sessions.csv", schema, "user",
+		func(_ int, user string) error {
+			n, err := strconv.Atoi(strings.TrimPrefix(user, "u"))
+			users = append(users, int32(n-1))
+			return err
+		})
 	return schema, rows, users, err
 }
 
 func money(x float64) string { return strconv.FormatFloat(x, 'f', 2, 64) }
 
-// people writes the users as CSV.
-func (s *Shop) people(w io.Writer) error {
+// writeUsers writes the users as CSV.
+func (s *Shop) writeUsers(w io.Writer) error {
 	out := csv.NewWriter(w)
 	err := out.Write([]string{"user", "favourite", "usual_spend", "visits"})
 	for i, u := range s.users {
@@ -230,8 +232,8 @@ func (s *Shop) people(w io.Writer) error {
 	return errors.Join(err, out.Error())
 }
 
-// goods writes the items as CSV.
-func (s *Shop) goods(w io.Writer) error {
+// writeItems writes the items as CSV.
+func (s *Shop) writeItems(w io.Writer) error {
 	out := csv.NewWriter(w)
 	err := out.Write([]string{"item", "category", "price", "rating"})
 	for i, it := range s.items {
@@ -272,8 +274,8 @@ func (s *Shop) Write(dir string, progress func(done, all int64)) (paths []string
 		files, to, paths = append(files, f), append(to, bufio.NewWriterSize(f, 1<<16)),
 			append(paths, f.Name())
 	}
-	if err := errors.Join(s.Sessions(to[0], to[1], progress), s.people(to[2]),
-		s.goods(to[3])); err != nil {
+	if err := errors.Join(s.Sessions(to[0], to[1], progress), s.writeUsers(to[2]),
+		s.writeItems(to[3])); err != nil {
 		return paths, err
 	}
 	_, yamlErr := to[4].Write(shopYAML)

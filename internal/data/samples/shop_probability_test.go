@@ -21,7 +21,7 @@ func TestShopIsNotSeparable(t *testing.T) {
 	}
 	visits := make([]visit, 20_000)
 	for i := range visits {
-		chance := shop.chance(shop.draw(rng))
+		chance := shop.probability(shop.draw(rng))
 		visits[i] = visit{chance, rng.Float64() < chance}
 	}
 	slices.SortFunc(visits, func(a, b visit) int { return cmp.Compare(a.chance, b.chance) })

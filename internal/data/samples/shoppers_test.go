@@ -31,7 +31,8 @@ func TestShoppers(t *testing.T) {
 		t.Errorf("rows by region: %v", held)
 	}
 	if schemas.ColumnIndex(s, "Region") >= 0 || s.Features() != 10+10+8+13+20+3+1 {
-		t.Errorf("%d features; region is a column: %v", s.Features(), schemas.ColumnIndex(s, "Region") >= 0)
+		t.Errorf("%d features; region is a column: %v", s.Features(),
+			schemas.ColumnIndex(s, "Region") >= 0)
 	}
 }
 

@@ -22,7 +22,8 @@ func FedProxSynthetic(
 	alpha, beta float64, iid bool, seed uint64,
 ) (train, test datasets.Set, owners []int32, err error) {
 	if !(alpha >= 0 && alpha <= 1000) || !(beta >= 0 && beta <= 1000) {
-		return datasets.Set{}, datasets.Set{}, nil, fmt.Errorf("synthetic(%v, %v), want 0 to 1000 each", alpha, beta)
+		return datasets.Set{}, datasets.Set{}, nil,
+			fmt.Errorf("synthetic(%v, %v), want 0 to 1000 each", alpha, beta)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x73796e7468657469))
 	train = datasets.Set{Input: []int{syntheticWidth}, Targets: 1, Classes: syntheticClasses}
@@ -95,8 +96,8 @@ func (m *linearModel) example(mean []float64, rng *rand.Rand) (x []float32, clas
 func Blobs(examples, features, classes int, apart float64, seed uint64) (datasets.Set, error) {
 	if examples < 1 || features < 1 || classes < 2 || classes > maxClasses ||
 		examples > 1<<30/features || !(apart >= 0 && apart <= 1e6) {
-		return datasets.Set{}, fmt.Errorf("blobs: %d examples of %d features in %d classes, %v apart", examples,
-			features, classes, apart)
+		return datasets.Set{}, fmt.Errorf("blobs: %d examples of %d features in %d classes, "+
+			"%v apart", examples, features, classes, apart)
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x626c6f6273))
 	centers := make([]float64, classes*features)

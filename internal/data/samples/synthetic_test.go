@@ -33,7 +33,8 @@ func TestFedProxSynthetic(t *testing.T) {
 			all := (n*10 + 8) / 9 // the least of which n are nine tenths, rounded down
 			held += all - n
 		}
-		if least := slices.Min(sizes); least < 45 || test.Len() < held || test.Len() > held+30 {
+		if minItems := slices.Min(sizes); minItems < 45 || test.Len() < held ||
+			test.Len() > held+30 {
 			t.Errorf("%+v: parts of %v, %d to test with", c, sizes, test.Len())
 		}
 		if !slices.IsSorted(owners) {

@@ -90,12 +90,13 @@ func (t *Table) part(path string) (rows []schemas.Row, owners []string, err erro
 	}
 	t.header = records[0]
 	by := slices.Index(t.header, t.By)
-	err = readers.ReadCSV(bytes.NewReader(text), path, t.Schema, func(_ int, row schemas.Row) error {
-		record := records[len(rows)+1]
-		rows, owners = append(rows, row), append(owners, record[by])
-		t.records[&row[0]] = record
-		return nil
-	})
+	err = readers.ReadCSV(bytes.NewReader(text), path, t.Schema,
+		func(_ int, row schemas.Row) error {
+			record := records[len(rows)+1]
+			rows, owners = append(rows, row), append(owners, record[by])
+			t.records[&row[0]] = record
+			return nil
+		})
 	return rows, owners, err
 }
 

@@ -24,10 +24,10 @@ func BANKING77(
 		return datasets.Set{}, datasets.Set{}, nil, fmt.Errorf("tokenise texts: %w", err)
 	}
 	if length < 1 || length > schemas.MaxLength {
-		return datasets.Set{}, datasets.Set{}, nil, fmt.Errorf("tokenise texts: length %d, want 1 to %d",
-			length, schemas.MaxLength)
+		return datasets.Set{}, datasets.Set{}, nil,
+			fmt.Errorf("tokenise texts: length %d, want 1 to %d", length, schemas.MaxLength)
 	}
-	err = readEither(dir, "train.csv", func(_ string, r io.Reader) error {
+	err = readMaybeGzip(dir, "train.csv", func(_ string, r io.Reader) error {
 		texts, err := readTexts(r)
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func BANKING77(
 	if err != nil {
 		return datasets.Set{}, datasets.Set{}, nil, err
 	}
-	err = readEither(dir, "test.csv", func(_ string, r io.Reader) error {
+	err = readMaybeGzip(dir, "test.csv", func(_ string, r io.Reader) error {
 		texts, err := readTexts(r)
 		if err == nil {
 			test, err = textSet(texts, categories, tok, length)
@@ -91,7 +91,9 @@ func readTexts(r io.Reader) ([]labelledText, error) {
 	return out, nil
 }
 
-func textSet(texts []labelledText, categories []string, tok schemas.Tokeniser, length int) (datasets.Set, error) {
+func textSet(
+	texts []labelledText, categories []string, tok schemas.Tokeniser, length int,
+) (datasets.Set, error) {
 	s := datasets.Set{X: make([]float32, len(texts)*length), Input: []int{length}, Targets: 1,
 		Classes: len(categories)}
 	if s.Classes < 2 {
@@ -100,8 +102,8 @@ func textSet(texts []labelledText, categories []string, tok schemas.Tokeniser, l
 	for i, t := range texts {
 		c, found := slices.BinarySearch(categories, t.category)
 		if !found {
-			return datasets.Set{}, fmt.Errorf("line %d: category %s is not among those that are learnt",
-				t.line, schemas.Quoted(t.category))
+			return datasets.Set{}, fmt.Errorf("line %d: category %s is not among those that "+
+				"are learnt", t.line, schemas.Quoted(t.category))
 		}
 		tok.IDs(t.text, s.X[i*length:(i+1)*length])
 		s.Y = append(s.Y, float32(c))
@@ -114,10 +116,12 @@ func textSet(texts []labelledText, categories []string, tok schemas.Tokeniser, l
 // them. Characters are numbered from 0 by code point. Windows in the first nine tenths of the text
 // are for training, those in the last tenth for validation. Characters that fill no window at the
 // end of a part are left out.
-func TinyShakespeare(dir string, window int) (train, validation datasets.Set, alphabet []rune, err error) {
+func TinyShakespeare(
+	dir string, window int,
+) (train, validation datasets.Set, alphabet []rune, err error) {
 	if window < 1 || window > schemas.MaxLength {
-		return datasets.Set{}, datasets.Set{}, nil, fmt.Errorf("windows of %d characters, want 1 to %d",
-			window, schemas.MaxLength)
+		return datasets.Set{}, datasets.Set{}, nil,
+			fmt.Errorf("windows of %d characters, want 1 to %d", window, schemas.MaxLength)
 	}
 	err = readText(dir, func(runes []rune) error {
 		alphabet = slices.Compact(slices.Sorted(slices.Values(runes)))
@@ -133,7 +137,7 @@ func TinyShakespeare(dir string, window int) (train, validation datasets.Set, al
 
 // readText reads input.txt in a directory.
 func readText(dir string, take func(runes []rune) error) error {
-	return readEither(dir, "input.txt", func(_ string, r io.Reader) error {
+	return readMaybeGzip(dir, "input.txt", func(_ string, r io.Reader) error {
 		text, err := io.ReadAll(io.LimitReader(r, maxText+1))
 		switch {
 		case err != nil:
@@ -166,9 +170,10 @@ func ShakespeareRoles(
 		train, test = windows(nil, alphabet, window), windows(nil, alphabet, window)
 		names, speeches := byRole(string(runes))
 		for _, name := range names {
-			said := []rune(speeches[name])
-			cut := len(said) * 9 / 10
-			learn, last := windows(said[:cut], alphabet, window), windows(said[cut:], alphabet, window)
+			speech := []rune(speeches[name])
+			cut := len(speech) * 9 / 10
+			learn, last := windows(speech[:cut], alphabet, window),
+				windows(speech[cut:], alphabet, window)
 			if learn.Len() > 0 {
 				owners = append(owners, slices.Repeat([]int32{int32(len(roles))}, learn.Len())...)
 				roles = append(roles, name)
@@ -186,21 +191,21 @@ func ShakespeareRoles(
 
 // byRole returns the speaking roles in order of first appearance, and the text of each.
 func byRole(text string) (names []string, speeches map[string]string) {
-	said := map[string]*strings.Builder{}
+	builders := map[string]*strings.Builder{}
 	for _, block := range strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n\n") {
 		first, speech, _ := strings.Cut(strings.TrimLeft(block, "\n"), "\n")
 		name, ok := strings.CutSuffix(first, ":")
 		if !ok || name == "" {
 			continue
 		}
-		if said[name] == nil {
-			said[name] = &strings.Builder{}
+		if builders[name] == nil {
+			builders[name] = &strings.Builder{}
 			names = append(names, name)
 		}
-		said[name].WriteString(strings.TrimRight(speech, "\n") + "\n")
+		builders[name].WriteString(strings.TrimRight(speech, "\n") + "\n")
 	}
 	speeches = map[string]string{}
-	for name, b := range said {
+	for name, b := range builders {
 		speeches[name] = b.String()
 	}
 	return names, speeches

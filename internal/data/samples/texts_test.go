@@ -13,10 +13,11 @@ const play = "First Citizen:\nBefore we\nproceed.\n\nAll:\nSpeak.\n\nFirst Citiz
 // The text of a role consists of the lines after its name, speech after speech.
 func TestByRole(t *testing.T) {
 	for _, text := range []string{play, strings.ReplaceAll(play, "\n", "\r\n")} {
-		names, said := byRole(text)
+		names, speech := byRole(text)
 		if !slices.Equal(names, []string{"First Citizen", "All"}) ||
-			said["First Citizen"] != "Before we\nproceed.\nYou are.\n" || said["All"] != "Speak.\nno\n" {
-			t.Errorf("%q: %q", names, said)
+			speech["First Citizen"] != "Before we\nproceed.\nYou are.\n" ||
+			speech["All"] != "Speak.\nno\n" {
+			t.Errorf("%q: %q", names, speech)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (s *Schema) checkAliases() error {
 	for i := range s.Columns {
 		c := &s.Columns[i]
 		for _, alias := range c.Aliases {
-			if why := s.aliasFault(c, alias, of[alias]); why != "" {
+			if why := s.aliasProblem(c, alias, of[alias]); why != "" {
 				return columnError(i, fmt.Errorf("schema %s: column %s: %w", s.Name, c.Name,
 					setting.Errorf("aliases", ": %q %s", alias, why)))
 			}
@@ -72,9 +72,9 @@ func (s *Schema) checkAliases() error {
 	return nil
 }
 
-// aliasFault says why a column cannot have an alias, which another column may have taken. It is
+// aliasProblem says why a column cannot have an alias, which another column may have taken. It is
 // empty if the column can.
-func (s *Schema) aliasFault(c *Column, alias, takenBy string) string {
+func (s *Schema) aliasProblem(c *Column, alias, takenBy string) string {
 	switch {
 	case c.Of != "":
 		return "names no field, because the column is derived from " + c.Of

@@ -21,30 +21,32 @@ import (
 // Small whole numbers have counts of their own. They are often frequent, such as 0 and 1, and would
 // hide the cells that share their counts.
 const (
-	leastWhole, wholes = -128, 512
-	levels, levelLen   = 6, 256
-	histogramLen       = wholes + levels*levelLen
+	minWhole, wholes = -128, 512
+	levels, levelLen = 6, 256
+	histogramLen     = wholes + levels*levelLen
 )
 
-// farthest bounds values, so that the difference of any two is a finite float32.
-const farthest = 0x1p126
+// maxMagnitude bounds values, so that the difference of any two is a finite float32.
+const maxMagnitude = 0x1p126
 
 // origin is subtracted from a column's values before they are rounded to float32. It is 0, except
 // in a narrow range far from 0, such as the seconds of one day since 1970.
 func (c *Column) origin() float64 {
-	if far := math.Abs(c.Min); c.Max-c.Min < far/1024 && far < farthest {
+	if far := math.Abs(c.Min); c.Max-c.Min < far/1024 && far < maxMagnitude {
 		return float64(float32(c.Min))
 	}
 	return 0
 }
 
 // position returns a value as histograms, bins and ramps see it.
-func position(x, origin float64) float32 { return float32(min(max(x-origin, -farthest), farthest)) }
+func position(x, origin float64) float32 {
+	return float32(min(max(x-origin, -maxMagnitude), maxMagnitude))
+}
 
 // countIn adds a position to a histogram.
 func countIn(histogram []int64, x float32) {
-	if x >= leastWhole && x < leastWhole+wholes && x == float32(int(x)) {
-		histogram[int(x)-leastWhole]++
+	if x >= minWhole && x < minWhole+wholes && x == float32(int(x)) {
+		histogram[int(x)-minWhole]++
 		return
 	}
 	key := math.Float32bits(x) ^ 1<<31
@@ -92,8 +94,8 @@ type atom struct {
 	count float64
 }
 
-// finest is the share of the values below which a cell is not cut again: an eighth of a bin.
-const finest = 1.0 / 2048
+// minCellShare is the share of the values below which a cell is not cut again: an eighth of a bin.
+const minCellShare = 1.0 / 2048
 
 // atomsOf unfolds a checked histogram into atoms in rising order. It divides a cell's values among
 // its parts in proportion to their counts. That is exact unless the parts share their counts with
@@ -106,7 +108,7 @@ func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 	}
 	var unfold func(level int, cell uint32, count float64)
 	unfold = func(level int, cell uint32, count float64) {
-		if level == levels-1 || level > 0 && count < max(2, float64(values)*finest) {
+		if level == levels-1 || level > 0 && count < max(2, float64(values)*minCellShare) {
 			add(lowerEnd(cell<<shiftOf(level)), count)
 			return
 		}
@@ -124,7 +126,7 @@ func (c *Column) atomsOf(histogram []int64, values int64) (atoms []atom) {
 		switch {
 		case n == 0:
 		case i < wholes:
-			add(float32(i+leastWhole), float64(n))
+			add(float32(i+minWhole), float64(n))
 		default:
 			unfold(0, uint32(i-wholes), float64(n))
 		}

@@ -16,7 +16,8 @@ import (
 // column returns the value of one input, given beside the required shop.
 func column(name string, v schemas.Values) iter.Seq2[string, *schemas.Values] {
 	return func(yield func(string, *schemas.Values) bool) {
-		_ = yield("shop", &schemas.Values{Texts: slices.Repeat([]string{"a"}, v.Len())}) && yield(name, &v)
+		_ = yield("shop", &schemas.Values{Texts: slices.Repeat([]string{"a"}, v.Len())}) &&
+			yield(name, &v)
 	}
 }
 
@@ -31,10 +32,11 @@ func TestUnseenValues(t *testing.T) {
 		want []float64
 		said string
 	}{
-		{"age", schemas.Values{Mixed: []any{31.0, 1e30, -11.0, nil}}, 0, []float64{31, 90, -10, nan},
-			"age 1: 1e+30 is outside [-10, 90], taken as 90; age 2: -11 is outside [-10, 90], taken as -10"},
-		{"age", schemas.Values{Numbers: []float64{31, math.Inf(1), nan, 90}}, 0, []float64{31, 90, nan, 90},
-			"age 1: +Inf is outside [-10, 90], taken as 90"},
+		{"age", schemas.Values{Mixed: []any{31.0, 1e30, -11.0, nil}}, 0,
+			[]float64{31, 90, -10, nan}, "age 1: 1e+30 is outside [-10, 90], taken as 90; age 2: " +
+				"-11 is outside [-10, 90], taken as -10"},
+		{"age", schemas.Values{Numbers: []float64{31, math.Inf(1), nan, 90}}, 0,
+			[]float64{31, 90, nan, 90}, "age 1: +Inf is outside [-10, 90], taken as 90"},
 		{"age", schemas.Values{Texts: []string{"31", "91", ""}}, 0, []float64{31, 90, nan},
 			"age 1: 91 is outside [-10, 90], taken as 90"},
 		{"day", schemas.Values{Texts: []string{"Tue", "Sun", "Tue"}}, 2, []float64{1, nan, 1},

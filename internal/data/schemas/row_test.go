@@ -76,7 +76,8 @@ func TestRowsFromInputs(t *testing.T) {
 	}{
 		{"all", map[string]any{"age": 31.0, "spent": "12.5", "day": "Tue", "member": true, "shop": "b"},
 			schemas.Row{31, 12.5, 1, 1, 1, 0}, ""},
-		{"absent and null", map[string]any{"day": nil, "shop": "a"}, schemas.Row{nan, nan, nan, nan, 0, 0}, ""},
+		{"absent and null", map[string]any{"day": nil, "shop": "a"},
+			schemas.Row{nan, nan, nan, nan, 0, 0}, ""},
 		{"label ignored", map[string]any{"shop": "a", "member": 0.0, "bought": true},
 			schemas.Row{nan, nan, nan, 0, 0, 0}, ""},
 		{"unknown", map[string]any{"shop": "a", "z": 1.0}, nil, "input z: the schema has no such column"},
@@ -117,7 +118,8 @@ func FuzzDecodeRow(f *testing.F) {
 	f.Add(datatest.RowBytes(0, 0, 1e300, 0, 0, 0))
 	f.Add([]byte{1})
 	s := datatest.Visits(f)
-	t0, err := schemas.NewStatistics(s, schemas.Collect(s, []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {20, 0, 2, 0, 1, 1}}))
+	t0, err := schemas.NewStatistics(s,
+		schemas.Collect(s, []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {20, 0, 2, 0, 1, 1}}))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -80,8 +80,8 @@ func TestParseSchemaRefuses(t *testing.T) {
 			`category 1: "a " is empty or padded`},
 		{"range of a category", column(`{"name":"x","kind":"category","categories":["a"],"max":1}`),
 			"kind category has no max"},
-		{"label unknown", strings.Replace(datatest.VisitsJSON, `"label":"bought"`, `"label":"z"`, 1),
-			`label "z" is not one of its columns`},
+		{"label unknown", strings.Replace(datatest.VisitsJSON, `"label":"bought"`, `"label":"z"`,
+			1), `label "z" is not one of its columns`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s, err := schemas.ParseSchema([]byte(c.json))
@@ -102,8 +102,8 @@ func TestSchemaTooWide(t *testing.T) {
 		wide[i] = strings.Repeat("x", i+1)
 	}
 	for i := range 65 {
-		s.Columns = append(s.Columns,
-			schemas.Column{Name: strings.Repeat("w", i+1), Kind: schemas.Category, Categories: wide})
+		s.Columns = append(s.Columns, schemas.Column{Name: strings.Repeat("w", i+1),
+			Kind: schemas.Category, Categories: wide})
 	}
 	if err := s.Validate(); err == nil || !strings.Contains(err.Error(), "at most 65536") {
 		t.Errorf("error %v", err)

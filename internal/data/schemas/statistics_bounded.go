@@ -24,9 +24,9 @@ type BoundedPart struct {
 
 const (
 	boundedGrid = mechanism.StatisticsGrid
-	// leastDeviation of a column, as a share of its range. Noise can make a variance vanish, and
+	// minDeviation of a column, as a share of its range. Noise can make a variance vanish, and
 	// features would then be huge.
-	leastDeviation = .03
+	minDeviation = .03
 )
 
 // eachStat calls do for each column with statistics, with the place of its first sum.
@@ -162,7 +162,7 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 
 // nearestMoments completes the sums of a numeric column, whose counts are there.
 func nearestMoments(sums []int64, sum, squares float64) {
-	const least = leastDeviation * leastDeviation
+	const least = minDeviation * minDeviation
 	n := float64(sums[0])
 	mean := min(max(sum/n, 2*least), 1-2*least)
 	square := min(max(squares/n, float64(mean*mean)+least), mean)

@@ -182,7 +182,8 @@ func TestNewStatisticsRefuses(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			sums := slices.Clone(good)
 			sums[c.index] = c.value
-			if _, err := schemas.NewStatistics(s, sums); err == nil || !strings.Contains(err.Error(), c.want) {
+			if _, err := schemas.NewStatistics(s,
+				sums); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("error %v, want %q", err, c.want)
 			}
 		})
@@ -234,8 +235,8 @@ func TestSynthetic(t *testing.T) {
 // decodes these.
 func TestSyntheticNeedsNoRows(t *testing.T) {
 	s := datatest.Visits(t)
-	st, err := schemas.NewStatistics(s,
-		schemas.Collect(s, []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {-10, 0, 2, 0, 1, 1}, {5, 99, 0, 0, 1, 1}}))
+	st, err := schemas.NewStatistics(s, schemas.Collect(s,
+		[]schemas.Row{{31, 12.5, 1, 1, 0, 0}, {-10, 0, 2, 0, 1, 1}, {5, 99, 0, 0, 1, 1}}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -269,7 +270,8 @@ func moments(x []float32, feature, width int) (mean, std float64) {
 
 func FuzzDecodeStatistics(f *testing.F) {
 	s := datatest.Visits(f)
-	st, err := schemas.NewStatistics(s, schemas.Collect(s, []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {-10, 0, 2, 0, 1, 1}}))
+	st, err := schemas.NewStatistics(s,
+		schemas.Collect(s, []schemas.Row{{31, 12.5, 1, 1, 0, 0}, {-10, 0, 2, 0, 1, 1}}))
 	if err != nil {
 		f.Fatal(err)
 	}

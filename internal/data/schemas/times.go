@@ -44,11 +44,11 @@ func (c *Column) parseTime(text string) (float64, error) {
 	if isNumber(text, &x) && !math.IsNaN(x) && !math.IsInf(x, 0) {
 		return x, nil
 	}
-	t, err := ReadTime(text, oddZone)
+	t, err := ReadTime(text, sentinelZone)
 	if err != nil {
 		return 0, err
 	}
-	if t.Location() == oddZone {
+	if t.Location() == sentinelZone {
 		t = sameClockIn(t, c.Zone)
 	}
 	return float64(t.Unix()) + float64(t.Nanosecond())/1e9, nil
@@ -91,12 +91,12 @@ func Zoneless(text string) bool {
 		isNumber(text, &x) {
 		return false
 	}
-	t, err := ReadTime(text, oddZone)
-	return err == nil && t.Location() == oddZone
+	t, err := ReadTime(text, sentinelZone)
+	return err == nil && t.Location() == sentinelZone
 }
 
-// oddZone has an offset that no text can name.
-var oddZone = time.FixedZone("", 1)
+// sentinelZone has an offset that no text can name.
+var sentinelZone = time.FixedZone("", 1)
 
 func inForms(text string, zone *time.Location) (time.Time, bool) {
 	if !isYearFirst(text) {

@@ -28,8 +28,8 @@ func (z Zones) wallTime(text string) time.Time {
 		t, unit = TimeOf(x)
 		local, day = unit.layout != "", len(unit.layout) == len("20060102")
 	} else {
-		t, _ = ReadTime(strings.TrimSpace(text), oddZone)
-		local, day = t.Location() == oddZone, t.Hour() == 0 && !strings.Contains(text, ":")
+		t, _ = ReadTime(strings.TrimSpace(text), sentinelZone)
+		local, day = t.Location() == sentinelZone, t.Hour() == 0 && !strings.Contains(text, ":")
 	}
 	switch {
 	case z.Hours == "", t.IsZero():

@@ -11,7 +11,8 @@ func TestTextsComeBack(t *testing.T) {
 	for text, want := range map[string]string{"x": "x", "Où est\x00 mon 📦?": "Où est\x00 mon 📦?",
 		long: long[:MaxBytes-2]} {
 		PutText(values, text)
-		if got := TextOf(values); got != want || !IsValid(values, 0) || IsFull(got) != (text != want) {
+		if got := TextOf(values); got != want || !IsValid(values, 0) ||
+			IsFull(got) != (text != want) {
 			t.Errorf("%.20q comes back as %.20q, with %d bytes", text, got, len(got))
 		}
 	}

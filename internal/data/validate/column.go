@@ -7,9 +7,9 @@ import (
 
 // Column watches the values of one column. The zero value is ready for use.
 type Column struct {
-	scale scale
-	units units
-	ids   ids
+	magnitudes histogram
+	units      units
+	ids        ids
 
 	missing   int  // numbers
 	firstLine int  // without a number other than 0
@@ -22,10 +22,10 @@ func (c *Column) Absent() { c.absent = true }
 // Number takes a number as it was read; NaN is a missing one.
 func (c *Column) Number(line int, x float64) {
 	if size := math.Abs(x); size > 0 {
-		c.units.number(line, size)
-		c.scale.see(line, x)
+		c.units.observeNumber(line, size)
+		c.magnitudes.observe(line, x)
 	} else {
-		c.scale.zeros, c.missing = c.scale.zeros+count(x == 0), c.missing+count(x != 0)
+		c.magnitudes.zeros, c.missing = c.magnitudes.zeros+oneIf(x == 0), c.missing+oneIf(x != 0)
 		if c.firstLine == 0 {
 			c.firstLine = line
 		}
@@ -37,58 +37,58 @@ func (c *Column) Number(line int, x float64) {
 // follows.
 func (c *Column) Amount(line int, text string, cut CutUnit) {
 	if text != "" && (!isDigit(text[0]) || !isDigit(text[len(text)-1])) {
-		c.units.text(line, text, cut)
+		c.units.observeText(line, text, cut)
 	}
 }
 
 // ID takes the text of an id, a key or an owner.
-func (c *Column) ID(line int, text string) { c.ids.see(line, text) }
+func (c *Column) ID(line int, text string) { c.ids.observe(line, text) }
 
-// Judge returns the doubts about a column after its last value, and adds to the review's Notes.
-// asIs says that the file is right, so that later ones may be like it.
-func (r *Review) Judge(name string, c *Column, asIs bool) (all []Doubt) {
+// CheckColumn returns the doubts about a column after its last value, and adds to the review's
+// Notes. asIs says that the file is right, so that later ones may be like it.
+func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) {
 	past := r.Past[name]
 	if past == nil {
-		past = &Past{}
+		past = &History{}
 	}
 	note := Note{Absent: c.absent}
-	about := c.units.judge(&c.scale, past, &note)
-	jump := past.jump(&c.scale, r.Recent[name])
+	warning := c.units.check(&c.magnitudes, past, &note)
+	jump := past.checkJump(&c.magnitudes, r.Recent[name])
 	if jump != nil {
-		r.noteJump(name, jump, asIs, &note)
+		r.recordJump(name, jump, asIs, &note)
 	}
-	void := past.emptied(c, r.Open)
-	note.Void = void != nil && asIs
-	switch about = cmp.Or(about, void, past.stray(&c.scale)); {
-	case about != nil: // it explains a jump
+	emptied := past.checkEmptied(c, r.Open)
+	note.Void = emptied != nil && asIs
+	switch warning = cmp.Or(warning, emptied, past.checkExtreme(&c.magnitudes)); {
+	case warning != nil: // it explains a jump
 	case jump == nil:
-		about = past.dwarfed(&c.scale)
+		warning = past.checkTooSmall(&c.magnitudes)
 	case r.Keyed:
 		r.Held = append(r.Held, *jump)
 	default:
-		about = jump
+		warning = jump
 	}
-	for _, d := range []*Doubt{about, c.ids.judge(past, asIs, &note)} {
-		if d != nil {
-			d.Column = name
-			all = append(all, *d)
+	for _, w := range []*Warning{warning, c.ids.check(past, asIs, &note)} {
+		if w != nil {
+			w.Column = name
+			all = append(all, *w)
 		}
 	}
-	r.keep(name, note)
+	r.setNote(name, note)
 	return all
 }
 
-func (r *Review) noteJump(name string, jump *Doubt, asIs bool, note *Note) {
+func (r *Review) recordJump(name string, jump *Warning, asIs bool, note *Note) {
 	jump.Column = name
 	if asIs || jump.Level == Likely {
-		note.Jumped, note.Confirmed, note.Part = true, asIs, jump.part
+		note.Jumped, note.Confirmed, note.Part = true, asIs, jump.partial
 	}
 	if asIs {
 		r.confirmed = append(r.confirmed, *jump)
 	}
 }
 
-func (r *Review) keep(name string, note Note) {
+func (r *Review) setNote(name string, note Note) {
 	if note == (Note{}) {
 		delete(r.Notes, name)
 		return

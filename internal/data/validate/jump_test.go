@@ -17,10 +17,10 @@ type series struct {
 	notes []Note
 }
 
-func (s *series) judge(file []float64, asIs bool) (*Doubt, Note) {
-	past := &Past{}
+func (s *series) judge(file []float64, asIs bool) (*Warning, Note) {
+	past := &History{}
 	for i := len(s.files) - 1; i >= max(0, len(s.files)-8); i-- {
-		past.Import(s.notes[i])
+		past.StartImport(s.notes[i])
 		for _, x := range s.files[i] {
 			past.Number(x, 0)
 		}
@@ -29,18 +29,18 @@ func (s *series) judge(file []float64, asIs bool) (*Doubt, Note) {
 	for i, x := range file {
 		c.Number(i+2, x)
 	}
-	r := Review{Past: map[string]*Past{"x": past}}
-	if all := r.Judge("x", &c, asIs); len(all) > 0 {
+	r := Review{Past: map[string]*History{"x": past}}
+	if all := r.CheckColumn("x", &c, asIs); len(all) > 0 {
 		return &all[0], r.Notes["x"]
 	}
 	return nil, r.Notes["x"]
 }
 
 // take stores a file, whatever the doubt.
-func (s *series) take(file []float64, asIs bool) *Doubt {
-	d, note := s.judge(file, asIs)
+func (s *series) take(file []float64, asIs bool) *Warning {
+	w, note := s.judge(file, asIs)
 	s.files, s.notes = append(s.files, file), append(s.notes, note)
-	return d
+	return w
 }
 
 func draw(n int, one func(i int) float64) (file []float64) {
@@ -70,20 +70,20 @@ func everywhere(int) bool { return true }
 func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
 	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 2))
-	sometimes := func(share, x float64) float64 { return x * float64(count(r.Float64() < share)) }
+	sometimes := func(share, x float64) float64 { return x * float64(oneIf(r.Float64() < share)) }
 	normal := func(spread float64) float64 { return math.Exp(spread * r.NormFloat64()) }
 	running, rain := 0.0, 0.0
 	warnings := 0
 	for name, value := range map[string]func(day, i int) float64{
 		"prices with seasons and sales": func(day, _ int) float64 {
 			return 30 * normal(.9) * (1 + float64(day)/365) * (1.5 + math.Sin(float64(day)/58)) /
-				float64(1+2*count(day%30 == 0))
+				float64(1+2*oneIf(day%30 == 0))
 		},
 		"a long tail": func(int, int) float64 { return math.Floor(1 / math.Pow(r.Float64(), 1.2)) },
 		"a wide one":  func(int, int) float64 { return normal(2.5) },
 		"refunds":     func(int, int) float64 { return -sometimes(.01, 40*normal(1.3)) },
 		"1 for none, later 0": func(day, _ int) float64 {
-			return max(float64(count(day < 99)), sometimes(.05, float64(r.IntN(90000))))
+			return max(float64(oneIf(day < 99)), sometimes(.05, float64(r.IntN(90000))))
 		},
 		"the customer of each line": func(_, i int) float64 {
 			if i%20 == 0 {
@@ -95,7 +95,7 @@ func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
 		"a counter":   func(int, int) float64 { running += 9.5 * normal(1); return running },
 		"the day":     func(day, _ int) float64 { return float64(day%31 + 1) },
 		"a costly product": func(day, _ int) float64 {
-			return max(9*normal(.5), sometimes(.1*float64(count(day > 99)), 1999))
+			return max(9*normal(.5), sometimes(.1*float64(oneIf(day > 99)), 1999))
 		},
 		"the day's rain": func(_, i int) float64 {
 			if i == 0 {
@@ -105,15 +105,15 @@ func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
 		},
 	} {
 		r = rand.New(rand.NewPCG(1, uint64(len(name))))
-		for _, most := range []float64{3, 100, 500} {
+		for _, limit := range []float64{3, 100, 500} {
 			var s series
 			for day := range 200 {
-				n := int(math.Pow(most, .3+.7*r.Float64()))
-				d := s.take(draw(n, func(i int) float64 { return value(day, i) }), false)
-				if d != nil && d.Level > Possible {
-					t.Errorf("%s, day %d of %d rows: %s", name, day, n, d.What)
-				} else if d != nil {
-					t.Logf("%s, day %d of %d rows: %s", name, day, n, d.What)
+				n := int(math.Pow(limit, .3+.7*r.Float64()))
+				w := s.take(draw(n, func(i int) float64 { return value(day, i) }), false)
+				if w != nil && w.Level > Possible {
+					t.Errorf("%s, day %d of %d rows: %s", name, day, n, w.Message)
+				} else if w != nil {
+					t.Logf("%s, day %d of %d rows: %s", name, day, n, w.Message)
 					warnings++
 				}
 			}
@@ -131,8 +131,8 @@ func TestFirstFilesAreNotDoubted(t *testing.T) {
 		if i%5 == 0 {
 			slices.Sort(file)
 		}
-		if d, _ := new(series).judge(file, false); d != nil && d.Level > Possible {
-			t.Errorf("file %d of %d rows: %s", i, len(file), d.What)
+		if w, _ := new(series).judge(file, false); w != nil && w.Level > Possible {
+			t.Errorf("file %d of %d rows: %s", i, len(file), w.Message)
 		}
 	}
 }
@@ -159,14 +159,14 @@ func TestJumpsAreNamed(t *testing.T) {
 	} {
 		var s series
 		s.take(euros(r, c.past, c.spread), false)
-		d, _ := s.judge(times(euros(r, c.rows, c.spread), c.factor, c.at), false)
-		if d == nil {
+		w, _ := s.judge(times(euros(r, c.rows, c.spread), c.factor, c.at), false)
+		if w == nil {
 			t.Errorf("no doubt, want %q", c.want)
 			continue
 		}
-		d.Column = ""
-		if d.Level != Likely || !strings.HasPrefix(d.In("f"), c.want) {
-			t.Errorf("level %d, %q; want %q", d.Level, d.In("f"), c.want)
+		w.Column = ""
+		if w.Level != Likely || !strings.HasPrefix(w.Text("f"), c.want) {
+			t.Errorf("level %d, %q; want %q", w.Level, w.Text("f"), c.want)
 		}
 	}
 }
@@ -178,8 +178,8 @@ func TestFewValuesJumpByTheirDigits(t *testing.T) {
 		{.19, .07, .19}: "1", {.25, .25, .1}: "0", {19, 21, 7}: "none",
 	} {
 		got := "none"
-		if d, _ := s.judge(file[:], false); d != nil {
-			got = fmt.Sprint(d.Level)
+		if w, _ := s.judge(file[:], false); w != nil {
+			got = fmt.Sprint(w.Level)
 		}
 		if got != want {
 			t.Errorf("%v: level %s, want %s", file, got, want)
@@ -200,8 +200,8 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 		{1, false, false}, // the confirmed file may have been an exception
 	} {
 		file := times(euros(r, 100, .7), day.factor, everywhere)
-		if d, _ := s.judge(file, false); (d != nil) != day.doubted {
-			t.Errorf("day %d: %v", i, d)
+		if w, _ := s.judge(file, false); (w != nil) != day.doubted {
+			t.Errorf("day %d: %v", i, w)
 		}
 		if day.factor > 1 || i < 2 {
 			s.take(file, day.asIs)
@@ -209,13 +209,13 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 	}
 	// an export that reaches back to before the change
 	both := times(euros(r, 200, .7), 100, func(i int) bool { return i > 99 })
-	if d, _ := s.judge(both, false); d != nil {
-		t.Error(d.What)
+	if w, _ := s.judge(both, false); w != nil {
+		t.Error(w.Message)
 	}
-	for range settling {
+	for range importsToSettle {
 		s.take(times(euros(r, 100, .7), 100, everywhere), false)
 	}
-	if d, _ := s.judge(euros(r, 100, .7), false); d == nil {
+	if w, _ := s.judge(euros(r, 100, .7), false); w == nil {
 		t.Error("the old scale still passes")
 	}
 }

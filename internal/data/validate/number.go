@@ -18,16 +18,16 @@ func allDigits(text string) bool {
 	return true
 }
 
-// number reads a cell whose column has no kind yet, fast and leniently: the value is only compared,
-// never stored. comma says that a lone comma or point is read as in 1.249,5. It also returns the
-// number of decimals.
-func number(text string, comma bool) (x float64, decimals int, ok bool) {
+// parseLenient reads a cell whose column has no kind yet, fast and leniently: the value is only
+// compared, never stored. comma says that a lone comma or point is read as in 1.249,5. It also
+// returns the number of decimals.
+func parseLenient(text string, comma bool) (x float64, decimals int, ok bool) {
 	if text == "" {
 		return 0, 0, false
 	}
 	sign := 1.0
 	if !isDigit(text[0]) || !isDigit(text[len(text)-1]) {
-		if text, sign = bare(text); text == "" {
+		if text, sign = stripUnit(text); text == "" {
 			return 0, 0, false
 		}
 	}
@@ -56,9 +56,9 @@ func number(text string, comma bool) (x float64, decimals int, ok bool) {
 	return sign * float64(digits) / math.Pow10(decimals), decimals, true
 }
 
-// short reads the numbers that most cells hold, which have one reading: digits, perhaps with a
+// parseShort reads the numbers that most cells hold, which have one reading: digits, perhaps with a
 // decimal sign that cannot separate thousands. The last bit may be off.
-func short(text string) (x float64, ok bool) {
+func parseShort(text string) (x float64, ok bool) {
 	n, digits := len(text), int64(0)
 	if n == 0 || n > keptDigits {
 		return 0, false
@@ -79,8 +79,8 @@ func short(text string) (x float64, ok bool) {
 var tenths = [16]float64{1, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11,
 	1e-12, 1e-13, 1e-14, 1e-15}
 
-// bare returns an amount without blanks, sign and unit; empty if the text is no amount.
-func bare(text string) (digits string, sign float64) {
+// stripUnit returns an amount without blanks, sign and unit; empty if the text is no amount.
+func stripUnit(text string) (digits string, sign float64) {
 	if len(text) > 40 {
 		return "", 0
 	}
@@ -97,7 +97,7 @@ func bare(text string) (digits string, sign float64) {
 	if before := text[:from]; before == "." || before == "-." {
 		from--
 	}
-	sign = float64(signOf(-count(strings.ContainsAny(text[:from], "-("))))
+	sign = float64(signOf(-oneIf(strings.ContainsAny(text[:from], "-("))))
 	for _, around := range []string{text[:from], text[to:]} {
 		unit := strings.Trim(around, " +-()")
 		code := len(unit) == 3 && strings.ToUpper(unit) == unit && strings.Contains(around, " ")

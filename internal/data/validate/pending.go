@@ -25,8 +25,8 @@ func (p Pending) Corrects(before, after float64) bool {
 // counted with them, and was right.
 func (p Pending) Ended() bool { return p.Rows > 0 && 10*p.Mended >= 9*p.Rows }
 
-// of notes how many numbers a doubt is about.
-func (d *Doubt) of(rows int) *Doubt {
-	d.Pending.Rows = rows
-	return d
+// withRows notes how many numbers a doubt is about.
+func (w *Warning) withRows(rows int) *Warning {
+	w.Pending.Rows = rows
+	return w
 }

@@ -16,21 +16,21 @@ import (
 type Totals struct {
 	names   []string
 	comma   bool
-	columns []sums
+	columns []columnSums
 	rows    int // that are no totals, up to studied
 	seen    int // all rows
 	last    int // number of the last row; 0 if unknown
 	values  []float64
 
-	opening error     // if the first row is a total
-	first   []string  // the first row, if only the end of the file can tell
-	worded  bool      // whether an ordinary row had a word for a total
-	found   int       // totals
-	kept    []float64 // by column: the sum at the last total, for subtotals
+	opening      error     // if the first row is a total
+	first        []string  // the first row, if only the end of the file can tell
+	wordIsCommon bool      // whether an ordinary row had a word for a total
+	found        int       // totals
+	subtotalBase []float64 // by column: the sum at the last total, for subtotals
 }
 
-// sums describe a column.
-type sums struct {
+// columnSums describe a column.
+type columnSums struct {
 	sum, size, largest float64 // size and largest are of absolute values
 	n                  int     // numbers but 0
 	filled, digits     int     // cells that are not empty; that begin with a digit
@@ -39,10 +39,10 @@ type sums struct {
 
 // The evidence that a total needs, and what its marks count.
 const (
-	needed      = 7
-	forWord     = 5 // such as Total, alone in its cell; in Colgate Total it counts like a gap
-	forGap      = 3 // a cell is empty or a word, where all other rows have a value or a number
-	forPosition = 1.5
+	minEvidence      = 7
+	wordEvidence     = 5 // such as Total, alone in its cell; in Colgate Total it counts like a gap
+	gapEvidence      = 3 // a cell is empty or a word, where all other rows have a value or a number
+	positionEvidence = 1.5
 )
 
 // NewTotals starts a table. ahead are its first rows that are not blank, and whole says that they
@@ -50,8 +50,8 @@ const (
 // if it exceeds the sum of many rows; otherwise End has to confirm that.
 func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) *Totals {
 	fresh := func() *Totals {
-		return &Totals{names: names, comma: comma, columns: make([]sums, len(names)),
-			values: make([]float64, len(names)), kept: make([]float64, len(names))}
+		return &Totals{names: names, comma: comma, columns: make([]columnSums, len(names)),
+			values: make([]float64, len(names)), subtotalBase: make([]float64, len(names))}
 	}
 	t, rest := fresh(), fresh()
 	if whole {
@@ -66,11 +66,12 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 	}
 	rest.read(ahead[0])
 	if whole {
-		if rest.rows > 1 || hasWord(ahead[0]) { // of two equal rows, the second is the total
-			t.opening = rest.judge(ahead[0], true, "below")
+		if rest.rows > 1 || hasTotalWord(ahead[0]) { // of two equal rows, the second is the total
+			t.opening = rest.check(ahead[0], true, "below")
 		}
-	} else if k := rest.exceeded(); k >= 0 && (eager || hasWord(ahead[0]) || rest.gap(ahead[0])) {
-		t.opening = total(names[k], "exceeds the sum of the next rows")
+	} else if k := rest.exceeded(); k >= 0 &&
+		(eager || hasTotalWord(ahead[0]) || rest.gap(ahead[0])) {
+		t.opening = totalError(names[k], "exceeds the sum of the next rows")
 	} else if k >= 0 {
 		t.first = ahead[0]
 	}
@@ -80,16 +81,16 @@ func NewTotals(names []string, comma bool, ahead [][]string, whole, eager bool) 
 // Row takes the next row that is not blank. It returns an error if that is a total.
 func (t *Totals) Row(fields []string) error {
 	if t.seen++; t.seen == 1 && (t.opening != nil || t.first != nil) {
-		t.found += count(t.opening != nil)
+		t.found += oneIf(t.opening != nil)
 		return t.opening
 	}
-	if t.rows == studied && t.skim(fields) {
+	if t.rows == profiledRows && t.skim(fields) {
 		return nil
 	}
 	if edge := t.seen == t.last; t.read(fields) || edge {
-		if err := t.judge(fields, edge, "above"); err != nil {
+		if err := t.check(fields, edge, "above"); err != nil {
 			for k := range t.columns {
-				t.kept[k] = t.columns[k].sum
+				t.subtotalBase[k] = t.columns[k].sum
 			}
 			t.found++
 			return err
@@ -99,8 +100,8 @@ func (t *Totals) Row(fields []string) error {
 	return nil
 }
 
-// studied is the number of rows that show what the cells of each column are like.
-const studied = 1000
+// profiledRows is the number of rows that show what the cells of each column are like.
+const profiledRows = 1000
 
 // skim adds a later row, and reports whether it could: not if that may be a total. It is what a
 // large file costs, so it reads only the columns of numbers.
@@ -111,15 +112,15 @@ func (t *Totals) skim(fields []string) bool {
 	for k := range t.columns {
 		c, text := &t.columns[k], fields[k]
 		t.values[k] = 0
-		if c.wordy() || text == "0" || text == "" {
+		if c.isText() || text == "0" || text == "" {
 			continue
 		}
-		x, ok := short(text)
+		x, ok := parseShort(text)
 		if !ok {
-			x, _, _ = number(text, t.comma)
+			x, _, _ = parseLenient(text, t.comma)
 		}
 		if room := .5 + .001*math.Abs(x); x != 0 && (math.Abs(x-c.sum) <= room ||
-			t.found > 0 && math.Abs(x-c.sum+t.kept[k]) <= room) {
+			t.found > 0 && math.Abs(x-c.sum+t.subtotalBase[k]) <= room) {
 			return false
 		}
 		t.values[k] = x
@@ -132,9 +133,9 @@ func (t *Totals) skim(fields []string) bool {
 	return true
 }
 
-func (c *sums) wordy() bool { return c.words > 20 && c.n == 0 }
+func (c *columnSums) isText() bool { return c.words > 20 && c.n == 0 }
 
-func (c *sums) add(x float64) {
+func (c *columnSums) add(x float64) {
 	size := math.Abs(x)
 	c.sum, c.size, c.n = c.sum+x, c.size+size, c.n+1
 	if size > c.largest {
@@ -158,7 +159,7 @@ func (t *Totals) End() error {
 	first := t.first
 	t.first = nil
 	t.read(first)
-	return t.judge(first, true, "below")
+	return t.check(first, true, "below")
 }
 
 // read sets values, and reports whether one is near its column's sum.
@@ -166,10 +167,10 @@ func (t *Totals) read(fields []string) (near bool) {
 	for k := range t.columns {
 		c := &t.columns[k]
 		t.values[k] = math.NaN()
-		if k >= len(fields) || c.wordy() {
+		if k >= len(fields) || c.isText() {
 			continue
 		}
-		if x, _, ok := number(fields[k], t.comma); ok {
+		if x, _, ok := parseLenient(fields[k], t.comma); ok {
 			room := .5 + .001*math.Abs(x)
 			t.values[k] = x
 			near = near || x != 0 && (math.Abs(x-c.sum) <= room || t.found > 0)
@@ -179,15 +180,15 @@ func (t *Totals) read(fields []string) (near bool) {
 }
 
 func (t *Totals) add(fields []string) {
-	study := count(t.rows < studied)
+	study := oneIf(t.rows < profiledRows)
 	t.rows += study
-	t.worded = t.worded || t.last > 0 && t.rows < 100 && hasWord(fields)
+	t.wordIsCommon = t.wordIsCommon || t.last > 0 && t.rows < 100 && hasTotalWord(fields)
 	for k, text := range fields[:min(len(fields), len(t.columns))] {
 		if text == "" {
 			continue
 		}
 		c, x := &t.columns[k], t.values[k]
-		c.filled, c.digits = c.filled+study, c.digits+study*count(isDigit(text[0]))
+		c.filled, c.digits = c.filled+study, c.digits+study*oneIf(isDigit(text[0]))
 		if math.Abs(x) > 0 {
 			c.add(x)
 		} else if math.IsNaN(x) {
@@ -196,9 +197,9 @@ func (t *Totals) add(fields []string) {
 	}
 }
 
-// judge returns an error if the row that was read is a total. edge says that it is the first or the
+// check returns an error if the row that was read is a total. edge says that it is the first or the
 // last, and where the other rows stand.
-func (t *Totals) judge(fields []string, edge bool, where string) error {
+func (t *Totals) check(fields []string, edge bool, where string) error {
 	best, evidence, others, large := -1, 0.0, 0.0, false
 	tried, agree := 0, 0 // columns
 	for k := range t.columns {
@@ -206,12 +207,13 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 		if math.IsNaN(x) || x == 0 || c.n < min(2, max(1, t.rows)) {
 			continue
 		}
-		large = large || c.n >= variety && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
+		large = large ||
+			c.n >= minDistinct && math.Abs(x) > 1.5*c.largest && math.Abs(x) > .9*c.size
 		e := c.evidence(fields[k], t.comma, 0)
 		if t.found > 0 { // a subtotal
-			e = max(e, c.evidence(fields[k], t.comma, t.kept[k]))
+			e = max(e, c.evidence(fields[k], t.comma, t.subtotalBase[k]))
 		}
-		tried, agree = tried+1, agree+count(e > 0)
+		tried, agree = tried+1, agree+oneIf(e > 0)
 		others += min(e, evidence)
 		if e > evidence {
 			best, evidence = k, e
@@ -223,15 +225,16 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 	if share := float64(agree) / float64(tried); best >= 0 && share < .1 {
 		evidence, others = evidence+math.Log10(share), 0 // of many columns, some agree by chance
 	}
-	word, gap := !t.worded && hasWord(fields), t.gap(fields)
-	alone := word && hasWordAlone(fields)
+	word, gap := !t.wordIsCommon && hasTotalWord(fields), t.gap(fields)
+	alone := word && hasOnlyTotalWord(fields)
 	evidence += others/2 + // columns such as quantity and amount agree together
-		forWord*float64(count(alone)) + forGap*float64(count(gap || word && !alone)) +
-		forPosition*float64(count(edge))
+		wordEvidence*float64(oneIf(alone)) + gapEvidence*float64(oneIf(gap || word && !alone)) +
+		positionEvidence*float64(oneIf(edge))
 	switch {
 	// one order of two pieces equals two orders of one, so few rows need a mark
-	case best >= 0 && evidence >= needed && (word || gap && (edge || t.rows > 1) || t.rows > variety):
-		return total(t.names[best], "is the sum of the rows "+where)
+	case best >= 0 && evidence >= minEvidence &&
+		(word || gap && (edge || t.rows > 1) || t.rows > minDistinct):
+		return totalError(t.names[best], "is the sum of the rows "+where)
 	case edge && (word && large || alone && (gap || t.zeros())):
 		return ErrTotals
 	}
@@ -239,8 +242,8 @@ func (t *Totals) judge(fields []string, edge bool, where string) error {
 }
 
 // evidence weighs that a cell is the column's sum since base. It is 0 if they differ.
-func (c *sums) evidence(text string, comma bool, base float64) float64 {
-	x, decimals, _ := number(text, comma)
+func (c *columnSums) evidence(text string, comma bool, base float64) float64 {
+	x, decimals, _ := parseLenient(text, comma)
 	sum, unit := c.sum-base, math.Pow10(-decimals)
 	room := unit / 2
 	if decimals > 0 { // the rows may show fewer digits than were added
@@ -285,8 +288,8 @@ func (t *Totals) gap(fields []string) bool {
 		if k < len(fields) {
 			text = strings.TrimSpace(fields[k])
 		}
-		if t.rows > 0 && (text == "" && c.filled == t.rows && (c.words > 0 || t.rows > variety) ||
-			c.digits == t.rows && isWord(text)) {
+		if t.rows > 0 && (text == "" && c.filled == t.rows && (c.words > 0 ||
+			t.rows > minDistinct) || c.digits == t.rows && isWord(text)) {
 			return true
 		}
 	}
@@ -297,10 +300,10 @@ func (t *Totals) gap(fields []string) bool {
 // total of a day without rows, and one whose formulas were never calculated.
 func (t *Totals) zeros() bool {
 	return !slices.ContainsFunc(t.values, func(x float64) bool { return math.Abs(x) > 0 }) &&
-		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c sums) bool { return c.n > 0 }))
+		(t.rows == 0 || slices.ContainsFunc(t.columns, func(c columnSums) bool { return c.n > 0 }))
 }
 
-func total(column, what string) error {
+func totalError(column, what string) error {
 	return usererr.WithKind(fmt.Errorf("%v: column %.60s %s", ErrTotals, column, what), ErrTotals)
 }
 
@@ -313,13 +316,13 @@ var totalWords = strings.Fields(`total totals totale totales totaal totalt totau
 // qualifiers may stand beside a word for a total, as in Grand Total.
 var qualifiers = strings.Fields("grand sub sous overall general général generale geral complessivo")
 
-// hasWord reports whether a cell is a word for a total, perhaps with one or two others.
-func hasWord(fields []string) bool {
+// hasTotalWord reports whether a cell is a word for a total, perhaps with one or two others.
+func hasTotalWord(fields []string) bool {
 	return slices.ContainsFunc(fields, func(text string) bool { return totalPhrase(text) != nil })
 }
 
-// hasWordAlone reports whether a cell says total, and names nothing else.
-func hasWordAlone(fields []string) bool {
+// hasOnlyTotalWord reports whether a cell says total, and names nothing else.
+func hasOnlyTotalWord(fields []string) bool {
 	other := func(w string) bool { return !isTotalWord(w) && !slices.Contains(qualifiers, w) }
 	return slices.ContainsFunc(fields, func(text string) bool {
 		words := totalPhrase(text)

@@ -28,13 +28,13 @@ type units struct {
 const (
 	percent = "%"
 	// fraction stands in a Note for numbers up to 1 without a unit, where percentages were seen.
-	fraction  = "1"
-	mostUnits = 8
+	fraction = "1"
+	maxUnits = 8
 )
 
-// Amount is that of the column of a name, for rows that can be left out. A value in another unit
+// CheckUnit is that of the column of a name, for rows that can be left out. A value in another unit
 // than earlier imports, or else than the first value, is an error and is not noted.
-func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUnit) error {
+func (r *Review) CheckUnit(name string, c *Column, line int, text string, cut CutUnit) error {
 	u, n := &c.units, len(c.units.names)
 	c.Amount(line, text, cut)
 	if len(u.names) == n {
@@ -56,26 +56,26 @@ func (r *Review) Amount(name string, c *Column, line int, text string, cut CutUn
 	if !remembers {
 		u.lead, u.other = u.lead-1, u.names[n]
 	}
-	d := otherUnit(u.names[n], others, known[0])
+	w := unitWarning(u.names[n], others, known[0])
 	u.names, u.lines, u.marked = u.names[:n], u.lines[:n], false
-	return usererr.WithKind(fmt.Errorf("%s; %s", d.What, d.Cure), ErrDoubt)
+	return usererr.WithKind(fmt.Errorf("%s; %s", w.Message, w.Hint), ErrRejected)
 }
 
-// text takes an amount that does not both begin and end with a digit.
-func (u *units) text(line int, text string, cut CutUnit) {
+// observeText takes an amount that does not both begin and end with a digit.
+func (u *units) observeText(line int, text string, cut CutUnit) {
 	text = strings.TrimSpace(text)
 	if u.marked = u.repeats(text); u.marked {
 		return
 	}
 	_, unit := cut(text)
 	u.marked = unit != ""
-	if u.marked && !slices.Contains(u.names, unit) && len(u.names) < mostUnits {
+	if u.marked && !slices.Contains(u.names, unit) && len(u.names) < maxUnits {
 		u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
 	}
 }
 
-// number takes the size of a number that is not 0.
-func (u *units) number(line int, x float64) {
+// observeNumber takes the size of a number that is not 0.
+func (u *units) observeNumber(line int, x float64) {
 	switch {
 	case u.marked:
 	case x > 1:
@@ -98,12 +98,12 @@ func (u *units) repeats(text string) bool {
 	return found && rest != "" && isDigit(rest[0]) && isDigit(rest[len(rest)-1])
 }
 
-// spellings lists ways to write one currency. ¥ is both the yen and the yuan.
-var spellings = [][]string{{"€", "EUR"}, {"$", "US$", "USD"}, {"£", "GBP"}, {"¥", "JPY", "円"},
+// currencyAliases lists ways to write one currency. ¥ is both the yen and the yuan.
+var currencyAliases = [][]string{{"€", "EUR"}, {"$", "US$", "USD"}, {"£", "GBP"}, {"¥", "JPY", "円"},
 	{"¥", "CNY", "RMB", "元", "CN¥"}, {"₹", "INR", "Rs", "Rs."}, {"R$", "BRL"}, {"₩", "원"}}
 
 func sameUnit(a, b string) bool {
-	return a == b || slices.ContainsFunc(spellings,
+	return a == b || slices.ContainsFunc(currencyAliases,
 		func(all []string) bool { return slices.Contains(all, a) && slices.Contains(all, b) })
 }
 
@@ -111,9 +111,9 @@ func hasUnit(all []string, name string) bool {
 	return slices.ContainsFunc(all, func(other string) bool { return sameUnit(name, other) })
 }
 
-// judge returns the doubt about the units, or nil. Units that the past has pass, also several: the
+// check returns the doubt about the units, or nil. Units that the past has pass, also several: the
 // owner has confirmed them.
-func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
+func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
 	stored := known
 	one := stepOf(1)
@@ -121,14 +121,14 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 	switch {
 	case u.fraction > 0 && slices.Contains(names, percent),
 		u.fraction > 0 && !u.larger && slices.Contains(known, percent) &&
-			(past.since.n == 0 || past.since.all().median > one+drift):
+			(past.since.n == 0 || past.since.all().median > one+driftSteps):
 		at, _ := slices.BinarySearch(lines, u.fraction)
 		names, lines = slices.Insert(names, at, fraction), slices.Insert(lines, at, u.fraction)
 	case len(known) == 0 && small && slices.Contains(names, percent) && numbers.n > 0 &&
-		numbers.all().median > one+drift:
+		numbers.all().median > one+driftSteps:
 		known = []string{fraction}
 	}
-	note.Units = strings.Join(remembered(stored, names), " ")
+	note.Units = strings.Join(unitsAfter(stored, names), " ")
 	switch {
 	case len(known) == 1 && len(names) == 1 && !sameUnit(known[0], names[0]):
 		note.Former = known[0]
@@ -136,9 +136,9 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 		note.Former = past.former
 	}
 	if u.lead < 0 { // the first value was the stray one
-		d := otherUnit(u.names[0], "many others", u.other)
-		d.Line = u.lines[0]
-		return d
+		w := unitWarning(u.names[0], "many others", u.other)
+		w.Line = u.lines[0]
+		return w
 	}
 	others := "earlier imports"
 	if len(known) == 0 && len(names) > 0 {
@@ -146,9 +146,9 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 	}
 	for i, name := range names {
 		if !hasUnit(known, name) {
-			d := otherUnit(name, others, known[0])
-			d.Line = lines[i]
-			return d
+			w := unitWarning(name, others, known[0])
+			w.Line = lines[i]
+			return w
 		}
 	}
 	return nil
@@ -156,7 +156,7 @@ func (u *units) judge(numbers *scale, past *Past, note *Note) *Doubt {
 
 // unitsFor returns the units that a file may have. A confirmed file may be an exception or the new
 // rule, so the next one may go back to the unit before it.
-func (p *Past) unitsFor(file *units) []string {
+func (p *History) unitsFor(file *units) []string {
 	if len(file.names) > 0 && sameUnit(file.names[0], p.former) ||
 		len(file.names) == 0 && p.former == fraction && file.fraction > 0 && !file.larger {
 		return []string{p.former}
@@ -164,9 +164,9 @@ func (p *Past) unitsFor(file *units) []string {
 	return strings.Fields(p.units)
 }
 
-// remembered returns the units that may follow a file. A single unit gives way to those of the
+// unitsAfter returns the units that may follow a file. A single unit gives way to those of the
 // file. A confirmed mixture stays, since one day need not have all its units.
-func remembered(known, file []string) []string {
+func unitsAfter(known, file []string) []string {
 	if len(known) <= 1 && len(file) > 0 {
 		return file
 	}
@@ -178,13 +178,14 @@ func remembered(known, file []string) []string {
 	return known
 }
 
-func otherUnit(name, others, usual string) *Doubt {
-	d := &Doubt{Kind: Units, Level: Sure, Cure: "convert them to one unit",
-		What: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others, inUnit(usual))}
-	if name == fraction || usual == fraction {
-		d.Cure = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
+func unitWarning(name, others, typical string) *Warning {
+	w := &Warning{Kind: Units, Level: Certain, Hint: "convert them to one unit",
+		Message: fmt.Sprintf("this value is %s, and %s are %s", inUnit(name), others,
+			inUnit(typical))}
+	if name == fraction || typical == fraction {
+		w.Hint = "10% is read as 10, and 0.1 as 0.1, so write all in one form"
 	}
-	return d
+	return w
 }
 
 func inUnit(name string) string {

@@ -45,7 +45,7 @@ func (r *Review) readColumns(s *schemas.Schema, sums []int64) {
 	for i := range s.Columns {
 		of := sums[columnsHeaderLen+countsPerColumn*i:]
 		c := Column{Name: s.Columns[i].Name, LeftOutRows: of[0], LeftOutValues: of[1]}
-		if validate.Outgrown(of[2], r.CheckedRows, of[3]/nodes, sums[2]/nodes) {
+		if validate.RateIncreased(of[2], r.CheckedRows, of[3]/nodes, sums[2]/nodes) {
 			c.Beyond = of[2]
 		}
 		if c != (Column{Name: c.Name}) {

@@ -18,7 +18,8 @@ type Findings struct {
 	// rows that the job's schema leaves out, for their label or a required value
 	LeftOutRows int64              `json:"left_out_rows,omitempty"`
 	LeftOut     []schemafit.Column `json:"left_out,omitempty"`
-	Odd         []schemafit.Odd    `json:"odd,omitempty"` // columns that are far from the federation's
+	// columns that are far from the federation's
+	Odd []schemafit.Odd `json:"odd,omitempty"`
 	// whether coordinators hear of Odd
 	Told bool `json:"told,omitempty"`
 }
@@ -26,19 +27,19 @@ type Findings struct {
 // Lines words the findings for the node's owner, with their cures.
 func (f Findings) Lines() (lines []string) {
 	for _, odd := range f.Odd[:min(len(f.Odd), schemafit.MostNamed)] {
-		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in another "+
-			"unit, such as cents, remove their imports with choir data delete, and import them converted",
-			odd.Column, f.Table, f.Job, odd.How)
+		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in "+
+			"another unit, such as cents, remove their imports with choir data delete, and "+
+			"import them converted", odd.Column, f.Table, f.Job, odd.How)
 		if f.Told {
 			line += "; coordinators are told this"
 		}
 		lines = append(lines, line)
 	}
 	if len(f.LeftOut) > 0 {
-		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this node's %d rows: %s; "+
-			"if they are right, run %s, and send FILE to the job's operator; choir job show %s says "+
-			"what to do with it", f.Job, f.Rows, schemafit.LeftOut(f.LeftOutRows, f.LeftOut),
-			schemafit.Export(f.Table), f.Job))
+		lines = append(lines, fmt.Sprintf("the schema of job %s does not cover this "+
+			"node's %d rows: %s; if they are right, run %s, and send FILE to the "+
+			"job's operator; choir job show %s says what to do with it", f.Job, f.Rows,
+			schemafit.LeftOut(f.LeftOutRows, f.LeftOut), schemafit.Export(f.Table), f.Job))
 	}
 	return lines
 }
@@ -46,7 +47,7 @@ func (f Findings) Lines() (lines []string) {
 // inspect reads a table once.
 func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings, error) {
 	type watched struct {
-		validate.Apart
+		validate.UnitCheck
 		name  string
 		place int
 	}
@@ -55,7 +56,8 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 	for _, c := range j.schema.Columns {
 		if u, ok := j.Usual[c.Name]; ok {
 			if p := spanOf(table, c.Name); p.to > 0 {
-				numbers = append(numbers, watched{validate.Apart{Usual: u.Usual}, c.Name, p.from})
+				numbers = append(numbers, watched{validate.UnitCheck{Typical: u.TypicalRange},
+					c.Name, p.from})
 			}
 		}
 	}
@@ -70,7 +72,7 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 		for i := range numbers {
 			n := &numbers[i]
 			if m.Arrived != arrived {
-				n.Import()
+				n.EndImport()
 			}
 			n.Number(row[n.place]) // as stored: the job's range may cut it
 		}
@@ -84,8 +86,8 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 		return nil
 	})
 	for i := range numbers {
-		if d := numbers[i].Judge("most of the federation's rows"); d != nil {
-			f.Odd = append(f.Odd, schemafit.Odd{Column: numbers[i].name, How: d.What})
+		if d := numbers[i].Check("most of the federation's rows"); d != nil {
+			f.Odd = append(f.Odd, schemafit.Odd{Column: numbers[i].name, How: d.Message})
 		}
 	}
 	f.LeftOutRows = left.LeftOutRows

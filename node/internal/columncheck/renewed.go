@@ -14,19 +14,21 @@ import (
 
 // usual is what a node holds for usual in a column.
 type usual struct {
-	validate.Usual
-	// Most stays above Floor, and Least below Ceiling, because the node has sound rows of about those
-	// sizes. They are 0 until it has summed enough rows.
+	validate.TypicalRange
+	// Most stays above Floor, and Least below Ceiling, because the node has sound rows of about
+	// those sizes. They are 0 until it has summed enough rows.
 	Floor, Ceiling float64 `json:",omitempty"`
 }
 
 // renewed returns what is usual by column after new statistics. own may be nil.
-func renewed(before map[string]usual, stats, own *schemas.Statistics, noised bool) map[string]usual {
+func renewed(
+	before map[string]usual, stats, own *schemas.Statistics, noised bool,
+) map[string]usual {
 	all, now, schema := map[string]usual{}, usualSizes(stats, own, noised), stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
 		u, known := before[c.Name]
-		if c.Kind != schemas.Numeric || !known && now[c.Name] == (validate.Usual{}) {
+		if c.Kind != schemas.Numeric || !known && now[c.Name] == (validate.TypicalRange{}) {
 			continue
 		}
 		var mine, others float64
@@ -40,12 +42,12 @@ func renewed(before map[string]usual, stats, own *schemas.Statistics, noised boo
 		if known && !noised {
 			u.move(now[c.Name], others)
 		} else {
-			u = usual{Usual: now[c.Name]}
+			u = usual{TypicalRange: now[c.Name]}
 		}
 		if mine > 0 {
 			const room = 4 // for the spread of the node's numbers
-			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Most, math.Inf(1))))
-			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Least))
+			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Max, math.Inf(1))))
+			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Min))
 		}
 		all[c.Name] = u
 	}
@@ -53,17 +55,17 @@ func renewed(before map[string]usual, stats, own *schemas.Statistics, noised boo
 }
 
 // move follows new statistics. others is the size of the other nodes' numbers, 0 if it is unknown.
-func (u *usual) move(to validate.Usual, others float64) {
-	was := u.Usual
-	if to.Least < was.Least {
-		u.Least = max(to.Least, min(was.Least, cmp.Or(others, was.Least)))
+func (u *usual) move(to validate.TypicalRange, others float64) {
+	was := u.TypicalRange
+	if to.Min < was.Min {
+		u.Min = max(to.Min, min(was.Min, cmp.Or(others, was.Min)))
 	} else {
-		u.Least = min(to.Least, cmp.Or(u.Ceiling, was.Least, was.Most))
+		u.Min = min(to.Min, cmp.Or(u.Ceiling, was.Min, was.Max))
 	}
-	if most := cmp.Or(to.Most, math.Inf(1)); was.Most > 0 && most > was.Most {
-		u.Most = min(most, max(was.Most, others))
-	} else if to.Most > 0 {
-		u.Most = max(to.Most, cmp.Or(u.Floor, was.Most, was.Least))
+	if most := cmp.Or(to.Max, math.Inf(1)); was.Max > 0 && most > was.Max {
+		u.Max = min(most, max(was.Max, others))
+	} else if to.Max > 0 {
+		u.Max = max(to.Max, cmp.Or(u.Floor, was.Max, was.Min))
 	}
 }
 

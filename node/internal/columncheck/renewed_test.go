@@ -52,11 +52,11 @@ func (ch *chain) day(shops ...shop) (odd []int) {
 	for i, w := range ch.watches {
 		w.follow(job, stats)
 		for k, column := range ch.schema.Columns {
-			a := validate.Apart{Usual: w.latest()[0].Usual[column.Name].Usual}
+			a := validate.UnitCheck{Typical: w.latest()[0].Usual[column.Name].TypicalRange}
 			for _, row := range ch.rows[i] {
 				a.Number(row[k])
 			}
-			if a.Judge("") != nil {
+			if a.Check("") != nil {
 				odd = append(odd, i)
 			}
 		}

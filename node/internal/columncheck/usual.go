@@ -15,15 +15,15 @@ const fewestValues = 30
 // usualSizes returns for each column of numbers the median size in the federation. A few rows in
 // another unit spoil a mean and a deviation, and must not decide it. own are the statistics of the
 // node's own part, and may be nil.
-func usualSizes(stats, own *schemas.Statistics, noised bool) map[string]validate.Usual {
-	all, schema := map[string]validate.Usual{}, stats.Schema()
+func usualSizes(stats, own *schemas.Statistics, noised bool) map[string]validate.TypicalRange {
+	all, schema := map[string]validate.TypicalRange{}, stats.Schema()
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
 		if c.Kind != schemas.Numeric || schema.Image != nil && c.Name != schema.Label {
 			continue
 		}
 		seen := stats.Seen(i)
-		var u validate.Usual
+		var u validate.TypicalRange
 		switch whole := momentsOf(c, seen); {
 		case seen.Quantiles != nil:
 			u = medians(seen)
@@ -35,11 +35,12 @@ func usualSizes(stats, own *schemas.Statistics, noised bool) map[string]validate
 			if !ok || rest.n < mine.n {
 				rest = whole
 			}
-			u = validate.Usual{Least: whole.least(c), Most: rest.most(c, seen, mine)}
+			u = validate.TypicalRange{Min: whole.least(c), Max: rest.most(c, seen, mine)}
 		default:
-			u = validate.Usual{Least: whole.least(c), Most: whole.most(c, seen, moments{})}
+			u = validate.TypicalRange{Min: whole.least(c), Max: whole.most(c, seen, moments{})}
 		}
-		if u = (validate.Usual{Least: coarse(u.Least), Most: coarse(u.Most)}); u != (validate.Usual{}) {
+		if u = (validate.TypicalRange{Min: coarse(u.Min),
+			Max: coarse(u.Max)}); u != (validate.TypicalRange{}) {
 			all[c.Name] = u
 		}
 	}
@@ -56,7 +57,7 @@ func coarse(size float64) float64 {
 
 // medians takes the values between two edges once for the smaller and once for the larger. It
 // asks for a clear majority, so that of two halves in different units neither is named.
-func medians(seen schemas.Seen) validate.Usual {
+func medians(seen schemas.Seen) validate.TypicalRange {
 	type weighted struct{ size, share float64 }
 	var small, large []weighted
 	total := 0.
@@ -76,7 +77,7 @@ func medians(seen schemas.Seen) validate.Usual {
 		add(q.Value, seen.Quantiles[min(k+1, len(seen.Quantiles)-1)].Value, q.Above)
 	}
 	if total*float64(seen.Values) < fewestValues {
-		return validate.Usual{}
+		return validate.TypicalRange{}
 	}
 	quantile := func(all []weighted, share float64) float64 {
 		slices.SortStableFunc(all, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
@@ -86,7 +87,7 @@ func medians(seen schemas.Seen) validate.Usual {
 		}
 		return all[k].size
 	}
-	return validate.Usual{Least: quantile(small, .45), Most: quantile(large, .55)}
+	return validate.TypicalRange{Min: quantile(small, .45), Max: quantile(large, .55)}
 }
 
 // moments are sums over a column's values. n leaves out zeros, if they are the column's minimum.
@@ -101,8 +102,8 @@ func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
 	return m
 }
 
-// without returns the moments of the other nodes. It fails if they have few values, or own cannot be
-// a part of all, as when the node's sums came too late.
+// without returns the moments of the other nodes. It fails if they have few values, or own cannot
+// be a part of all, as when the node's sums came too late.
 func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
 	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
 	return rest, rest.n >= fewestValues &&
@@ -141,17 +142,17 @@ func (m moments) most(c *schemas.Column, seen schemas.Seen, own moments) float64
 }
 
 // throughNoise allows for noise of as much as a hundred rows at the ends of the range.
-func throughNoise(c *schemas.Column, seen schemas.Seen) validate.Usual {
+func throughNoise(c *schemas.Column, seen schemas.Seen) validate.TypicalRange {
 	const rows = 100
 	m := momentsOf(c, seen)
 	noise := rows * seen.Grain * schemas.StatGrid
 	if m.n < 2*rows {
-		return validate.Usual{}
+		return validate.TypicalRange{}
 	}
 	low := moments{m.n + rows, max(math.Abs(m.sum)-noise, 0), m.squares}
 	high := (math.Abs(m.sum) + noise) / (m.n - rows)
 	if c.Min < 0 {
 		high += math.Sqrt(seen.Variance)
 	}
-	return validate.Usual{Least: low.least(c), Most: untransformed(c, high)}
+	return validate.TypicalRange{Min: low.least(c), Max: untransformed(c, high)}
 }

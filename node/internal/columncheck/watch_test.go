@@ -47,11 +47,11 @@ func named(r *rand.Rand, c source, inputs string, shops []shop) (odd []int) {
 	for i, own := range rows {
 		usual := usualSizes(stats, statisticsOf(schema, own), false)
 		for k, column := range schema.Columns {
-			a := validate.Apart{Usual: usual[column.Name]}
+			a := validate.UnitCheck{Typical: usual[column.Name]}
 			for _, row := range own {
 				a.Number(row[k])
 			}
-			if a.Judge("") != nil {
+			if a.Check("") != nil {
 				odd = append(odd, i)
 			}
 		}
@@ -134,16 +134,16 @@ func TestPartsOfATable(t *testing.T) {
 		{"a day's rain", "", [][]float64{file(900, 1), slices.Repeat([]float64{4000}, 300)}},
 		{"a few large orders", "", [][]float64{file(900, 1), file(5, 100)}},
 	} {
-		a := validate.Apart{Usual: validate.Usual{Least: 40, Most: 40}}
+		a := validate.UnitCheck{Typical: validate.TypicalRange{Min: 40, Max: 40}}
 		for _, values := range tt.imports {
-			a.Import()
+			a.EndImport()
 			for _, x := range values {
 				a.Number(x)
 			}
 		}
-		if d := cmp.Or(a.Judge("others"), &validate.Doubt{}); !strings.HasPrefix(d.What, tt.want) ||
-			tt.want == "" && d.What != "" {
-			t.Errorf("%s: %q, want %q", tt.name, d.What, tt.want)
+		if d := cmp.Or(a.Check("others"), &validate.Warning{}); !strings.HasPrefix(d.Message, tt.want) ||
+			tt.want == "" && d.Message != "" {
+			t.Errorf("%s: %q, want %q", tt.name, d.Message, tt.want)
 		}
 	}
 }
@@ -159,11 +159,11 @@ func TestNoiseNamesNobody(t *testing.T) {
 		}
 		usual := usualSizes(fedtest.Must(schemas.NoisedStatistics(schema, sums, 1500)), nil, true)
 		for k, factor := range []float64{1, 1, 100} {
-			a := validate.Apart{Usual: usual[w[min(k, 1)].Name]}
+			a := validate.UnitCheck{Typical: usual[w[min(k, 1)].Name]}
 			for _, row := range rows[:100] {
 				a.Number(factor * row[min(k, 1)])
 			}
-			if d := a.Judge(""); (d != nil) != (factor > 1) {
+			if d := a.Check(""); (d != nil) != (factor > 1) {
 				t.Fatalf("column %d times %v: %v by %+v", k, factor, d, usual)
 			}
 		}

@@ -76,7 +76,7 @@ var hints = []struct {
 	kind error
 	cure string
 }{
-	{validate.ErrDoubt, "correct the file; if it is right as it is, say so with --as-is"},
+	{validate.ErrRejected, "correct the file; if it is right as it is, say so with --as-is"},
 	{validate.ErrTotals,
 		"--skip-bad 1 leaves a row of totals out; if it is no total, use --as-is without --skip-bad"},
 	{validate.ErrThousands,

@@ -10,17 +10,17 @@ import (
 	"math"
 )
 
-// A file from somebody else may unpack to anyFile bytes, or to mostGrowth times its size. Most
+// A file from somebody else may unpack to minAllowance bytes, or to maxRatio times its size. Most
 // tables grow 3 to 30 times, sorted ones far more, and gzip's best is 1,030.
 const (
-	anyFile    = 16 << 20
-	mostGrowth = 200
+	minAllowance = 16 << 20
+	maxRatio     = 200
 )
 
 var (
 	// ErrUnpacks is the error for a file beyond the limit.
 	ErrUnpacks = fmt.Errorf("the file unpacks to more than %d MiB and more than %d times its size; "+
-		"if it is genuine, give its rows as CSV without compression", anyFile>>20, mostGrowth)
+		"if it is genuine, give its rows as CSV without compression", minAllowance>>20, maxRatio)
 	// ErrDamaged is wrapped by errors about a file that breaks the rules of its format.
 	ErrDamaged = errors.New("the file is damaged or incomplete; copy or export it again")
 	// ErrPanic is also wrapped if only Contain noticed the damage.
@@ -34,7 +34,7 @@ type Allowance int64
 const Unlimited Allowance = math.MaxInt64
 
 // Allow returns the allowance of a file of so many bytes.
-func Allow(size int64) Allowance { return Allowance(max(anyFile, mostGrowth*size)) }
+func Allow(size int64) Allowance { return Allowance(max(minAllowance, maxRatio*size)) }
 
 // Spend counts unpacked bytes.
 func (a *Allowance) Spend(bytes int64) error {

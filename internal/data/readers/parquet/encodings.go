@@ -189,7 +189,7 @@ type deltas struct {
 	minis, each int64 // miniblocks in a block, and numbers in a miniblock
 	last        int64
 	begun       bool
-	least       int64  // smallest difference in the block
+	minDelta    int64  // smallest difference in the block
 	widths      []byte // of its next miniblocks
 	mini        packed
 	inMini      int64 // numbers that are left in it
@@ -223,7 +223,7 @@ func (d *deltas) next() (int64, error) {
 		return d.last, nil
 	}
 	n, err := d.mini.next()
-	d.last, d.inMini = d.last+d.least+int64(n), d.inMini-1
+	d.last, d.inMini = d.last+d.minDelta+int64(n), d.inMini-1
 	return d.last, err
 }
 
@@ -233,7 +233,7 @@ func (d *deltas) nextMini() (ok bool) {
 		if n <= 0 || d.minis > int64(len(d.src)-n) {
 			return false
 		}
-		d.least, d.widths, d.src = least, d.src[n:][:d.minis], d.src[n:][d.minis:]
+		d.minDelta, d.widths, d.src = least, d.src[n:][:d.minis], d.src[n:][d.minis:]
 	}
 	width := int(d.widths[0])
 	end := min(d.each/8*int64(width), int64(len(d.src)))

@@ -38,14 +38,14 @@ var ErrNoRows = errors.New("the folder has no rows")
 // be closed.
 type Folder struct {
 	*io.SectionReader
-	dir     string
-	entries []entry
-	seen    []fs.FileInfo // of each part, when it was listed
-	ends    []int64       // the place after each part
-	tail    []byte
-	stray   string // the first file that is no part, and may hold rows
-	done    bool   // whether the writer has left its mark of success
-	empty   string // the first part without a byte
+	dir       string
+	entries   []entry
+	seen      []fs.FileInfo // of each part, when it was listed
+	ends      []int64       // the place after each part
+	tail      []byte
+	otherFile string // the first file that is no part, and may hold rows
+	done      bool   // whether the writer has left its mark of success
+	empty     string // the first part without a byte
 
 	file *os.File // the part that was read last
 	open int      // its index
@@ -61,13 +61,13 @@ func OpenFolder(dir string) (*Folder, error) {
 	switch err := f.list("."); {
 	case err != nil:
 		return nil, err
-	case len(f.entries) == 0 && f.done && f.stray == "":
+	case len(f.entries) == 0 && f.done && f.otherFile == "":
 		return nil, ErrNoRows
 	case len(f.entries) == 0:
 		return nil, ErrNoParts
-	case f.stray != "":
+	case f.otherFile != "":
 		return nil, fmt.Errorf("%q is not Parquet, as the other files are; "+
-			"move it out of the folder, or begin its name with _", f.stray)
+			"move it out of the folder, or begin its name with _", f.otherFile)
 	case f.empty != "" && !f.done:
 		return nil, fmt.Errorf("%q has no bytes; wait until it is written, or delete it", f.empty)
 	}
@@ -124,8 +124,8 @@ func (f *Folder) add(name string) error {
 		}
 	case info.Mode().IsRegular() && (named || begins(filepath.Join(f.dir, name))):
 		f.entries, f.seen = append(f.entries, entry{name, info.Size()}), append(f.seen, info)
-	case f.stray == "":
-		f.stray = name
+	case f.otherFile == "":
+		f.otherFile = name
 	}
 	return nil
 }

@@ -142,10 +142,10 @@ func (t *Table) open(p part) (*reader, error) {
 	file := t.file
 	file.SectionReader = io.NewSectionReader(t.file, p.at, p.Size)
 	r, err := open(file, t.zones)
-	return r, p.wrong(err)
+	return r, p.wrapError(err)
 }
 
-func (p part) wrong(err error) error {
+func (p part) wrapError(err error) error {
 	if err == nil || p.Name == "" {
 		return err
 	}
@@ -237,7 +237,7 @@ func (t *Table) Next() (line int, cells []grid.Cell, err error) {
 			continue
 		}
 		if err != nil {
-			return 0, nil, p.wrong(err)
+			return 0, nil, p.wrapError(err)
 		}
 		for i, cell := range cells {
 			t.cells[p.columns[i]] = cell
@@ -257,7 +257,7 @@ func (t *Table) nextPart() (err error) {
 	}
 	own, fixed := p.withPartitions(r.Columns)
 	if len(own) != len(p.columns) {
-		return p.wrong(grid.ErrDamaged) // it has changed since it was described
+		return p.wrapError(grid.ErrDamaged) // it has changed since it was described
 	}
 	clear(t.cells)
 	for i, k := range p.columns {

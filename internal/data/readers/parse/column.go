@@ -14,12 +14,12 @@ import (
 )
 
 // ReadTableColumn calls each with the text of one column in every row of a table.
-func (c Parser) ReadTableColumn(
+func (p Parser) ReadTableColumn(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,
 ) error {
-	c.wanted = column
-	f, err := c.open(r, name, s)
+	p.extraColumn = column
+	f, err := p.openTableReader(r, name, s)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (c Parser) ReadTableColumn(
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && c.SkipBad > 0 {
+		if bad := (*validate.BadRow)(nil); errors.As(err, &bad) && p.SkipBad > 0 {
 			continue // counted by the reader of the rows
 		}
 		if err != nil {
@@ -46,15 +46,15 @@ func (c Parser) ReadTableColumn(
 }
 
 // fieldOf returns the position of a column in the header.
-func (f *csvFile) fieldOf(column string) (int, error) {
+func (f *tableReader) fieldOf(column string) (int, error) {
 	names, header := schemas.NamesOf(f.schema, column), f.table.Header
 	at := slices.IndexFunc(header, func(h string) bool { return slices.Contains(names, h) })
 	if at < 0 {
 		at = slices.IndexFunc(header, func(h string) bool { return strings.EqualFold(h, column) })
 	}
 	if at < 0 {
-		return 0, usererr.WithKind(fmt.Errorf("%s:%d: there is no column %s among %s", f.name, f.table.Line,
-			schemas.Quoted(column), strings.Join(header, ", ")), ErrNoColumn)
+		return 0, usererr.WithKind(fmt.Errorf("%s:%d: there is no column %s among %s", f.name,
+			f.table.Line, schemas.Quoted(column), strings.Join(header, ", ")), ErrNoColumn)
 	}
 	return at, nil
 }
@@ -70,11 +70,11 @@ func memberText(object map[string]any, names []string) (text string) {
 }
 
 // ReadJSONColumn is ReadTableColumn for JSON.
-func (c Parser) ReadJSONColumn(
+func (p Parser) ReadJSONColumn(
 	r io.Reader, name string, s *schemas.Schema, column string,
 	each func(line int, text string) error,
 ) error {
-	f, err := c.OpenLines(r, name, s)
+	f, err := p.OpenLines(r, name, s)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (c Parser) ReadJSONColumn(
 			return err
 		}
 		var object map[string]any
-		if err = json.Unmarshal(line, &object); err != nil && c.SkipBad > 0 {
+		if err = json.Unmarshal(line, &object); err != nil && p.SkipBad > 0 {
 			continue
 		}
 		if err == nil {

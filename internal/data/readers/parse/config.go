@@ -86,7 +86,8 @@ func (c Config) Check() error {
 	}{
 		{"numbers", c.Numbers, dialects.NumberForms},
 		{"dates", c.Dates, []string{schemas.DatesDayFirst, schemas.DatesMonthFirst}},
-		{"encoding", c.Encoding, []string{dialects.EncodingUTF8, dialects.EncodingUTF16, dialects.EncodingWindows, dialects.EncodingGBK}},
+		{"encoding", c.Encoding, []string{dialects.EncodingUTF8, dialects.EncodingUTF16,
+			dialects.EncodingWindows, dialects.EncodingGBK}},
 	} {
 		if f.value != "" && !slices.Contains(f.words, f.value) {
 			return setting.Errorf(f.key, " is %s, want %s", schemas.Quoted(f.value),

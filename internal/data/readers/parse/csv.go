@@ -13,55 +13,55 @@ import (
 )
 
 // ReadTable calls each for every row of a CSV file, a Parquet file or a workbook.
-func (c Parser) ReadTable(
+func (p Parser) ReadTable(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
-	if c.Filter != nil {
-		c.wanted = c.Filter.Column
+	if p.Filter != nil {
+		p.extraColumn = p.Filter.Column
 	}
-	f, err := c.open(r, name, s)
+	f, err := p.openTableReader(r, name, s)
 	if err != nil {
 		return validate.Skipped{}, err
 	}
 	defer f.table.Close()
-	if c.Filter != nil {
-		if f.filtered, err = f.fieldOf(c.Filter.Column); err != nil {
+	if p.Filter != nil {
+		if f.filterField, err = f.fieldOf(p.Filter.Column); err != nil {
 			return validate.Skipped{}, usererr.WithKind(err, validate.ErrMissingColumn)
 		}
 	}
-	return f.rows(f.next, each)
+	return f.readAll(f.readRow, each)
 }
 
-// csvFile is a CSV file after its header.
-type csvFile struct {
-	reading
-	image int   // the field with the row's image; -1 if there is none
-	lacks []int // the optional columns of the schema that it does not have
-	part  partRead
+// tableReader is a CSV file after its header.
+type tableReader struct {
+	rowReader
+	image   int   // the field with the row's image; -1 if there is none
+	missing []int // the optional columns of the schema that it does not have
+	part    partRead
 
-	filtered int // the field that CSV.Filter looks at
+	filterField int // the field that CSV.Filter looks at
 }
 
-func (c Parser) open(r io.Reader, name string, s *schemas.Schema) (*csvFile, error) {
-	t, err := c.OpenTable(r, name, s)
+func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*tableReader, error) {
+	t, err := p.OpenTable(r, name, s)
 	if err != nil {
 		return nil, err
 	}
-	f := &csvFile{reading: newReading(name, s, c)}
-	f.table, f.parts = t, t.Locator()
+	f := &tableReader{rowReader: newRowReader(name, s, p)}
+	f.table, f.locator = t, t.Locator()
 	// spreadsheets use ; if numbers have a decimal comma, and may then put points between thousands
-	f.fields.doubting = t.Separator == ';'
-	respell(t.Header, s)
-	err = f.match(t.Header)
+	f.fields.pointsMayGroup = t.Separator == ';'
+	normalizeCase(t.Header, s)
+	err = f.matchHeader(t.Header)
 	if err == nil || errors.Is(err, validate.ErrUnknownColumn) {
-		if err := f.renamedInPart(); err != nil {
+		if err := f.checkRenamedInParts(); err != nil {
 			t.Close()
 			return nil, err
 		}
 	}
 	if err != nil {
 		t.Close()
-		if err := t.headless(s); err != nil {
+		if err := t.checkHeaderMissing(s); err != nil {
 			return nil, err
 		}
 		for _, name := range t.Header {
@@ -71,26 +71,26 @@ func (c Parser) open(r io.Reader, name string, s *schemas.Schema) (*csvFile, err
 		}
 		return nil, fmt.Errorf("%s:%d: %w", name, t.Line, err)
 	}
-	f.leaveUnread()
-	f.examine()
-	f.describe()
-	f.watch.Line = &t.Line
+	f.skipUnread()
+	f.sniff()
+	f.setLayout()
+	f.checker.Line = &t.Line
 	return f, nil
 }
 
-// next reads one row. After a BadRow the file can be read further; any other error is final.
-func (f *csvFile) next() (line int, row schemas.Row, err error) {
+// readRow reads one row. After a BadRow the file can be read further; any other error is final.
+func (f *tableReader) readRow() (line int, row schemas.Row, err error) {
 	line, texts, err := f.nextSelected()
 	if err != nil {
 		return line, nil, err
 	}
-	row = f.empty()
-	if f.absent, err = f.lacksAt(line); err != nil {
+	row = f.newRow()
+	if f.absent, err = f.missingAt(line); err != nil {
 		return line, nil, err
 	}
 	for _, k := range f.absent {
 		if f.schema.Columns[k].Of == "" {
-			f.watch.Absent(k)
+			f.checker.Absent(k)
 			_ = f.setText(row, k, "") // the column is optional
 		}
 	}
@@ -104,10 +104,10 @@ func (f *csvFile) next() (line int, row schemas.Row, err error) {
 			break
 		}
 	}
-	if err = f.bad(line, err); err != nil {
-		f.table.leaveOut()
+	if err = f.badRow(line, err); err != nil {
+		f.table.discardRow()
 	}
-	return line, row, f.table.blameHeader(f.table.blameFormula(err, f.columns))
+	return line, row, f.table.addHeaderHint(f.table.addFormulaHint(err, f.columns))
 }
 
 const (
@@ -120,19 +120,19 @@ var errLongRow = errors.New("is there a quote that nothing closes?")
 // limitedReader returns an error if a row takes more than so many bytes, so that a quote which is
 // never closed does not read the whole file into memory.
 type limitedReader struct {
-	r          io.Reader
-	most, left int
+	r           io.Reader
+	limit, left int
 }
 
-func newLimit(r io.Reader, most int) *limitedReader {
-	return &limitedReader{r, most, most + BufferSize}
+func newLimit(r io.Reader, limit int) *limitedReader {
+	return &limitedReader{r, limit, limit + BufferSize}
 }
 
-func (l *limitedReader) reset() { l.left = l.most + BufferSize }
+func (l *limitedReader) reset() { l.left = l.limit + BufferSize }
 
 func (l *limitedReader) Read(b []byte) (int, error) {
 	if l.left <= 0 {
-		return 0, fmt.Errorf("a row of more than %d bytes; %w", l.most, errLongRow)
+		return 0, fmt.Errorf("a row of more than %d bytes; %w", l.limit, errLongRow)
 	}
 	n, err := l.r.Read(b[:min(len(b), l.left)])
 	l.left -= n

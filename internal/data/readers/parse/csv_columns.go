@@ -12,20 +12,20 @@ import (
 
 // The columns of a file are matched with those of a schema by their names and aliases.
 
-// respell corrects the names in a header that differ from the schema's only in case.
-func respell(header []string, s *schemas.Schema) {
+// normalizeCase corrects the names in a header that differ from the schema's only in case.
+func normalizeCase(header []string, s *schemas.Schema) {
 	for i, name := range header {
 		if schemas.FieldIndex(s, name) >= 0 || slices.Contains(s.Ignore, name) {
 			continue
 		}
-		if own := spelt(name, s); own != "" && !slices.Contains(header, own) {
+		if own := schemaName(name, s); own != "" && !slices.Contains(header, own) {
 			header[i] = own
 		}
 	}
 }
 
-// spelt returns the name that the schema has in another case; empty if there is none.
-func spelt(name string, s *schemas.Schema) string {
+// schemaName returns the name that the schema has in another case; empty if there is none.
+func schemaName(name string, s *schemas.Schema) string {
 	same := func(own string) bool { return strings.EqualFold(own, name) }
 	for i := range s.Columns {
 		if same(s.Columns[i].Name) {
@@ -43,9 +43,9 @@ func spelt(name string, s *schemas.Schema) string {
 	return ""
 }
 
-// match maps the fields of a header to columns: -1 for ignored ones, for the field with the whole
-// image, and for fields without a name, which must be empty.
-func (f *csvFile) match(header []string) (err error) {
+// matchHeader maps the fields of a header to columns: -1 for ignored ones, for the field with the
+// whole image, and for fields without a name, which must be empty.
+func (f *tableReader) matchHeader(header []string) (err error) {
 	s := f.schema
 	f.columns = make([]int, len(header))
 	f.image = slices.IndexFunc(header,
@@ -60,12 +60,13 @@ func (f *csvFile) match(header []string) (err error) {
 		switch f.columns[i] = k; {
 		case i == f.image:
 		case k < 0 && f.image >= 0 && name == header[f.image]:
-			return twice(name, name)
+			return duplicateError(name, name)
 		case k < 0 && name != "" && !slices.Contains(s.Ignore, name):
 			unknown = append(unknown, name)
 		case k >= 0 && has[k]:
-			return twice(header[slices.Index(f.columns, k)], name)
-		case k >= 0 && s.Columns[k].Of != "" && !f.fields.how.asking.takes(&s.Columns[k]):
+			return duplicateError(header[slices.Index(f.columns, k)], name)
+		case k >= 0 && s.Columns[k].Of != "" &&
+			!f.fields.config.scoring.acceptsDerived(&s.Columns[k]):
 			return fmt.Errorf("column %q is gathered from column %q; the file must not have it",
 				name, s.Columns[k].Of)
 		case k >= 0:
@@ -75,11 +76,11 @@ func (f *csvFile) match(header []string) (err error) {
 	for k := 0; f.image >= 0 && k < len(has); k++ {
 		has[k] = has[k] || schemas.FillsPixel(s, k)
 	}
-	f.lacks, err = f.judgeColumns(has, unknown, header)
+	f.missing, err = f.checkColumns(has, unknown, header)
 	return err
 }
 
-func twice(first, second string) error {
+func duplicateError(first, second string) error {
 	if first == second {
 		return fmt.Errorf("column %s appears twice", schemas.Quoted(first))
 	}
@@ -87,17 +88,18 @@ func twice(first, second string) error {
 		schemas.Quoted(first), schemas.Quoted(second))
 }
 
-// judgeColumns returns an error unless a file that has some of the schema's columns, and unknown
+// checkColumns returns an error unless a file that has some of the schema's columns, and unknown
 // ones, can be read. It returns the columns whose values the file's rows then lack. header may be nil.
-func (f *reading) judgeColumns(has []bool, unknown, header []string) (lacks []int, err error) {
-	s, how := f.schema, &f.fields.how
-	if how.asking != nil {
-		return f.judgeInputs(has, unknown, header)
+func (f *rowReader) checkColumns(has []bool, unknown, header []string) (lacks []int, err error) {
+	s, config := f.schema, &f.fields.config
+	if config.scoring != nil {
+		return f.checkInputs(has, unknown, header)
 	}
 	found := slices.Contains(has, true)
-	has[f.label] = has[f.label] || how.Unlabelled
+	has[f.label] = has[f.label] || config.Unlabelled
 	absent := schemas.AbsentColumns(s, has)
-	needed := slices.IndexFunc(absent, func(k int) bool { return !schemas.IsOptional(s, &s.Columns[k]) })
+	needed := slices.IndexFunc(absent,
+		func(k int) bool { return !schemas.IsOptional(s, &s.Columns[k]) })
 	switch {
 	case len(unknown) > 0 && !found:
 		return nil, fmt.Errorf("%w; no line names any column of the schema: is there a header?",
@@ -107,24 +109,25 @@ func (f *reading) judgeColumns(has []bool, unknown, header []string) (lacks []in
 	case needed >= 0:
 		return nil, validate.MissingColumnError(s, absent[needed])
 	case len(unknown) > 0 && !s.Grow:
-		return nil, growth.MarkStrict(how.Growth, validate.UnknownColumnsError(s, unknown))
+		return nil, growth.MarkStrict(config.Growth, validate.UnknownColumnsError(s, unknown))
 	case len(absent) > 0 && !s.Grow:
-		return nil, growth.MarkStrict(how.Growth, validate.MissingColumnError(s, absent[0]))
+		return nil, growth.MarkStrict(config.Growth, validate.MissingColumnError(s, absent[0]))
 	}
 	for _, name := range unknown {
-		f.further(name)
+		f.noteExtraColumn(name)
 	}
 	for _, k := range absent {
-		f.skipped.Absent, lacks = append(f.skipped.Absent, s.Columns[k].Name), schemas.AppendWithParts(s, lacks, k)
+		f.skipped.Absent, lacks = append(f.skipped.Absent, s.Columns[k].Name),
+			schemas.AppendWithParts(s, lacks, k)
 	}
 	return lacks, nil
 }
 
-// further notes a column that the schema does not know. Objects of JSON may each have other keys,
-// so only the first are noted.
-func (f *reading) further(name string) {
-	const most = 100
-	if len(f.skipped.Further) >= most {
+// noteExtraColumn notes a column that the schema does not know. Objects of JSON may each have other
+// keys, so only the first are noted.
+func (f *rowReader) noteExtraColumn(name string) {
+	const limit = 100
+	if len(f.skipped.Further) >= limit {
 		return
 	}
 	name = strings.ToValidUTF8(name[:min(len(name), schemas.MaxWordBytes)], "?")

@@ -8,22 +8,22 @@ import (
 	"unicode/utf8"
 )
 
-// usualText reads a file whose predecessors were in windows-1252 or GBK. It passes ASCII on, which
-// is the same in all of them and in UTF-8, and chooses one encoding at the first other line.
-type usualText struct {
-	in    *bufio.Reader
-	usual string
-	seen  *EncodingSample // reads from in
-	rest  io.Reader       // nil until the encoding is chosen
+// lazyDecoder reads a file whose predecessors were in windows-1252 or GBK. It passes ASCII on,
+// which is the same in all of them and in UTF-8, and chooses one encoding at the first other line.
+type lazyDecoder struct {
+	in     *bufio.Reader
+	usual  string
+	sample *EncodingSample // reads from in
+	rest   io.Reader       // nil until the encoding is chosen
 }
 
-func newUsualText(seen *EncodingSample, usual string) *usualText {
+func newLazyDecoder(seen *EncodingSample, usual string) *lazyDecoder {
 	in := bufio.NewReaderSize(seen.r, BufferSize)
 	seen.r = in
-	return &usualText{in: in, usual: usual, seen: seen}
+	return &lazyDecoder{in: in, usual: usual, sample: seen}
 }
 
-func (t *usualText) Read(b []byte) (int, error) {
+func (t *lazyDecoder) Read(b []byte) (int, error) {
 	if t.rest != nil {
 		return t.rest.Read(b)
 	}
@@ -38,12 +38,12 @@ func (t *usualText) Read(b []byte) (int, error) {
 	if len(head) > 0 || len(b) == 0 {
 		return t.in.Read(b[:len(head)])
 	}
-	t.rest = t.seen.decoded(likelyEncoding(t.nextLines(), t.usual))
+	t.rest = t.sample.decoded(likelyEncoding(t.nextLines(), t.usual))
 	return t.rest.Read(b)
 }
 
 // nextLines returns the next lines outside ASCII, without using them up.
-func (t *usualText) nextLines() []byte {
+func (t *lazyDecoder) nextLines() []byte {
 	head, _ := t.in.Peek(BufferSize) // an error recurs when the text is read
 	if len(head) == BufferSize {
 		if end := bytes.LastIndexAny(head, "\r\n"); end > 0 {
@@ -53,7 +53,7 @@ func (t *usualText) nextLines() []byte {
 		}
 	}
 	var next EncodingSample
-	next.see(append(bytes.Clone(head), '\n'))
+	next.observe(append(bytes.Clone(head), '\n'))
 	return next.lines
 }
 

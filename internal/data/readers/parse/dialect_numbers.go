@@ -11,13 +11,13 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// firstValues counts what the first numbers of a file show.
-type firstValues struct {
+// numberSample counts what the first numbers of a file show.
+type numberSample struct {
 	NumberCounts
 	lone int // numbers such as 1,5, which are refused without a setting
 }
 
-func (v *firstValues) seeNumber(text string) {
+func (v *numberSample) addNumber(text string) {
 	if !strings.ContainsAny(text, ".,") {
 		return
 	}
@@ -34,29 +34,29 @@ func (v *firstValues) seeNumber(text string) {
 }
 
 // form returns the form of numbers that all values agree with; empty if they show none.
-func (v *firstValues) form() string {
+func (v *numberSample) form() string {
 	if v.decimalComma > 0 && v.commas == 0 {
 		return "" // 1.249.000 needs no setting, and says little about other numbers
 	}
 	return v.Form(0)
 }
 
-// signs follows how a file writes its numbers.
-type signs struct {
-	separator string // of the file; empty if it is no CSV
-	form      string // to be remembered
-	given     bool   // by a setting
-	unsure    bool   // the form is from memory, and no number has confirmed it yet
-	guessed   bool   // a number with two readings was read meanwhile
-	twoWays   bool   // or one that has two if the decimal sign is another
-	disputed  bool   // unsure, and one file since had the other decimal sign
-	conflict  error
+// numberStyle follows how a file writes its numbers.
+type numberStyle struct {
+	separator   string // of the file; empty if it is no CSV
+	form        string // to be remembered
+	given       bool   // by a setting
+	unconfirmed bool   // the form is from memory, and no number has confirmed it yet
+	guessed     bool   // a number with two readings was read meanwhile
+	ambiguous   bool   // or one that has two if the decimal sign is another
+	disputed    bool   // unsure, and one file since had the other decimal sign
+	conflict    error
 }
 
-// usualNumbers returns the form of earlier files with this separator. Another separator means
+// earlierNumbers returns the form of earlier files with this separator. Another separator means
 // another program or locale, whose 1.249 may be another number.
-func (c Parser) usualNumbers(separator string) string {
-	switch d := c.earlier(); separator {
+func (p Parser) earlierNumbers(separator string) string {
+	switch d := p.earlier(); separator {
 	case d.Separator:
 		return d.Numbers
 	case d.Odd.Separator:
@@ -65,19 +65,19 @@ func (c Parser) usualNumbers(separator string) string {
 	return ""
 }
 
-// recallNumbers chooses the form of numbers: the setting's, that of the first values, or that of
+// chooseNumberForm chooses the form of numbers: the setting's, that of the first values, or that of
 // earlier files. A table's first file needs the settings that it would need without a table.
-func (f *fields) recallNumbers(separator string, first firstValues) {
-	s := &f.signs
-	s.separator, s.unsure = separator, false
-	if s.given || f.how.Earlier == nil {
+func (f *fieldParser) chooseNumberForm(separator string, first numberSample) {
+	s := &f.decimals
+	s.separator, s.unconfirmed = separator, false
+	if s.given || f.config.Earlier == nil {
 		return
 	}
-	usual, shown := f.how.usualNumbers(separator), first.form()
-	read, isFirst := shown, *f.how.Earlier == dialects.Dialect{}
+	usual, shown := f.config.earlierNumbers(separator), first.form()
+	read, isFirst := shown, *f.config.Earlier == dialects.Dialect{}
 	switch {
 	case first.decimalComma+first.decimalPoint == 0:
-		read, shown, s.unsure = usual, usual, usual != ""
+		read, shown, s.unconfirmed = usual, usual, usual != ""
 	case dialects.HasDecimalComma(usual) && first.decimalComma > first.decimalPoint:
 		if shown != dialects.NumbersGroupedByPoint {
 			read, shown = usual, usual
@@ -86,38 +86,40 @@ func (f *fields) recallNumbers(separator string, first firstValues) {
 		read, shown = usual, usual
 	case isFirst && first.lone > 0: // such rows are bad
 		read, shown = "", ""
-	case isFirst && shown == dialects.NumbersGroupedByComma, shown == dialects.NumbersPoint && usual != dialects.NumbersPoint:
+	case isFirst && shown == dialects.NumbersGroupedByComma,
+		shown == dialects.NumbersPoint && usual != dialects.NumbersPoint:
 		read = ""
 	}
-	d := f.how.Earlier
-	s.disputed = s.unsure && d.Odd.Numbers != "" && separator == d.Separator &&
+	d := f.config.Earlier
+	s.disputed = s.unconfirmed && d.Odd.Numbers != "" && separator == d.Separator &&
 		separator == d.Odd.Separator
 	s.form = cmp.Or(shown, usual)
-	f.doubting = f.doubting && read == ""
-	f.readNumbersAs(read)
+	f.pointsMayGroup = f.pointsMayGroup && read == ""
+	f.setNumberForm(read)
 }
 
-// recallForTexts reads the texts in a workbook or a Parquet file like the numbers of earlier CSV
+// applyFormToTexts reads the texts in a workbook or a Parquet file like the numbers of earlier CSV
 // files, unless the first ones show a decimal point where those had a comma.
-func (f *csvFile) recallForTexts(rows *typedRows) {
-	d := f.fields.how.earlier()
-	if f.fields.signs.given || d.Separator == "" || d.Numbers == "" {
+func (f *tableReader) applyFormToTexts(rows *typedRows) {
+	d := f.fields.config.earlier()
+	if f.fields.decimals.given || d.Separator == "" || d.Numbers == "" {
 		return
 	}
 	var numeric []int
-	var first firstValues
+	var first numberSample
 	for i, k := range f.columns {
 		if k < 0 {
 			continue
 		}
-		if c := &f.schema.Columns[k]; c.Kind == schemas.Numeric || c.Kind == schemas.ID && !schemas.Named(c) {
+		if c := &f.schema.Columns[k]; c.Kind == schemas.Numeric ||
+			c.Kind == schemas.ID && !schemas.Named(c) {
 			numeric = append(numeric, i)
 		}
 	}
 	for _, row := range rows.ahead {
 		for _, i := range numeric {
 			if i < len(row.fields) && !row.isNumber(i) {
-				first.seeNumber(strings.TrimSpace(row.fields[i]))
+				first.addNumber(strings.TrimSpace(row.fields[i]))
 			}
 		}
 	}
@@ -127,36 +129,37 @@ func (f *csvFile) recallForTexts(rows *typedRows) {
 		}
 		rows.commaIn = numeric
 	}
-	f.fields.readNumbersAs(d.Numbers)
+	f.fields.setNumberForm(d.Numbers)
 }
 
-func (f *fields) readNumbersAs(form string) {
+func (f *fieldParser) setNumberForm(form string) {
 	if form == dialects.NumbersPoint { // without a form, $1,249 is read too
 		form = ""
 	}
-	f.how.Numbers = form
+	f.config.Numbers = form
 	for i := range f.numbers {
 		f.numbers[i].form = form
 	}
 }
 
 // confirmNumbers tests the remembered form against a number that is about to be read.
-func (f *fields) confirmNumbers(text string) {
-	var one firstValues
-	one.seeNumber(text)
-	s, comma := &f.signs, one.decimalComma > 0
+func (f *fieldParser) confirmNumbers(text string) {
+	var one numberSample
+	one.addNumber(text)
+	s, comma := &f.decimals, one.decimalComma > 0
 	switch {
 	case one.decimalComma+one.decimalPoint == 0:
-		s.guessed = s.guessed || one.commas > 0 || one.points > 0 && dialects.HasDecimalComma(s.form)
-		s.twoWays = s.twoWays || one.commas+one.points > 0
+		s.guessed = s.guessed || one.commas > 0 ||
+			one.points > 0 && dialects.HasDecimalComma(s.form)
+		s.ambiguous = s.ambiguous || one.commas+one.points > 0
 		return
 	case comma == dialects.HasDecimalComma(s.form):
 	case s.guessed && s.form != dialects.NumbersPoint:
-		s.conflict = usererr.WithKind(fmt.Errorf("%s is not written as %s", schemas.Quoted(text), s.form),
-			validate.ErrThousands)
+		s.conflict = usererr.WithKind(fmt.Errorf("%s is not written as %s", schemas.Quoted(text),
+			s.form), validate.ErrThousands)
 	case !comma:
 		s.form = dialects.NumbersPoint
-		f.readNumbersAs(s.form)
+		f.setNumberForm(s.form)
 	}
-	s.unsure, s.disputed = false, false
+	s.unconfirmed, s.disputed = false, false
 }

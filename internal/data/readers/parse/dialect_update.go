@@ -15,8 +15,8 @@ import (
 // and only the next file can tell. So the table keeps both forms. The next file that shows a form,
 // or is given one by a setting, decides. One that could be read both ways is refused.
 
-// weigh returns the usual and the odd form after a file has shown one, or none.
-func weigh(usual, odd, shown string) (_, _ string) {
+// updateForm returns the usual and the odd form after a file has shown one, or none.
+func updateForm(usual, odd, shown string) (_, _ string) {
 	switch {
 	case shown == "":
 		return usual, odd
@@ -26,17 +26,18 @@ func weigh(usual, odd, shown string) (_, _ string) {
 	return usual, shown
 }
 
-// weighNumbers is weigh for numbers. Forms agree if they have the same decimal sign, and files the
+// updateNumbers is weigh for numbers. Forms agree if they have the same decimal sign, and files the
 // same separator.
-func weighNumbers(d *dialects.Dialect, s signs) {
+func updateNumbers(d *dialects.Dialect, s numberStyle) {
 	agrees := func(separator, form string) bool {
-		return form != "" && separator == s.separator && dialects.HasDecimalComma(form) == dialects.HasDecimalComma(s.form)
+		return form != "" && separator == s.separator &&
+			dialects.HasDecimalComma(form) == dialects.HasDecimalComma(s.form)
 	}
 	switch {
 	case s.separator == "" && !s.given && d.Separator != "": // it is no CSV
 	case d.Numbers == "":
 		d.Separator, d.Numbers = s.separator, s.form
-	case s.form == "" || s.unsure:
+	case s.form == "" || s.unconfirmed:
 	case agrees(d.Separator, d.Numbers), agrees(d.Odd.Separator, d.Odd.Numbers):
 		d.Separator, d.Numbers, d.Odd.Separator, d.Odd.Numbers = s.separator, s.form, "", ""
 	default:
@@ -44,8 +45,8 @@ func weighNumbers(d *dialects.Dialect, s signs) {
 	}
 }
 
-// weighEncoding is weigh for the encodings that a file does not show for sure.
-func weighEncoding(d *dialects.Dialect, shown string) {
+// updateEncoding is weigh for the encodings that a file does not show for sure.
+func updateEncoding(d *dialects.Dialect, shown string) {
 	switch shown {
 	case dialects.EncodingUTF8:
 		d.Encoding, d.Odd.Encoding = "", ""
@@ -55,14 +56,14 @@ func weighEncoding(d *dialects.Dialect, shown string) {
 		if d.Encoding == dialects.EncodingUTF16 && shown != "" {
 			d.Encoding = ""
 		}
-		d.Encoding, d.Odd.Encoding = weigh(d.Encoding, d.Odd.Encoding, shown)
+		d.Encoding, d.Odd.Encoding = updateForm(d.Encoding, d.Odd.Encoding, shown)
 	}
 }
 
-// weighWords is weigh for the words of a label.
-func weighWords(d *dialects.Dialect, f *fields) {
+// updateLabels is weigh for the words of a label.
+func updateLabels(d *dialects.Dialect, f *fieldParser) {
 	yes, no := f.yes, f.no
-	switch w := &f.words; {
+	switch w := &f.labels; {
 	case yes != "":
 	case w.yes == "":
 		yes = dialects.StandardLabels
@@ -82,7 +83,7 @@ func weighWords(d *dialects.Dialect, f *fields) {
 			return
 		}
 	}
-	if no == "" { // see usualWords
+	if no == "" { // see labelWords
 		yes = ""
 	}
 	d.Positive, d.Negative, d.Odd.Positive, d.Odd.Negative = yes, no, "", ""
@@ -99,37 +100,37 @@ func readLabel(o dialects.OddForms, word string) (value, ok bool) {
 }
 
 // rulesOut reports whether the file has a remembered word that the odd file could not have.
-func (w *usualWords) rulesOut(odd dialects.OddForms) bool {
+func (w *labelWords) rulesOut(odd dialects.OddForms) bool {
 	_, yes := readLabel(odd, w.yes)
 	_, no := readLabel(odd, w.no)
 	return w.usedYes && !yes || w.usedNo && !no
 }
 
-// inDoubt reports whether the file's labels would be others in the words of the odd file.
-func (w *usualWords) inDoubt(odd dialects.OddForms) bool {
+// isAmbiguous reports whether the file's labels would be others in the words of the odd file.
+func (w *labelWords) isAmbiguous(odd dialects.OddForms) bool {
 	yes, _ := readLabel(odd, w.yes)
 	no, _ := readLabel(odd, w.no)
 	return !w.rulesOut(odd) && (w.usedYes && !yes || w.usedNo && no)
 }
 
-// undecided returns an error if the file was read by a remembered form, but could as well have the
-// odd one.
-func (f *fields) undecided() error {
-	d, s := f.how.earlier(), f.signs
+// checkAmbiguous returns an error if the file was read by a remembered form, but could as well have
+// the odd one.
+func (f *fieldParser) checkAmbiguous() error {
+	d, s := f.config.earlier(), f.decimals
 	either := func(kind error, what, flag, usual, odd string) error {
-		return usererr.WithKind(fmt.Errorf("its %s can be read in two ways, and the table's files disagree: "+
-			"earlier ones had %s, and then one had %s; say with --%s how this one is written",
-			what, usual, odd, flag), kind)
+		return usererr.WithKind(fmt.Errorf("its %s can be read in two ways, and the table's "+
+			"files disagree: earlier ones had %s, and then one had %s; say with --%s how this "+
+			"one is written", what, usual, odd, flag), kind)
 	}
 	switch {
 	case d.Odd.Dates != "" && f.times.guessed && f.times.order == "":
 		return either(schemas.ErrDates, "dates", "dates", d.Dates, d.Odd.Dates)
-	case s.disputed && s.twoWays:
+	case s.disputed && s.ambiguous:
 		return either(validate.ErrThousands, "numbers", "numbers", d.Numbers, d.Odd.Numbers)
-	case d.Odd.Encoding != "" && f.how.Encoding == "" && f.how.Clues.given != "" &&
-		guessEncoding(f.how.Clues.lines) != f.how.Clues.given:
+	case d.Odd.Encoding != "" && f.config.Encoding == "" && f.config.Sample.given != "" &&
+		guessEncoding(f.config.Sample.lines) != f.config.Sample.given:
 		return either(validate.ErrEncoding, "letters", "encoding", d.Encoding, d.Odd.Encoding)
-	case d.Odd.Positive != "" && f.words.inDoubt(d.Odd):
+	case d.Odd.Positive != "" && f.labels.isAmbiguous(d.Odd):
 		return either(validate.ErrLabelWords, "labels", "positive", d.Positive+" for true",
 			strings.TrimPrefix(dialects.OddForms{Positive: d.Odd.Positive}.String(), "with "))
 	}

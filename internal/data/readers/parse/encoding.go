@@ -43,9 +43,9 @@ func WithoutGzip(r io.Reader, own bool) (*Stream, error) {
 }
 
 // unpack checks the settings, and returns a file that is not empty with its first bytes.
-func (c Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err error) {
-	if err = c.Check(); err == nil {
-		in, err = WithoutGzip(r, c.Own)
+func (p Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err error) {
+	if err = p.Check(); err == nil {
+		in, err = WithoutGzip(r, p.Own)
 	}
 	if err == nil {
 		head, err = in.Peek(BufferSize) // an error recurs when the text is read
@@ -61,37 +61,39 @@ func (c Parser) unpack(r io.Reader, name string) (in *Stream, head []byte, err e
 
 // OpenText returns a file's text as UTF-8, without gzip and byte-order mark, and with line feeds at
 // the ends of lines.
-func (c Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
-	in, head, err := c.unpack(r, name)
+func (p Parser) OpenText(r io.Reader, name string) (*bufio.Reader, error) {
+	in, head, err := p.unpack(r, name)
 	if err != nil {
 		return nil, err
 	}
-	return c.text(in, head, name)
+	return p.decodeText(in, head, name)
 }
 
-// text is plain for an unpacked file that begins with head.
-func (c Parser) text(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
-	if err := otherFile(head); err != nil {
+// decodeText is plain for an unpacked file that begins with head.
+func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reader, error) {
+	if err := checkIsText(head); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if c.asking != nil {
-		c.asking.Mark = bytes.HasPrefix(head, mark) || hasMark16(head)
+	if p.scoring != nil {
+		p.scoring.Mark = bytes.HasPrefix(head, utf8BOM) || hasUTF16BOM(head)
 	}
-	seen := cmp.Or(c.Clues, &EncodingSample{})
+	seen := cmp.Or(p.Sample, &EncodingSample{})
 	*seen = EncodingSample{r: in}
-	switch from := c.encodingOf(head); from {
+	switch from := p.encodingOf(head); from {
 	case dialects.EncodingUTF16:
-		if !hasMark16(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
-			return nil, usererr.WithKind(fmt.Errorf("%s: the text is not utf-16", name), validate.ErrEncoding)
+		if !hasUTF16BOM(head) && bytes.IndexByte(head, 0) < 0 { // each line's end has a zero
+			return nil, usererr.WithKind(fmt.Errorf("%s: the text is not utf-16", name),
+				validate.ErrEncoding)
 		}
-		if c.asking != nil {
-			c.asking.Encoding = from
+		if p.scoring != nil {
+			p.scoring.Encoding = from
 		}
 		in = unicode.UTF16(byteOrder(head), unicode.UseBOM).NewDecoder().Reader(in)
 	case "":
 		in = seen
-		if usual := c.earlier().Encoding; usual == dialects.EncodingWindows || usual == dialects.EncodingGBK {
-			in = newUsualText(seen, usual)
+		if usual := p.earlier().Encoding; usual == dialects.EncodingWindows ||
+			usual == dialects.EncodingGBK {
+			in = newLazyDecoder(seen, usual)
 		}
 	default:
 		in = seen.decoded(from)
@@ -101,8 +103,8 @@ func (c Parser) text(in io.Reader, head []byte, name string) (*bufio.Reader, err
 	if seen.err != nil {
 		return nil, fmt.Errorf("%s: %w", name, seen.err)
 	}
-	if bytes.HasPrefix(head, mark) {
-		_, _ = text.Discard(len(mark)) // just seen
+	if bytes.HasPrefix(head, utf8BOM) {
+		_, _ = text.Discard(len(utf8BOM)) // just seen
 	}
 	if bytes.ContainsRune(head, '\r') && !bytes.ContainsRune(head, '\n') {
 		return bufio.NewReaderSize(lineFeeds{text}, BufferSize), nil
@@ -115,16 +117,17 @@ func (c *EncodingSample) decoded(from string) io.Reader {
 	switch from {
 	case dialects.EncodingWindows:
 		c.given = from
-		return strictly(charmap.Windows1252, c)
+		return decodeStrictly(charmap.Windows1252, c)
 	case dialects.EncodingGBK:
 		c.given = from
-		return strictly(simplifiedchinese.GB18030, c)
+		return decodeStrictly(simplifiedchinese.GB18030, c)
 	}
 	return c
 }
 
-// strictly decodes a text. Bytes that the encoding lacks stay invalid, so their row is refused.
-func strictly(e encoding.Encoding, r io.Reader) io.Reader {
+// decodeStrictly decodes a text. Bytes that the encoding lacks stay invalid, so their row is
+// refused.
+func decodeStrictly(e encoding.Encoding, r io.Reader) io.Reader {
 	return transform.NewReader(r, strictDecoder{e.NewDecoder()})
 }
 
@@ -153,11 +156,11 @@ func Peek(r io.Reader) (string, io.Reader) {
 	return string(start), whole
 }
 
-var mark = []byte("\ufeff")
+var utf8BOM = []byte("\ufeff")
 
-// otherFile returns an error for file types that are not text, detected by their first bytes. It
+// checkIsText returns an error for file types that are not text, detected by their first bytes. It
 // says what to do.
-func otherFile(head []byte) error {
+func checkIsText(head []byte) error {
 	for start, is := range map[string]string{
 		"PK\x03\x04": "an Excel workbook or another zip file; leave its format to be detected",
 		"\xd0\xcf\x11\xe0": "an old Excel workbook (.xls), or has a password; " +
@@ -178,22 +181,23 @@ func otherFile(head []byte) error {
 
 // encodingOf returns the text's encoding. A byte-order mark decides first, then the setting, then
 // the first bytes if they are unambiguous.
-func (c Parser) encodingOf(head []byte) string {
+func (p Parser) encodingOf(head []byte) string {
 	zero := func(at int) bool { return len(head) > at+2 && head[at] == 0 && head[at+2] == 0 }
 	switch {
-	case bytes.HasPrefix(head, mark):
+	case bytes.HasPrefix(head, utf8BOM):
 		return dialects.EncodingUTF8
-	case hasMark16(head), zero(0), zero(1):
+	case hasUTF16BOM(head), zero(0), zero(1):
 		return dialects.EncodingUTF16
-	case c.Encoding == "" && c.earlier().Encoding == dialects.EncodingUTF16 && bytes.IndexByte(head, 0) >= 0:
+	case p.Encoding == "" && p.earlier().Encoding == dialects.EncodingUTF16 &&
+		bytes.IndexByte(head, 0) >= 0:
 		return dialects.EncodingUTF16
-	case c.Encoding == "" && looksLikeGBK(head):
+	case p.Encoding == "" && looksLikeGBK(head):
 		return dialects.EncodingGBK
 	}
-	return c.Encoding
+	return p.Encoding
 }
 
-func hasMark16(head []byte) bool {
+func hasUTF16BOM(head []byte) bool {
 	return bytes.HasPrefix(head, []byte{0xff, 0xfe}) || bytes.HasPrefix(head, []byte{0xfe, 0xff})
 }
 
@@ -201,8 +205,9 @@ func hasMark16(head []byte) bool {
 // suggest; empty if that is UTF-8 or unknown.
 func DetectEncoding(r io.Reader) string {
 	seen := &EncodingSample{}
-	text, err := Parser{Config: Config{Encoding: dialects.EncodingUTF8, Own: true}, Clues: seen}.OpenText(r, "")
-	for err == nil && len(seen.lines) < enoughClues {
+	text, err := Parser{Config: Config{Encoding: dialects.EncodingUTF8, Own: true},
+		Sample: seen}.OpenText(r, "")
+	for err == nil && len(seen.lines) < sampleBytes {
 		_, err = text.Discard(BufferSize)
 	}
 	if guess := guessEncoding(seen.lines); guess != dialects.EncodingUTF8 {

@@ -14,8 +14,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// EncodingSample collects the first lines of a file that are not ASCII, which show its encoding. It stops
-// the reading if they contradict the encoding that was given.
+// EncodingSample collects the first lines of a file that are not ASCII, which show its encoding. It
+// stops the reading if they contradict the encoding that was given.
 type EncodingSample struct {
 	r     io.Reader
 	given string
@@ -24,7 +24,7 @@ type EncodingSample struct {
 	err   error
 }
 
-const enoughClues = 1 << 14 // bytes
+const sampleBytes = 1 << 14 // bytes
 
 func (c *EncodingSample) Read(b []byte) (int, error) {
 	if c.err != nil {
@@ -32,35 +32,36 @@ func (c *EncodingSample) Read(b []byte) (int, error) {
 	}
 	n, err := c.r.Read(b)
 	before := len(c.lines)
-	if before >= enoughClues {
+	if before >= sampleBytes {
 		return n, err
 	}
 	if end := bytes.LastIndexAny(b[:n], "\r\n") + 1; end > 0 {
 		first := bytes.IndexAny(b[:n], "\r\n") + 1
-		c.see(append(c.part, b[:first]...))
-		c.see(b[first:end])
+		c.observe(append(c.part, b[:first]...))
+		c.observe(b[first:end])
 		c.part = append(c.part[:0], b[end:n]...)
 	} else if len(c.part) < maxRow {
 		c.part = append(c.part, b[:n]...)
 	}
 	if errors.Is(err, io.EOF) {
-		c.see(append(c.part, '\n'))
+		c.observe(append(c.part, '\n'))
 		c.part = nil
 	}
 	if len(c.lines) > before && contradicts(c.lines, c.given) {
-		c.err = c.Explain(usererr.WithKind(fmt.Errorf("the text is not %s", c.given), validate.ErrEncoding))
+		c.err = c.Explain(usererr.WithKind(fmt.Errorf("the text is not %s", c.given),
+			validate.ErrEncoding))
 		return 0, c.err
 	}
 	return n, err
 }
 
-// see takes whole lines.
-func (c *EncodingSample) see(text []byte) {
+// observe takes whole lines.
+func (c *EncodingSample) observe(text []byte) {
 	if isASCII(text) {
 		return
 	}
 	for line := range bytes.Lines(text) {
-		if len(c.lines) < enoughClues && !isASCII(line) {
+		if len(c.lines) < sampleBytes && !isASCII(line) {
 			c.lines = append(c.lines, line...)
 		}
 	}
@@ -111,7 +112,7 @@ func guessEncoding(lines []byte) string {
 			return ""
 		}
 	}
-	if high, odd := notWestern(lines); 20*odd <= high {
+	if high, odd := countNonWestern(lines); 20*odd <= high {
 		return dialects.EncodingWindows
 	}
 	return ""
@@ -121,10 +122,10 @@ func guessEncoding(lines []byte) string {
 func contradicts(lines []byte, encoding string) bool {
 	switch encoding {
 	case dialects.EncodingWindows:
-		high, odd := notWestern(lines)
+		high, odd := countNonWestern(lines)
 		return utf8.Valid(lines) || odd >= 4 && 2*odd >= high || looksLikeGBK(lines)
 	case dialects.EncodingGBK:
-		p := pairsOf(lines)
+		p := countGBK(lines)
 		if utf8.Valid(lines) { // a few Chinese characters can be so by chance
 			return p.all >= 8 || p.broken > 0 || p.inWords > 0
 		}
@@ -134,9 +135,9 @@ func contradicts(lines []byte, encoding string) bool {
 	return false
 }
 
-// notWestern counts a text's bytes outside ASCII, and those that would not stand where they do in
-// Western European text.
-func notWestern(text []byte) (high, odd int) {
+// countNonWestern counts a text's bytes outside ASCII, and those that would not stand where they do
+// in Western European text.
+func countNonWestern(text []byte) (high, odd int) {
 	for start := 0; start < len(text); start++ {
 		end := start
 		for end < len(text) && text[end] >= utf8.RuneSelf {
@@ -150,7 +151,7 @@ func notWestern(text []byte) (high, odd int) {
 			after = text[end]
 		}
 		high += end - start
-		if end > start && !western(before, text[start:end], after) {
+		if end > start && !isWestern(before, text[start:end], after) {
 			odd += end - start
 		}
 		start = end
@@ -158,8 +159,8 @@ func notWestern(text []byte) (high, odd int) {
 	return high, odd
 }
 
-// western reports whether bytes of windows-1252 make sense between two ASCII characters.
-func western(before byte, run []byte, after byte) bool {
+// isWestern reports whether bytes of windows-1252 make sense between two ASCII characters.
+func isWestern(before byte, run []byte, after byte) bool {
 	const (
 		letters = "\x8a\x8c\x8e\x9a\x9c\x9e\x9f" // beside those from 0xC0
 		// „ … ‘ “ • – — no-break space ¡ « ° ´ µ · ¿ stand before words
@@ -177,21 +178,21 @@ func western(before byte, run []byte, after byte) bool {
 			return false
 		}
 	}
-	switch inWord := letter(before) || letter(after); {
+	switch inWord := isLetter(before) || isLetter(after); {
 	case len(run) > 3, len(run) > 1 && accents > 0 && !inWord:
 		return false
 	case in(others, last) && after >= '@': // the second byte of Big5 and Shift JIS
-		return last == 0x92 && (letter(before) || accents > 0) // an apostrophe
-	case len(run) == 1 && accents == 1 && after >= '@' && !letter(after):
+		return last == 0x92 && (isLetter(before) || accents > 0) // an apostrophe
+	case len(run) == 1 && accents == 1 && after >= '@' && !isLetter(after):
 		return after == '_' || after == '|' || after == '@'
 	}
 	return true
 }
 
-func letter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
+func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
 
-// pairs counts the characters that a text would have in GBK.
-type pairs struct {
+// gbkStats counts the characters that a text would have in GBK.
+type gbkStats struct {
 	all, broken int
 	common      int // those of GB 2312
 	late        int // frequent ones with a first byte above 0xC8, which Korean lacks
@@ -202,15 +203,15 @@ type pairs struct {
 	hangul      map[[2]byte]bool
 }
 
-// pairsOf counts in whole lines.
-func pairsOf(text []byte) pairs {
+// countGBK counts in whole lines.
+func countGBK(text []byte) gbkStats {
 	const words = "\xca\xc7\xb7\xf1\xc4\xd0\xc5\xae\xd3\xd0\xce\xde" // 是否男女有无
 	count := func(n *int, yes bool) {
 		if yes {
 			*n++
 		}
 	}
-	p := pairs{hangul: map[[2]byte]bool{}}
+	p := gbkStats{hangul: map[[2]byte]bool{}}
 	text = text[:bytes.LastIndexAny(text, "\r\n")+1]
 	for i, end := 0, -1; i < len(text); i++ {
 		first := text[i]
@@ -230,7 +231,7 @@ func pairsOf(text []byte) pairs {
 		count(&p.common, first >= 0xa1 && first <= 0xf7 && second >= 0xa1)
 		count(&p.late, first > 0xc8 && first <= 0xd7)
 		count(&p.neighbours, end == i || strings.Index(words, string(text[i:i+2]))%2 == 0)
-		count(&p.inWords, i > 0 && end != i && letter(text[i-1]) && letter(text[i+2]))
+		count(&p.inWords, i > 0 && end != i && isLetter(text[i-1]) && isLetter(text[i+2]))
 		count(&p.japanese, first < 0xa0)
 		count(&p.foreign, first >= 0xa4 && first <= 0xaf)
 		if first >= 0xb0 && first <= 0xc8 && second >= 0xa1 {
@@ -242,7 +243,7 @@ func pairsOf(text []byte) pairs {
 }
 
 // isKorean reports whether many different characters all lie where EUC-KR has its syllables.
-func (p pairs) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
+func (p gbkStats) isKorean() bool { return len(p.hangul) >= 12 && p.late == 0 }
 
 // looksLikeGBK reports whether a text is not UTF-8, and nearly all of its bytes outside ASCII pair
 // up to common Chinese characters that stand in words. Those of European code pages do not pair up,
@@ -251,7 +252,7 @@ func looksLikeGBK(text []byte) bool {
 	if utf8.Valid(text[:bytes.LastIndexAny(text, "\r\n")+1]) { // the last character may be cut
 		return false
 	}
-	p := pairsOf(text)
+	p := countGBK(text)
 	return p.broken == 0 && p.all >= 4 && 10*p.common >= 9*p.all && 20*p.late >= p.all &&
 		5*p.neighbours >= p.all && 5*p.foreign <= p.all
 }

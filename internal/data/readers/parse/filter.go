@@ -15,8 +15,8 @@ import (
 var ErrNoColumn = errors.New("the file lacks the column that selects rows")
 
 // Filter selects the rows in which a column has one of some values, so that several nodes can each
-// import their part of one file. The column need not be in the schema. Values are compared as texts,
-// and a missing value is the empty text.
+// import their part of one file. The column need not be in the schema. Values are compared as
+// texts, and a missing value is the empty text.
 type Filter struct {
 	Column string   `json:"column" yaml:"column"`
 	Values []string `json:"values" yaml:"values"`
@@ -37,31 +37,32 @@ func (f *Filter) Digest(file string) string {
 // value to select it by, and is a bad row under every filter.
 
 // nextSelected returns the fields of the next row that the filter selects.
-func (f *csvFile) nextSelected() (line int, texts []string, err error) {
-	filter := f.fields.how.Filter
+func (f *tableReader) nextSelected() (line int, texts []string, err error) {
+	filter := f.fields.config.Filter
 	for {
 		line, texts, err = f.table.Next()
-		if err != nil || filter == nil || slices.Contains(filter.Values, fieldText(texts[f.filtered])) {
+		if err != nil || filter == nil ||
+			slices.Contains(filter.Values, fieldText(texts[f.filterField])) {
 			return line, texts, err
 		}
 		if at := slices.Index(f.columns, f.label); at >= 0 {
 			f.noteSkippedLabel(texts[at])
 		}
-		f.table.leaveOut()
+		f.table.discardRow()
 	}
 }
 
 // nextSelected returns the next line that the filter selects.
-func (f *LineFile) nextSelected() ([]byte, error) {
-	filter := f.fields.how.Filter
+func (f *LineReader) nextSelected() ([]byte, error) {
+	filter := f.fields.config.Filter
 	for {
 		text, err := f.NextRecord()
 		if err != nil || filter == nil {
 			return text, err
 		}
 		var object map[string]any
-		if json.Unmarshal(text, &object) != nil ||
-			slices.Contains(filter.Values, memberText(object, schemas.NamesOf(f.schema, filter.Column))) {
+		if json.Unmarshal(text, &object) != nil || slices.Contains(filter.Values,
+			memberText(object, schemas.NamesOf(f.schema, filter.Column))) {
 			return text, nil
 		}
 		f.noteSkippedLabel(memberText(object, schemas.NamesOf(f.schema, f.schema.Label)))
@@ -70,8 +71,8 @@ func (f *LineFile) nextSelected() ([]byte, error) {
 
 // noteSkippedLabel lets a skipped row confirm CSV.Positive, because the selected rows may all be
 // negative.
-func (f *reading) noteSkippedLabel(text string) {
-	f.fields.said = f.fields.said || fieldText(text) == f.fields.yes
+func (f *rowReader) noteSkippedLabel(text string) {
+	f.fields.sawPositive = f.fields.sawPositive || fieldText(text) == f.fields.yes
 }
 
 func fieldText(field string) string { return schemas.Composed(strings.TrimSpace(field)) }

@@ -24,19 +24,19 @@ func rowLimit(s *schemas.Schema) int {
 }
 
 // setImage reads a row's image from a field: a file's base64, or its path.
-func (f *reading) setImage(row schemas.Row, text string) error {
-	how := &f.fields.how
+func (f *rowReader) setImage(row schemas.Row, text string) error {
+	config := &f.fields.config
 	file, err := imagefile.OpenText(text)
 	const longestPath = 4096
 	named := errors.Is(err, imagefile.ErrFormat) && len(text) <= longestPath
 	switch {
-	case named && how.images != nil:
-		file, err = openImage(how.images, strings.TrimSpace(text))
+	case named && config.images != nil:
+		file, err = openImage(config.images, strings.TrimSpace(text))
 	case named:
 		err = fmt.Errorf("%w; only a file on the disk can name images by their paths", err)
 	}
 	if err == nil {
-		err = file.Fits(imagefile.SizeOf(f.schema.Image), how.room().Bytes())
+		err = file.Fits(imagefile.SizeOf(f.schema.Image), config.room().Bytes())
 	}
 	if err == nil {
 		err = schemas.SetImage(f.schema, row, file)
@@ -44,7 +44,7 @@ func (f *reading) setImage(row schemas.Row, text string) error {
 	if err != nil && named {
 		err = fmt.Errorf("%.200q: %w", text, err)
 	}
-	return f.fault(f.schema.ImageInput(), err)
+	return f.columnError(f.schema.ImageInput(), err)
 }
 
 // openImage opens the file at a path, which may have been written on Windows.
@@ -79,7 +79,7 @@ func withoutPath(err error) error {
 }
 
 // imageMember reads the key of a JSON object that holds the whole image.
-func (f *LineFile) imageMember(v any, row schemas.Row, given []bool) error {
+func (f *LineReader) imageMember(v any, row schemas.Row, given []bool) error {
 	for k := range given {
 		if schemas.FillsPixel(f.schema, k) {
 			if given[k] {

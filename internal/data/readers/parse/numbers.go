@@ -10,23 +10,23 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// numbers reads the numbers of one column of a file.
-type numbers struct {
-	form string // see CSV.Numbers
-	seen int    // numbers with a decimal sign
-	like int    // those with three digits after it, like a thousands separator
-	as   string // the first of those
-	unit string // currency or per cent sign of the first amount
+// numberParser reads the numbers of one column of a file.
+type numberParser struct {
+	form        string // see CSV.Numbers
+	seen        int    // numbers with a decimal sign
+	threeDigits int    // those with three digits after it, like a thousands separator
+	example     string // the first of those
+	unit        string // currency or per cent sign of the first amount
 }
 
 // tens lists the powers of ten that a float64 represents exactly.
 var tens = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13,
 	1e14, 1e15}
 
-// shortNumber reads up to 15 digits with at most one point. Both operands of its division are
+// parseShortNumber reads up to 15 digits with at most one point. Both operands of its division are
 // exact, so the result equals that of strconv.ParseFloat. Most numbers in files have this form, and
 // this is many times as fast.
-func shortNumber(text string) (x float64, ok bool) {
+func parseShortNumber(text string) (x float64, ok bool) {
 	if len(text) > len(tens) {
 		return 0, false
 	}
@@ -65,7 +65,7 @@ func IsPlainNumber(text string) bool {
 }
 
 // amount is plain for a number that may have a currency or a per cent sign, which it drops.
-func (n *numbers) amount(text string) (string, error) {
+func (n *numberParser) amount(text string) (string, error) {
 	number, unit := schemas.CutUnit(text)
 	if unit == "" {
 		return n.plain(text)
@@ -79,7 +79,7 @@ func (n *numbers) amount(text string) (string, error) {
 }
 
 // plain rewrites a number in Go's form. A number with two possible readings is an error.
-func (n *numbers) plain(text string) (string, error) {
+func (n *numberParser) plain(text string) (string, error) {
 	text = joinGroups(text)
 	point, comma := strings.Count(text, "."), strings.Count(text, ",")
 	switch {
@@ -88,7 +88,8 @@ func (n *numbers) plain(text string) (string, error) {
 	case point > 0 && comma > 0, point > 1, comma > 1:
 		// thousands are separated, so the reading is clear
 		return n.grouped(text)
-	case n.form == dialects.NumbersGroupedByComma && comma == 1, n.form == dialects.NumbersGroupedByPoint && point == 1:
+	case n.form == dialects.NumbersGroupedByComma && comma == 1,
+		n.form == dialects.NumbersGroupedByPoint && point == 1:
 		return n.grouped(text)
 	case point == 1 && (n.form == dialects.NumbersComma):
 		return "", fmt.Errorf("%s has a point, but numbers are said to have a decimal comma",
@@ -96,35 +97,37 @@ func (n *numbers) plain(text string) (string, error) {
 	case comma == 1 && (n.form == "" || n.form == dialects.NumbersPoint):
 		if n.form == "" && inGroups(text, ',') {
 			return "", fmt.Errorf("%s: is it %s or %s? %w", schemas.Quoted(text),
-				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1), validate.ErrThousands)
+				strings.Replace(text, ",", "", 1), strings.Replace(text, ",", ".", 1),
+				validate.ErrThousands)
 		}
 		if schemas.ParseNumber(strings.Replace(text, ",", ".", 1), new(float64)) != nil {
 			return "", fmt.Errorf("%s is not a number", schemas.Quoted(text))
 		}
-		return "", fmt.Errorf("%s is not a number; %w", schemas.Quoted(text), validate.ErrDecimalComma)
+		return "", fmt.Errorf("%s is not a number; %w", schemas.Quoted(text),
+			validate.ErrDecimalComma)
 	}
 	n.seen++
 	if sign := rune(",."[point]); inGroups(text, sign) {
-		n.like++
-		if n.as == "" {
-			n.as = text
+		n.threeDigits++
+		if n.example == "" {
+			n.example = text
 		}
 	}
 	return strings.Replace(text, ",", ".", 1), nil
 }
 
 // grouped reads a number with separators between thousands.
-func (n *numbers) grouped(text string) (string, error) {
+func (n *numberParser) grouped(text string) (string, error) {
 	between := ","
 	if strings.LastIndex(text, ".") < strings.LastIndex(text, ",") && strings.Contains(text, ".") ||
 		strings.Count(text, ".") > 1 ||
 		n.form == dialects.NumbersGroupedByPoint && strings.Count(text, ",") == 0 {
 		between = "."
 	}
-	if said := n.form; said != "" &&
-		(said == dialects.NumbersGroupedByPoint || said == dialects.NumbersComma) != (between == ".") {
+	if form := n.form; form != "" && (form == dialects.NumbersGroupedByPoint ||
+		form == dialects.NumbersComma) != (between == ".") {
 		return "", fmt.Errorf("%s is not written as %s, as numbers are said to be",
-			schemas.Quoted(text), said)
+			schemas.Quoted(text), form)
 	}
 	decimal := map[string]string{",": ".", ".": ","}[between]
 	whole, part, _ := strings.Cut(text, decimal)
@@ -169,12 +172,12 @@ func joinGroups(text string) string {
 	return text
 }
 
-// doubt returns a warning, after the last row, if all points or commas in the column may be
-// thousands separators.
-func (n *numbers) doubt() string {
-	if n.like == 0 || n.like < n.seen {
+// thousandsWarning returns a warning, after the last row, if all points or commas in the column may
+// be thousands separators.
+func (n *numberParser) thousandsWarning() string {
+	if n.threeDigits == 0 || n.threeDigits < n.seen {
 		return ""
 	}
 	return fmt.Sprintf("all of its %d numbers with a decimal sign have three digits after it, "+
-		"as in %s", n.seen, schemas.Quoted(n.as))
+		"as in %s", n.seen, schemas.Quoted(n.example))
 }

@@ -11,7 +11,7 @@ import (
 func TestShortNumbers(t *testing.T) {
 	for _, text := range []string{"", ".", "-1", "+1", "1e3", "1.2.3", "1,5", "0x1", "1_000", "NaN",
 		" 1", "1234567890123456", "0.1234567890123456"} {
-		if x, ok := shortNumber(text); ok {
+		if x, ok := parseShortNumber(text); ok {
 			t.Errorf("%q is read as %v", text, x)
 		}
 	}
@@ -23,7 +23,7 @@ func TestShortNumbers(t *testing.T) {
 			text = text[:at] + "." + text[at:]
 		}
 		want, err := strconv.ParseFloat(text, 64)
-		if x, ok := shortNumber(text); err != nil || !ok || x != want {
+		if x, ok := parseShortNumber(text); err != nil || !ok || x != want {
 			t.Fatalf("%q is read as %v, want %v (%v)", text, x, want, err)
 		}
 	}

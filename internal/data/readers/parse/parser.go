@@ -25,12 +25,12 @@ type Parser struct {
 	Config
 	Decoder Decoder // opens Parquet files and workbooks; if it is nil, they are refused
 
-	Texts *[]string       // receives the texts of the current row, by column; may be nil
-	Clues *EncodingSample // receives the evidence of the file's encoding; may be nil
+	Texts  *[]string       // receives the texts of the current row, by column; may be nil
+	Sample *EncodingSample // receives the evidence of the file's encoding; may be nil
 
-	wanted       string  // an ignored column whose texts are needed
-	asking       *asking // see ForScoring
-	zoneRecalled bool    // whether Zone is from Earlier
+	extraColumn     string        // an ignored column whose texts are needed
+	scoring         *scoringState // see ForScoring
+	zoneFromDialect bool          // whether Zone is from Earlier
 }
 
 // Decoder opens files whose cells have types. It is an interface so that programs which read only

@@ -17,18 +17,18 @@ import (
 
 // Probe reads the values of a column whose kind is not known yet, as an import would read them.
 // It is for schema inference.
-type Probe struct{ fields fields }
+type Probe struct{ fields fieldParser }
 
 // NewProbe returns a probe for one column. semicolons says that these separate the file's fields.
-func (c Parser) NewProbe(semicolons bool) *Probe {
-	p := &Probe{newFields(c, &schemas.Schema{Columns: make([]schemas.Column, 1)})}
-	p.fields.doubting = semicolons
-	return p
+func (p Parser) NewProbe(semicolons bool) *Probe {
+	probe := &Probe{newFieldParser(p, &schemas.Schema{Columns: make([]schemas.Column, 1)})}
+	probe.fields.pointsMayGroup = semicolons
+	return probe
 }
 
 // Read reads a text as the only column of a schema.
 func (p *Probe) Read(s *schemas.Schema, text string, into []float64) error {
-	return p.fields.read(s, 0, text, into)
+	return p.fields.parse(s, 0, text, into)
 }
 
 // IsMissing reports whether the settings make a trimmed text a missing value.
@@ -55,7 +55,8 @@ func (p *Probe) YearFirst(text string) string { return p.fields.times.yearFirst(
 // IsAmbiguous reports whether an error of Read is about a value that a setting would make readable.
 func (p *Probe) IsAmbiguous(text string, err error) bool {
 	text, _ = schemas.CutUnit(text)
-	number := strings.Trim(joinGroups(text), "0123456789.,+-") == "" && p.fields.how.Numbers == ""
+	number := strings.Trim(joinGroups(text), "0123456789.,+-") == "" &&
+		p.fields.config.Numbers == ""
 	return errors.Is(err, schemas.ErrDates) || number &&
 		(errors.Is(err, validate.ErrThousands) || errors.Is(err, validate.ErrDecimalComma))
 }
@@ -63,11 +64,11 @@ func (p *Probe) IsAmbiguous(text string, err error) bool {
 // CheckThousands returns an error if all decimal signs so far may be thousands separators.
 func (p *Probe) CheckThousands() error {
 	f := &p.fields
-	doubt := f.numbers[0].doubt()
-	if doubt == "" || !f.doubting || f.how.Numbers != "" || f.how.DecimalComma {
+	warning := f.numbers[0].thousandsWarning()
+	if warning == "" || !f.pointsMayGroup || f.config.Numbers != "" || f.config.DecimalComma {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", doubt, validate.ErrThousands)
+	return fmt.Errorf("%s: %w", warning, validate.ErrThousands)
 }
 
 // Members decodes a whole JSON object. names has its keys in their order.

@@ -34,43 +34,44 @@ type Scoring struct {
 	Cells []string
 }
 
-// asking is the parser's state for a file that is scored.
-type asking struct {
+// scoringState is the parser's state for a file that is scored.
+type scoringState struct {
 	*Scoring
-	unread  []bool              // by column: the model does not need it
-	history int                 // the column that a node fills in for a row's owner; -1 if none
-	words   []map[string]string // by column: its categories, by their own and their folded forms
-	percent []bool              // by column: whether an earlier value was in per cent
-	judged  bool                // whether the keys of a file of JSON have been judged
+	unread  []bool // by column: the model does not need it
+	history int    // the column that a node fills in for a row's owner; -1 if none
+	// by column: its categories, by their own and their folded forms
+	words       []map[string]string
+	percent     []bool // by column: whether an earlier value was in per cent
+	keysChecked bool   // whether the keys of a file of JSON have been judged
 }
 
 // ForScoring returns the parser and the schema with which a file is read for a release's model.
-func (c Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *schemas.Schema) {
+func (p Parser) ForScoring(file *Scoring, release *schemas.Schema) (Parser, *schemas.Schema) {
 	s := *release
 	s.Columns = slices.Clone(s.Columns)
-	a := &asking{Scoring: file, unread: make([]bool, len(s.Columns)), history: -1,
+	sc := &scoringState{Scoring: file, unread: make([]bool, len(s.Columns)), history: -1,
 		words: make([]map[string]string, len(s.Columns)), percent: make([]bool, len(s.Columns))}
 	if schemas.NewHoldings(&s, nil) != nil {
-		a.history = slices.IndexFunc(s.Columns,
+		sc.history = slices.IndexFunc(s.Columns,
 			func(c schemas.Column) bool { return schemas.Gathered(&c) && c.Of == s.Label })
 	}
 	for k := range s.Columns {
 		col := &s.Columns[k]
 		col.Required = col.Required && col.Feature()
-		needed := col.Feature() || col.Kind == schemas.Time && (schemas.HasParts(&s) || a.history >= 0) ||
-			a.history >= 0 && col.Name == s.Columns[a.history].By
-		a.unread[k] = !needed || col.Name == s.Label
+		needed := col.Feature() || col.Kind == schemas.Time && (schemas.HasParts(&s) ||
+			sc.history >= 0) || sc.history >= 0 && col.Name == s.Columns[sc.history].By
+		sc.unread[k] = !needed || col.Name == s.Label
 		if s.Grow && schemas.Folds(&s, col) {
-			a.words[k] = spellings(col.Categories)
+			sc.words[k] = foldedIndex(col.Categories)
 		}
 	}
 	s.Grow = true // for further and absent columns
-	c.asking, c.Unlabelled, c.Positive, c.Growth = a, true, "", nil
-	return c, &s
+	p.scoring, p.Unlabelled, p.Positive, p.Growth = sc, true, "", nil
+	return p, &s
 }
 
-// spellings maps words, and their folded forms, to the words. The first of two spellings wins.
-func spellings(words []string) map[string]string {
+// foldedIndex maps words, and their folded forms, to the words. The first of two spellings wins.
+func foldedIndex(words []string) map[string]string {
 	all := map[string]string{}
 	for _, word := range slices.Backward(words) {
 		all[schemas.Folded(word)] = word
@@ -82,14 +83,16 @@ func spellings(words []string) map[string]string {
 }
 
 // skips reports whether column k is not read. a may be nil.
-func (a *asking) skips(k int) bool { return a != nil && a.unread[k] }
+func (sc *scoringState) skips(k int) bool { return sc != nil && sc.unread[k] }
 
-// takes reports whether a file may have a column that an import derives. a may be nil.
-func (a *asking) takes(c *schemas.Column) bool { return a != nil && schemas.Gathered(c) }
+// acceptsDerived reports whether a file may have a column that an import derives. a may be nil.
+func (sc *scoringState) acceptsDerived(c *schemas.Column) bool {
+	return sc != nil && schemas.Gathered(c)
+}
 
 // clear makes the unread values of a row missing.
-func (a *asking) clear(row schemas.Row, places []int) {
-	for k, unread := range a.unread {
+func (sc *scoringState) clear(row schemas.Row, places []int) {
+	for k, unread := range sc.unread {
 		for at := places[k]; unread && at < places[k+1]; at++ {
 			row[at] = math.NaN()
 		}
@@ -97,8 +100,8 @@ func (a *asking) clear(row schemas.Row, places []int) {
 }
 
 // text reads a field that is spelt as a request would spell it.
-func (a *asking) text(s *schemas.Schema, k int, text string, into []float64) error {
-	if words := a.words[k]; words != nil && text != "" {
+func (sc *scoringState) text(s *schemas.Schema, k int, text string, into []float64) error {
+	if words := sc.words[k]; words != nil && text != "" {
 		word, listed := words[text]
 		if !listed {
 			word = words[schemas.Folded(text)]
@@ -107,54 +110,56 @@ func (a *asking) text(s *schemas.Schema, k int, text string, into []float64) err
 	}
 	c := &s.Columns[k]
 	if schemas.Gathered(c) {
-		return a.value(s, k, text, into)
+		return sc.value(s, k, text, into)
 	}
 	err := schemas.FromText(c, text, into)
 	if err != nil && utf8.ValidString(text) { // in another encoding, it may be a known word
-		return a.value(s, k, text, into)
+		return sc.value(s, k, text, into)
 	}
 	return err
 }
 
 // value reads a text or a JSON value as a request's input.
-func (a *asking) value(s *schemas.Schema, k int, v any, into []float64) error {
+func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) error {
 	var unseen schemas.Unseen
-	if a.Unknown != nil {
-		unseen = func(column string, _ int, why, taken string) { a.Unknown(column, why, taken) }
+	if sc.Unknown != nil {
+		unseen = func(column string, _ int, why, taken string) { sc.Unknown(column, why, taken) }
 	}
 	return schemas.FromInput(s, k, v, into, unseen)
 }
 
-// mostFraction is the end of the widest range that a draft gives to fractions of 1.
-const mostFraction = 2
+// maxFraction is the end of the widest range that a draft gives to fractions of 1.
+const maxFraction = 2
 
 // checkPercent refuses a value in per cent among fractions, and the reverse. An import doubts the
 // whole file for that, but the other rows can have their answers. text was read as x. a may be nil.
-func (a *asking) checkPercent(c *schemas.Column, k int, text string, x float64) error {
-	if a == nil || c.Kind != schemas.Numeric || text == "" {
+func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x float64) error {
+	if sc == nil || c.Kind != schemas.Numeric || text == "" {
 		return nil
 	}
 	switch marked := strings.HasSuffix(strings.TrimSpace(text), "%"); {
-	case marked && !a.percent[k] && c.Max <= mostFraction && x >= c.Max:
+	case marked && !sc.percent[k] && c.Max <= maxFraction && x >= c.Max:
 		return fmt.Errorf("%s is in %%, but the model knows values up to %v; write 10%% as 0.1",
 			schemas.Quoted(text), c.Max)
 	case marked:
-		a.percent[k] = true
-	case a.percent[k] && x > 0 && x <= 1:
-		return fmt.Errorf("%s has no %%, unlike earlier values; write 0.1 as 10%%", schemas.Quoted(text))
+		sc.percent[k] = true
+	case sc.percent[k] && x > 0 && x <= 1:
+		return fmt.Errorf("%s has no %%, unlike earlier values; write 0.1 as 10%%",
+			schemas.Quoted(text))
 	}
 	return nil
 }
 
 // inputs returns the columns that a file should have, and those of them that it lacks.
-func (a *asking) inputs(s *schemas.Schema, has []bool) (all int, absent []int) {
+func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent []int) {
 	for k := range s.Columns {
 		c, found := &s.Columns[k], has[k]
 		switch {
-		case a.unread[k], c.Part != "", k == a.history, c.Kind == schemas.Time && !schemas.HasParts(s):
+		case sc.unread[k], c.Part != "", k == sc.history,
+			c.Kind == schemas.Time && !schemas.HasParts(s):
 			continue
-		case a.history >= 0 && c.Name == s.Columns[a.history].By:
-			found = found || has[a.history] && !c.Required
+		case sc.history >= 0 && c.Name == s.Columns[sc.history].By:
+			found = found || has[sc.history] && !c.Required
 		}
 		all++
 		if !found {
@@ -164,17 +169,17 @@ func (a *asking) inputs(s *schemas.Schema, has []bool) (all int, absent []int) {
 	return all, absent
 }
 
-// judgeInputs is judgeColumns for questions.
-func (f *reading) judgeInputs(has []bool, unknown, header []string) (lacks []int, err error) {
-	s, a := f.schema, f.fields.how.asking
-	all, absent := a.inputs(s, has)
+// checkInputs is judgeColumns for questions.
+func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []int, err error) {
+	s, sc := f.schema, f.fields.config.scoring
+	all, absent := sc.inputs(s, has)
 	var names []string
 	for _, k := range absent {
 		names = append(names, s.Columns[k].Name)
 	}
 	required := slices.IndexFunc(absent, func(k int) bool { return s.Columns[k].Required })
-	switch most := 2*len(absent) > all; {
-	case len(absent) == all || most && !f.fields.how.AsIs:
+	switch majority := 2*len(absent) > all; {
+	case len(absent) == all || majority && !f.fields.config.AsIs:
 		err = fmt.Errorf("the file lacks %d of the model's %d inputs: %.200s", len(absent), all,
 			strings.Join(names, ", "))
 		return nil, usererr.WithKind(err, validate.ErrOtherRows)
@@ -182,7 +187,8 @@ func (f *reading) judgeInputs(has []bool, unknown, header []string) (lacks []int
 		err = fmt.Errorf("the file lacks the column %q, which the model requires", names[required])
 		return nil, usererr.WithKind(err, validate.ErrMissingColumn)
 	case len(absent) > 0 && len(unknown) > 0:
-		f.skipped.Warnings = append(f.skipped.Warnings, validate.AliasHint(s, absent, unknown, header))
+		f.skipped.Warnings = append(f.skipped.Warnings,
+			validate.AliasHint(s, absent, unknown, header))
 	}
 	f.skipped.Absent = names
 	for _, k := range schemas.AbsentColumns(s, has) {
@@ -191,52 +197,52 @@ func (f *reading) judgeInputs(has []bool, unknown, header []string) (lacks []int
 	return lacks, nil
 }
 
-// leaveUnread takes the columns that the model does not need out of a table's fields.
-func (f *csvFile) leaveUnread() {
+// skipUnread takes the columns that the model does not need out of a table's fields.
+func (f *tableReader) skipUnread() {
 	for i, k := range f.columns {
-		if k >= 0 && f.fields.how.asking.skips(k) {
+		if k >= 0 && f.fields.config.scoring.skips(k) {
 			f.columns[i] = -1
 		}
 	}
 }
 
-// describe tells an asker how a table is written, after examine.
-func (f *csvFile) describe() {
-	a, t := f.fields.how.asking, f.table
-	if a == nil {
+// setLayout tells an asker how a table is written, after examine.
+func (f *tableReader) setLayout() {
+	sc, t := f.fields.config.scoring, f.table
+	if sc == nil {
 		return
 	}
-	t.echo, a.Header = a.Scoring, t.spelt
+	t.scoring, sc.Header = sc.Scoring, t.rawHeader
 	if t.typed != nil {
-		f.describeTyped()
+		f.setTypedLayout()
 		return
 	}
-	a.Separator, a.Declared = byte(t.Separator), t.sepLine
+	sc.Separator, sc.Declared = byte(t.Separator), t.sepLine
 	first, _, _ := bytes.Cut(t.head, []byte("\n"))
-	a.CRLF = bytes.HasSuffix(first, []byte("\r"))
-	if form := f.fields.signs.form; form != "" {
-		a.DecimalComma = dialects.HasDecimalComma(form)
+	sc.CRLF = bytes.HasSuffix(first, []byte("\r"))
+	if form := f.fields.decimals.form; form != "" {
+		sc.DecimalComma = dialects.HasDecimalComma(form)
 		return
 	}
-	var numbers firstValues
+	var numbers numberSample
 	t.LookAhead(func(row []string) {
 		for _, text := range row {
-			numbers.seeNumber(strings.TrimSpace(text))
+			numbers.addNumber(strings.TrimSpace(text))
 		}
 	})
-	a.DecimalComma = t.Separator == ';' && numbers.decimalComma >= numbers.decimalPoint
+	sc.DecimalComma = t.Separator == ';' && numbers.decimalComma >= numbers.decimalPoint
 }
 
-// describeTyped chooses the CSV for a workbook, as the shop writes it, or for Parquet.
-func (f *csvFile) describeTyped() {
-	how, rows := &f.fields.how, f.table.typed
-	a, sheet := how.asking, rows.Workbook
-	a.Separator, a.Mark = ',', sheet
-	a.DecimalComma = sheet && (rows.comma || dialects.HasDecimalComma(how.earlier().Numbers))
-	if a.DecimalComma || sheet && how.earlier().Separator == ";" {
-		a.Separator = ';'
+// setTypedLayout chooses the CSV for a workbook, as the shop writes it, or for Parquet.
+func (f *tableReader) setTypedLayout() {
+	config, rows := &f.fields.config, f.table.typed
+	sc, sheet := config.scoring, rows.Workbook
+	sc.Separator, sc.Mark = ',', sheet
+	sc.DecimalComma = sheet && (rows.comma || dialects.HasDecimalComma(config.earlier().Numbers))
+	if sc.DecimalComma || sheet && config.earlier().Separator == ";" {
+		sc.Separator = ';'
 	}
-	a.Separator = cmp.Or(byte(how.Separator), a.Separator)
+	sc.Separator = cmp.Or(byte(config.Separator), sc.Separator)
 	for _, c := range rows.Columns {
 		if c.Unreadable != "" {
 			f.skipped.Warnings = append(f.skipped.Warnings, fmt.Sprintf(
@@ -245,58 +251,60 @@ func (f *csvFile) describeTyped() {
 	}
 }
 
-// repeat gives an asker the cells of the present row.
-func (t *Table) repeat(fields []string) {
-	if t.echo == nil {
+// reportCells gives an asker the cells of the present row.
+func (t *Table) reportCells(fields []string) {
+	if t.scoring == nil {
 		return
 	}
-	t.echo.Cells = append(t.echo.Cells[:0], fields...)
+	t.scoring.Cells = append(t.scoring.Cells[:0], fields...)
 	from, to := ",", "."
-	if t.echo.DecimalComma {
+	if t.scoring.DecimalComma {
 		from, to = to, from
 	}
 	for i := 0; t.typed != nil && i < len(fields); i++ {
 		if t.typed.last.isNumber(i) {
-			t.echo.Cells[i] = strings.Replace(fields[i], from, to, 1)
+			t.scoring.Cells[i] = strings.Replace(fields[i], from, to, 1)
 		}
 	}
 }
 
 // afterRow completes what an asker learns of the row that was just read, or of the file's end. It
 // returns an error as soon as earlier rows prove to have been misread. a may be nil.
-func (a *asking) afterRow(f *reading) error {
-	if a == nil {
+func (sc *scoringState) afterRow(f *rowReader) error {
+	if sc == nil {
 		return nil
 	}
-	if given := f.fields.how.Clues.given; given != "" {
-		a.Encoding = given
+	if given := f.fields.config.Sample.given; given != "" {
+		sc.Encoding = given
 	}
-	return f.contradiction()
+	return f.checkConflict()
 }
 
-// keysJudged is the number of objects whose keys stand for a header.
-const keysJudged = 200
+// keySample is the number of objects whose keys stand for a header.
+const keySample = 200
 
-// question reads a line of JSON for an asker.
-func (f *LineFile) question(line []byte, row schemas.Row) error {
-	a := f.fields.how.asking
-	err := f.object(line, row)
-	if all, absent := a.inputs(f.schema, f.given); err == nil && len(absent) == all {
+// parseInputs reads a line of JSON for an asker.
+func (f *LineReader) parseInputs(line []byte, row schemas.Row) error {
+	sc := f.fields.config.scoring
+	err := f.parseObject(line, row)
+	if all, absent := sc.inputs(f.schema, f.given); err == nil && len(absent) == all {
 		return errors.New("the object has none of the model's inputs")
 	}
 	return err
 }
 
-// questions reads a file of JSON for an asker.
-func (f *LineFile) questions(each func(line int, row schemas.Row) error) (validate.Skipped, error) {
-	a := f.fields.how.asking
-	a.JSON = true
-	return f.rows(func() (int, schemas.Row, error) {
-		line, row, err := f.next(f.question)
+// readInputs reads a file of JSON for an asker.
+func (f *LineReader) readInputs(
+	each func(line int, row schemas.Row) error,
+) (validate.Skipped, error) {
+	sc := f.fields.config.scoring
+	sc.JSON = true
+	return f.readAll(func() (int, schemas.Row, error) {
+		line, row, err := f.readRow(f.parseInputs)
 		ended := row == nil
-		if f.objects > 0 && (ended || f.objects >= keysJudged && !a.judged) {
-			a.judged, f.skipped.Warnings = true, nil
-			if _, wrong := f.judgeInputs(f.had, f.skipped.Further, nil); wrong != nil {
+		if f.objects > 0 && (ended || f.objects >= keySample && !sc.keysChecked) {
+			sc.keysChecked, f.skipped.Warnings = true, nil
+			if _, wrong := f.checkInputs(f.everSeen, f.skipped.Further, nil); wrong != nil {
 				return line, nil, fmt.Errorf("%s: %w", f.name, wrong)
 			}
 		}
@@ -304,18 +312,20 @@ func (f *LineFile) questions(each func(line int, row schemas.Row) error) (valida
 	}, each)
 }
 
-// textQuestions reads a file of texts for an asker. A line may lack its label, and the tab.
-func (f *LineFile) textQuestions(column int, each func(line int, row schemas.Row) error) (validate.Skipped, error) {
-	a := f.fields.how.asking
-	a.Header, a.Separator = []string{f.schema.Label, f.schema.Columns[column].Name}, '\t'
-	return f.rows(func() (int, schemas.Row, error) {
-		line, row, err := f.next(func(line []byte, row schemas.Row) error {
+// readTextInputs reads a file of texts for an asker. A line may lack its label, and the tab.
+func (f *LineReader) readTextInputs(
+	column int, each func(line int, row schemas.Row) error,
+) (validate.Skipped, error) {
+	sc := f.fields.config.scoring
+	sc.Header, sc.Separator = []string{f.schema.Label, f.schema.Columns[column].Name}, '\t'
+	return f.readAll(func() (int, schemas.Row, error) {
+		line, row, err := f.readRow(func(line []byte, row schemas.Row) error {
 			_, text := cutLabel(string(line))
 			return f.setText(row, column, text)
 		})
 		if row != nil {
-			label, text := cutLabel(a.Cells[0])
-			a.Cells = append(a.Cells[:0], label, text)
+			label, text := cutLabel(sc.Cells[0])
+			sc.Cells = append(sc.Cells[:0], label, text)
 		}
 		return line, row, err
 	}, each)

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// replay keeps the text of CSV from the present row on. So a row with a wrong quote can be shown as
-// it is written, and the lines that its quote has swallowed can be read again.
-type replay struct {
+// rewinder keeps the text of CSV from the present row on. So a row with a wrong quote can be shown
+// as it is written, and the lines that its quote has swallowed can be read again.
+type rewinder struct {
 	r      io.Reader
 	text   []byte
 	row    int   // where the present row begins in text
@@ -19,7 +19,7 @@ type replay struct {
 	lines  int   // before the present row, likewise
 }
 
-func (p *replay) Read(b []byte) (n int, err error) {
+func (p *rewinder) Read(b []byte) (n int, err error) {
 	if p.next < len(p.text) {
 		n = copy(b, p.text[p.next:])
 	} else {
@@ -31,15 +31,15 @@ func (p *replay) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// pass moves on to the row at an offset.
-func (p *replay) pass(offset int64) {
+// advance moves on to the row at an offset.
+func (p *rewinder) advance(offset int64) {
 	end := p.row + int(offset-p.offset)
 	p.lines += bytes.Count(p.text[p.row:end], []byte("\n"))
 	p.row, p.offset = end, offset
 }
 
 // cutLine returns the first line of the present row, and its number. Read starts again after it.
-func (p *replay) cutLine() (line string, number int) {
+func (p *rewinder) cutLine() (line string, number int) {
 	for number = p.lines; line == "" && p.row < len(p.text); number++ {
 		text, _, _ := bytes.Cut(p.text[p.row:], []byte("\n"))
 		p.row = min(p.row+len(text)+1, len(p.text))
@@ -51,17 +51,18 @@ func (p *replay) cutLine() (line string, number int) {
 
 var errQuote = errors.New("a quote is not closed, or text follows the closing one")
 
-// resume makes a bad row of the line on which a record with a wrong quote begins, and goes on with
-// the next line. It returns nil for other errors, and if the table has no replay.
-func (t *Table) resume(err error) error {
-	if t.replay == nil || !errors.As(err, new(*csv.ParseError)) && !errors.Is(err, errLongRow) ||
-		errors.Is(err, errLongRow) && !bytes.Contains(t.replay.text[t.replay.row:], []byte("\n")) {
+// recoverFromQuote makes a bad row of the line on which a record with a wrong quote begins, and
+// goes on with the next line. It returns nil for other errors, and if the table has no replay.
+func (t *Table) recoverFromQuote(err error) error {
+	if t.rewinder == nil || !errors.As(err, new(*csv.ParseError)) && !errors.Is(err, errLongRow) ||
+		errors.Is(err, errLongRow) && !bytes.Contains(t.rewinder.text[t.rewinder.row:],
+			[]byte("\n")) {
 		return nil
 	}
-	line, number := t.replay.cutLine()
+	line, number := t.rewinder.cutLine()
 	t.before += number
 	t.Line = t.before
-	t.startRecords(t.replay, t.limit.most)
-	t.repeat(strings.Split(line, string(t.Separator)))
-	return t.bad(errQuote)
+	t.startRecords(t.rewinder, t.limit.limit)
+	t.reportCells(strings.Split(line, string(t.Separator)))
+	return t.badRow(errQuote)
 }

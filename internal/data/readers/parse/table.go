@@ -34,20 +34,20 @@ type Table struct {
 	indexes []int      // columns whose names say that they hold row numbers
 	typed   *typedRows // nil for CSV
 
-	whole   bool             // whether head is all of the file
-	asIs    bool             // whether the file is said to be right
-	totals  *validate.Totals // nil if they count as rows
-	first   int              // line of the first row
-	opening [][]string       // the first rows, to compare the header with
-	raised  []FieldWarning
-	notes   sideNotes
+	whole    bool             // whether head is all of the file
+	asIs     bool             // whether the file is said to be right
+	totals   *validate.Totals // nil if they count as rows
+	first    int              // line of the first row
+	sample   [][]string       // the first rows, to compare the header with
+	warnings []FieldWarning
+	notes    sideNotes
 
 	twoHeaders bool // whether the first row goes on with the header, and is to be left out
 
-	spelt   []string // the header as it is written
-	sepLine bool     // whether a first line names the separator
-	echo    *Scoring // of an asker; may be nil
-	replay  *replay  // for an asker's CSV; otherwise nil
+	rawHeader []string  // the header as it is written
+	sepLine   bool      // whether a first line names the separator
+	scoring   *Scoring  // of an asker; may be nil
+	rewinder  *rewinder // for an asker's CSV; otherwise nil
 }
 
 // maxAbove is the largest number of lines above a header, such as a title, a date or an empty line.
@@ -55,38 +55,38 @@ const maxAbove = 20
 
 // OpenTable reads up to the header: the line that names most columns of the schema or, without a
 // schema, has most fields. The file's content says whether it is CSV.
-func (c Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table, err error) {
+func (p Parser) OpenTable(r io.Reader, name string, s *schemas.Schema) (t *Table, err error) {
 	defer func() {
 		if err == nil {
-			t.asIs = c.AsIs
+			t.asIs = p.AsIs
 			t.findIndexes(s)
-			t.expectTotals(c)
+			t.expectTotals(p)
 			if s == nil || s.Grow {
-				t.expectNotes(t.opening)
+				t.expectNotes(t.sample)
 			}
 		}
 	}()
-	if file := c.typedFile(r); file != nil && c.Check() == nil {
-		return c.openTyped(file, file.Size(), name, s)
+	if file := p.typedFile(r); file != nil && p.Check() == nil {
+		return p.openTyped(file, file.Size(), name, s)
 	}
-	in, head, err := c.unpack(r, name)
+	in, head, err := p.unpack(r, name)
 	if err != nil {
 		return nil, err
 	}
-	if c.isTyped(head) {
-		return c.spoolTyped(in, name, s)
+	if p.isTyped(head) {
+		return p.spoolTyped(in, name, s)
 	}
-	text, err := c.text(in, head, name)
+	text, err := p.decodeText(in, head, name)
 	if err != nil {
 		return nil, err
 	}
-	return c.openCSV(text, name, s)
+	return p.openCSV(text, name, s)
 }
 
 // openCSV is OpenTable for CSV. Without a schema, the separator is the one that most lines agree
 // with.
-func (c Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Table, error) {
-	t := &Table{name: name, Separator: c.Separator}
+func (p Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Table, error) {
+	t := &Table{name: name, Separator: p.Separator}
 	t.separatorLine(text)
 	head, _ := text.Peek(BufferSize) // an error recurs when the header is read
 	above := t.findHeader(head, s)
@@ -99,9 +99,9 @@ func (c Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 	}
 	t.head, t.whole = bytes.Clone(head), text.Buffered() < BufferSize
 	var rest io.Reader = text
-	if c.asking != nil {
-		t.replay = &replay{r: text}
-		rest = t.replay
+	if p.scoring != nil {
+		t.rewinder = &rewinder{r: text}
+		rest = t.rewinder
 	}
 	t.startRecords(rest, rowLimit(s))
 	header, err := t.csv.Read()
@@ -109,11 +109,11 @@ func (c Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 		return nil, fmt.Errorf("%s:1: the file is empty", name)
 	}
 	if err != nil {
-		return nil, t.wrong(err)
+		return nil, t.wrapError(err)
 	}
-	t.Line = t.line()
+	t.Line = t.recordLine()
 	t.quotes.restore(header)
-	if rowNames(t.head, t.Separator) {
+	if hasRowNames(t.head, t.Separator) {
 		header = slices.Insert(header, 0, "")
 	}
 	t.setHeader(header)
@@ -121,14 +121,14 @@ func (c Parser) openCSV(text *bufio.Reader, name string, s *schemas.Schema) (*Ta
 }
 
 // startRecords reads CSV from the start of a row on. most is the size limit of a row.
-func (t *Table) startRecords(r io.Reader, most int) {
-	t.limit = newLimit(r, most)
+func (t *Table) startRecords(r io.Reader, limit int) {
+	t.limit = newLimit(r, limit)
 	t.quotes = newBareQuotes(t.limit, t.Separator)
 	t.csv = newRecords(t.quotes, t.Separator)
 }
 
 func (t *Table) setHeader(header []string) {
-	t.spelt = slices.Clone(header)
+	t.rawHeader = slices.Clone(header)
 	for _, field := range header {
 		t.Header = append(t.Header, schemas.Composed(strings.TrimSpace(field)))
 	}
@@ -203,10 +203,10 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 	}
 	width := math.MaxInt
 	if s == nil {
-		try, width = agreed(head, try)
+		try, width = detectSeparator(head, try)
 	}
 	t.Separator = try[0]
-	start, most := head, 0
+	start, bestScore := head, 0
 	var lines [][]string // if the separator is known
 	var scores []int
 	looked := maxAbove + 1
@@ -220,12 +220,12 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 			r.Comma = comma
 			fields, _ := r.Read()
 			quotes.restore(fields)
-			if s == nil && len(fields) == width-1 && rowNames(head, comma) {
+			if s == nil && len(fields) == width-1 && hasRowNames(head, comma) {
 				fields = slices.Insert(fields, 0, "")
 			}
-			n := min(likeHeader(fields, s), width)
-			if n > most {
-				most, above, t.Separator = n, line, comma
+			n := min(headerScore(fields, s), width)
+			if n > bestScore {
+				bestScore, above, t.Separator = n, line, comma
 			}
 			lines, scores = append(lines, fields), append(scores, n)
 		}
@@ -235,28 +235,28 @@ func (t *Table) findHeader(head []byte, s *schemas.Schema) (above int) {
 		}
 		head = head[end+1:]
 	}
-	if s != nil && most == 0 { // there is no header; the rows show the separator
-		try, _ = agreed(start, try)
+	if s != nil && bestScore == 0 { // there is no header; the rows show the separator
+		try, _ = detectSeparator(start, try)
 		t.Separator = try[0]
 	}
-	if s == nil && len(try) == 1 && most > 0 {
-		return validate.HeaderAt(lines, scores)
+	if s == nil && len(try) == 1 && bestScore > 0 {
+		return validate.FindHeader(lines, scores)
 	}
 	return above
 }
 
-// agreed returns the separator that gives most of the first lines the same number of fields, and
-// that number. If none divides a line, it returns them all.
-func agreed(head []byte, try []rune) (best []rune, width int) {
+// detectSeparator returns the separator that gives most of the first lines the same number of
+// fields, and that number. If none divides a line, it returns them all.
+func detectSeparator(head []byte, try []rune) (best []rune, width int) {
 	const looked = 5 * maxAbove
 	best, width = try, math.MaxInt
-	most := 0
+	bestCount := 0
 	for _, comma := range try {
 		lines, seen := map[int]int{}, 0
 		for fields := range records(head, comma) {
 			n := len(fields)
-			if lines[n]++; n > 1 && (lines[n] > most || lines[n] == most && n > width) {
-				best, width, most = []rune{comma}, n, lines[n]
+			if lines[n]++; n > 1 && (lines[n] > bestCount || lines[n] == bestCount && n > width) {
+				best, width, bestCount = []rune{comma}, n, lines[n]
 			}
 			if seen++; seen == looked {
 				break
@@ -266,19 +266,19 @@ func agreed(head []byte, try []rune) (best []rune, width int) {
 	return best, width
 }
 
-// likeHeader scores a line by the different names of the schema in it, most in the schema's own
+// headerScore scores a line by the different names of the schema in it, most in the schema's own
 // case. Without a schema it counts the fields that are not empty; pandas and R leave the first out.
-func likeHeader(fields []string, s *schemas.Schema) (n int) {
+func headerScore(fields []string, s *schemas.Schema) (n int) {
 	seen := map[string]bool{}
 	for i, name := range fields {
 		name = schemas.Composed(strings.TrimSpace(name))
 		switch {
-		case s == nil && (name != "" || i == 0 && !blank(fields)):
+		case s == nil && (name != "" || i == 0 && !isBlank(fields)):
 			n++
 		case s == nil, seen[name]:
 		case schemas.FieldIndex(s, name) >= 0, slices.Contains(s.Ignore, name):
 			n += 2
-		case spelt(name, s) != "":
+		case schemaName(name, s) != "":
 			n++
 		}
 		seen[name] = true
@@ -294,24 +294,26 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		if fields, err = t.record(); err != nil {
 			return 0, nil, t.end(err)
 		}
-		t.repeat(fields)
+		t.reportCells(fields)
 		t.dropNotes(fields)
-		if !blank(fields) || t.typed != nil && t.typed.Columns != nil { // Parquet has no spare rows
+		// Parquet has no spare rows
+		if !isBlank(fields) || t.typed != nil && t.typed.Columns != nil {
 			break
 		}
 	}
 	t.first = cmp.Or(t.first, t.Line)
-	if err := t.headerAgain(fields); err != nil {
-		return t.Line, nil, t.bad(err)
+	if err := t.checkRepeatedHeader(fields); err != nil {
+		return t.Line, nil, t.badRow(err)
 	}
-	if t.totals != nil && !blank(fields) {
+	if t.totals != nil && !isBlank(fields) {
 		if err := t.totals.Row(fields); err != nil {
-			return t.Line, nil, t.bad(err)
+			return t.Line, nil, t.badRow(err)
 		}
 	}
-	if more := fields[min(len(fields), len(t.Header)):]; len(fields) < len(t.Header) || !blank(more) {
+	if more := fields[min(len(fields), len(t.Header)):]; len(fields) < len(t.Header) ||
+		!isBlank(more) {
 		return t.Line, nil,
-			t.bad(fmt.Errorf("wrong number of fields: %d, want %d", len(fields), len(t.Header)))
+			t.badRow(fmt.Errorf("wrong number of fields: %d, want %d", len(fields), len(t.Header)))
 	}
 	fields = fields[:len(t.Header)]
 	for i, name := range t.Header {
@@ -321,8 +323,8 @@ func (t *Table) Next() (line int, fields []string, err error) {
 		if _, index := slices.BinarySearch(t.indexes, i); index {
 			continue
 		}
-		if err := t.nameless(i, strings.TrimSpace(fields[i])); err != nil {
-			return t.Line, nil, t.bad(err)
+		if err := t.checkUnnamed(i, strings.TrimSpace(fields[i])); err != nil {
+			return t.Line, nil, t.badRow(err)
 		}
 	}
 	return t.Line, fields, nil
@@ -347,24 +349,24 @@ func (t *Table) record() (fields []string, err error) {
 		return fields, err
 	}
 	t.limit.reset()
-	if t.replay != nil {
-		t.replay.pass(t.csv.InputOffset())
+	if t.rewinder != nil {
+		t.rewinder.advance(t.csv.InputOffset())
 	}
 	fields, err = t.csv.Read()
 	if errors.Is(err, io.EOF) {
 		return nil, io.EOF
 	}
 	if err != nil {
-		return nil, cmp.Or(t.resume(err), t.wrong(err))
+		return nil, cmp.Or(t.recoverFromQuote(err), t.wrapError(err))
 	}
-	t.Line = t.line()
+	t.Line = t.recordLine()
 	t.quotes.restore(fields)
 	return fields, nil
 }
 
-// nameless checks a value in a column without a name, which must be empty or, as pandas and R write
-// it, the row's number. In the first column the numbers may have gaps, as after a filter.
-func (t *Table) nameless(i int, text string) error {
+// checkUnnamed checks a value in a column without a name, which must be empty or, as pandas and R
+// write it, the row's number. In the first column the numbers may have gaps, as after a filter.
+func (t *Table) checkUnnamed(i int, text string) error {
 	if text == "" {
 		return nil
 	}
@@ -378,7 +380,7 @@ func (t *Table) nameless(i int, text string) error {
 	return nil
 }
 
-func blank(fields []string) bool {
+func isBlank(fields []string) bool {
 	for _, f := range fields {
 		if strings.TrimSpace(f) != "" {
 			return false
@@ -387,19 +389,19 @@ func blank(fields []string) bool {
 	return true
 }
 
-// line returns the line on which the last row begins.
-func (t *Table) line() int {
+// recordLine returns the line on which the last row begins.
+func (t *Table) recordLine() int {
 	line, _ := t.csv.FieldPos(0)
 	return t.before + line
 }
 
-func (t *Table) bad(err error) error {
-	t.leaveOut()
+func (t *Table) badRow(err error) error {
+	t.discardRow()
 	return validate.NewBadRow(t.name, t.Line, validate.Fault{Err: err})
 }
 
-// wrong adds the file, the line and the position to an error.
-func (t *Table) wrong(err error) error {
+// wrapError adds the file, the line and the position to an error.
+func (t *Table) wrapError(err error) error {
 	var p *csv.ParseError
 	switch {
 	case errors.Is(err, errLongRow) && t.Line == 0:

@@ -42,7 +42,7 @@ func (t *Table) expectNotes(rows [][]string) {
 		t.notes.uncounted = named
 	}
 	for _, row := range rows {
-		if from > 0 && from <= len(row) && blank(row[from:]) {
+		if from > 0 && from <= len(row) && isBlank(row[from:]) {
 			t.notes.last[shapeOfCell(row[from-1])] = true
 		}
 	}
@@ -69,7 +69,7 @@ func (t *Table) mayHaveMoved(fields []string) bool {
 	}
 	n := &t.notes
 	last, beside := shapeOfCell(fields[n.from-1]), shapeOfCell(fields[n.from])
-	return !blank(fields[n.from:n.from+1]) &&
+	return !isBlank(fields[n.from:n.from+1]) &&
 		(beside == "" || n.last[beside] || last != "" && !n.last[last])
 }
 

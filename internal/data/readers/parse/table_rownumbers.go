@@ -36,10 +36,10 @@ func (t *Table) findIndexes(s *schemas.Schema) {
 	}
 }
 
-// rowNames reports whether a text begins with a header that lacks a field for the row numbers, as
-// R's write.table leaves it. They must be quoted or count from 1, because a decimal comma without
-// quotes makes one field more, too.
-func rowNames(text []byte, comma rune) bool {
+// hasRowNames reports whether a text begins with a header that lacks a field for the row numbers,
+// as R's write.table leaves it. They must be quoted or count from 1, because a decimal comma
+// without quotes makes one field more, too.
+func hasRowNames(text []byte, comma rune) bool {
 	const looked = 5 * maxAbove
 	width, rows, counted, filled := 0, -1, true, false
 	for fields := range records(text, comma) {

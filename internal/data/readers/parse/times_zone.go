@@ -11,12 +11,12 @@ import (
 
 // FileZone returns the zone that a file would give its time column: the setting's, or else the
 // one that the file has noted. It is empty if there is none.
-func (c Parser) FileZone(noted string) string {
+func (p Parser) FileZone(noted string) string {
 	if timezone.IsUTC(noted) { // many programs write it wherever they run
 		noted = ""
 	}
-	if c.Zone != "" && !c.zoneRecalled {
-		noted = c.Zone
+	if p.Zone != "" && !p.zoneFromDialect {
+		noted = p.Zone
 	}
 	return KnownZone(noted)
 }
@@ -29,20 +29,21 @@ func KnownZone(name string) string {
 	return name
 }
 
-// settleZone chooses the zones of a file whose time column has noted one, or none.
-func (f *fileTimes) settleZone(how Parser, s *schemas.Schema, noted string) {
-	f.zones = schemas.Zones{Hours: s.Zone(), Written: KnownZone(how.Zone)}
-	own := how.FileZone(noted)
-	timed := slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
-	if how.SetsZone && timed && own != "" && (f.zones.Hours == "" || !timezone.IsUTC(own)) {
+// chooseZones chooses the zones of a file whose time column has noted one, or none.
+func (f *timeParser) chooseZones(config Parser, s *schemas.Schema, noted string) {
+	f.zones = schemas.Zones{Hours: s.Zone(), Written: KnownZone(config.Zone)}
+	own := config.FileZone(noted)
+	timed := slices.ContainsFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	if config.SetsZone && timed && own != "" && (f.zones.Hours == "" || !timezone.IsUTC(own)) {
 		f.zones.Hours = own
 	}
 	f.noted = noted != "" && noted == f.zones.Hours
-	if how.zoneRecalled && f.zones.Hours != "" && how.Zone != f.zones.Hours {
-		f.recalled = how.Zone
+	if config.zoneFromDialect && f.zones.Hours != "" && config.Zone != f.zones.Hours {
+		f.earlierZone = config.Zone
 	}
-	f.zone, _ = LoadZone(how.Zone) // Check reports the error
-	if how.Zone == s.Zone() {      // the column reads them so
+	f.zone, _ = LoadZone(config.Zone) // Check reports the error
+	if config.Zone == s.Zone() {      // the column reads them so
 		f.zone = nil
 	}
 	f.parts = schemas.HasParts(s)
@@ -55,35 +56,36 @@ func IsMidnight(t time.Time) bool { return t.Unix()%(24*60*60) == 0 }
 const zoneSample = 61
 
 // checkZone notes a time whose hour is probably not the one at which it happened locally.
-func (f *fileTimes) checkZone(text string) {
-	if f.checked++; f.checked%zoneSample != 1 || f.elsewhere != "" {
+func (f *timeParser) checkZone(text string) {
+	if f.checked++; f.checked%zoneSample != 1 || f.zoneWarning != "" {
 		return
 	}
 	t, named := Instant(text)
 	_, offset := t.Zone()
 	switch hours := f.zones.Hours; {
-	case f.recalled != "" && schemas.Zoneless(text):
-		f.elsewhere = fmt.Sprintf("its times name no zone, and are read in %s, as an earlier --zone "+
-			"said, but the table's zone is %s; give --zone with the one that this file is in",
-			f.recalled, hours)
+	case f.earlierZone != "" && schemas.Zoneless(text):
+		f.zoneWarning = fmt.Sprintf("its times name no zone, and are read in %s, as an earlier "+
+			"--zone said, but the table's zone is %s; give --zone with the one that this "+
+			"file is in", f.earlierZone, hours)
 	case !f.parts:
 	case hours == "":
 		if named && offset == 0 && !IsMidnight(t) {
-			f.elsewhere = "its times are in UTC, and so are their hours and days, because no zone is " +
-				"known; name the local one in the schema, or for a table with choir data schema --zone"
+			f.zoneWarning = "its times are in UTC, and so are their hours and days, because no " +
+				"zone is known; name the local one in the schema, or for a table with choir data " +
+				"schema --zone"
 		}
 	case !named && (f.zones.Written == "" || timezone.IsUTC(f.zones.Written)):
 	case !named && f.zones.Written != hours:
-		f.elsewhere = movedHours("in "+f.zones.Written, hours)
+		f.zoneWarning = zoneMismatch("in "+f.zones.Written, hours)
 	case named && offset != 0 && !f.noted:
 		zone, _ := timezone.Load(hours) // it was checked
 		if _, there := t.In(zone).Zone(); there != offset {
-			f.elsewhere = movedHours("at "+t.Format("-07:00"), hours)
+			f.zoneWarning = zoneMismatch("at "+t.Format("-07:00"), hours)
 		}
 	}
 }
 
-func movedHours(written, hours string) string {
+func zoneMismatch(written, hours string) string {
 	return fmt.Sprintf("its times are written %s, but hours and days are taken in the schema's zone, "+
 		"%s; if they happened elsewhere, set that zone in the schema, or for a table with "+
 		"choir data schema --zone", written, hours)

@@ -26,23 +26,23 @@ type typedRows struct {
 	whole     bool // whether ahead had all rows
 	last      typedRow
 	spool     *grid.Spool // holds a copy of a stream; nil if the file allows random access
-	marks     []marks     // by field, of the rows below the header
+	flags     []cellFlags // by field, of the rows below the header
 }
 
 type typedRow struct {
-	line   int
-	fields []string
-	number []bool       // by cell: whether it is a number, and not a text
-	marked []markedCell // its long numbers and formulas
+	line    int
+	fields  []string
+	number  []bool        // by cell: whether it is a number, and not a text
+	flagged []flaggedCell // its long numbers and formulas
 }
 
 // IsTyped reports whether r is a Parquet file or workbook that allows random access.
-func (c Parser) IsTyped(r io.Reader) bool { return c.typedFile(r) != nil }
+func (p Parser) IsTyped(r io.Reader) bool { return p.typedFile(r) != nil }
 
-func (c Parser) isTyped(head []byte) bool { return c.Decoder != nil && c.Decoder.Detects(head) }
+func (p Parser) isTyped(head []byte) bool { return p.Decoder != nil && p.Decoder.Detects(head) }
 
 // typedFile returns r if IsTyped is true, and otherwise nil.
-func (c Parser) typedFile(r io.Reader) *io.SectionReader {
+func (p Parser) typedFile(r io.Reader) *io.SectionReader {
 	file, ok := r.(interface {
 		io.Seeker
 		io.ReaderAt
@@ -55,7 +55,7 @@ func (c Parser) typedFile(r io.Reader) *io.SectionReader {
 		return nil
 	}
 	head := make([]byte, 8)
-	if n, _ := file.ReadAt(head, start); !c.isTyped(head[:n]) {
+	if n, _ := file.ReadAt(head, start); !p.isTyped(head[:n]) {
 		return nil
 	}
 	end, err := file.Seek(0, io.SeekEnd)
@@ -66,8 +66,8 @@ func (c Parser) typedFile(r io.Reader) *io.SectionReader {
 }
 
 // spoolTyped is openTyped for a stream. Both formats have their directory at the end.
-func (c Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, error) {
-	spool := grid.NewSpool(c.room(), min(4<<20, c.room().Bytes()/8))
+func (p Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, error) {
+	spool := grid.NewSpool(p.room(), min(4<<20, p.room().Bytes()/8))
 	size, err := io.Copy(spool, in)
 	if err != nil {
 		spool.Close()
@@ -77,7 +77,7 @@ func (c Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 	if in.gzip != nil {
 		packed = in.gzip.Packed()
 	}
-	t, err := c.openTyped(io.NewSectionReader(spool, 0, size), packed, name, s)
+	t, err := p.openTyped(io.NewSectionReader(spool, 0, size), packed, name, s)
 	if err != nil {
 		spool.Close()
 		return nil, err
@@ -86,23 +86,25 @@ func (c Parser) spoolTyped(in *Stream, name string, s *schemas.Schema) (*Table, 
 	return t, nil
 }
 
-func (c Parser) room() grid.Room { return *cmp.Or(c.Room, &grid.Room{}) }
+func (p Parser) room() grid.Room { return *cmp.Or(p.Room, &grid.Room{}) }
 
 // openTyped is openTable for a Parquet file or a workbook. packed is its size as it was given.
-func (c Parser) openTyped(in *io.SectionReader, packed int64, name string, s *schemas.Schema) (*Table, error) {
-	file := grid.File{SectionReader: in, Allowance: grid.Allow(packed), Room: c.room()}
-	if c.Own {
+func (p Parser) openTyped(
+	in *io.SectionReader, packed int64, name string, s *schemas.Schema,
+) (*Table, error) {
+	file := grid.File{SectionReader: in, Allowance: grid.Allow(packed), Room: p.room()}
+	if p.Own {
 		file.Allowance = grid.Unlimited
 	}
 	t := &Table{name: name, Line: 1, typed: &typedRows{name: name, allowance: file.Allowance,
-		comma: c.DecimalComma || dialects.HasDecimalComma(cmp.Or(c.Numbers, c.usualNumbers("")))}}
+		comma: p.DecimalComma || dialects.HasDecimalComma(cmp.Or(p.Numbers, p.earlierNumbers("")))}}
 	var err error
-	if t.typed.TypedFile, err = c.Decoder.Open(file, c.decodeOptions(s)); err != nil {
-		return nil, t.typed.wrong(err)
+	if t.typed.TypedFile, err = p.Decoder.Open(file, p.decodeOptions(s)); err != nil {
+		return nil, t.typed.wrapError(err)
 	}
-	readHeader := c.readParquetHeader
+	readHeader := p.readParquetHeader
 	if t.typed.Workbook {
-		readHeader = c.readSheetHeader
+		readHeader = p.readSheetHeader
 	}
 	if err := readHeader(t, s); err != nil {
 		t.Close()
@@ -111,20 +113,20 @@ func (c Parser) openTyped(in *io.SectionReader, packed int64, name string, s *sc
 	return t, nil
 }
 
-func (c Parser) decodeOptions(s *schemas.Schema) DecodeOptions {
-	name := c.Zone
+func (p Parser) decodeOptions(s *schemas.Schema) DecodeOptions {
+	name := p.Zone
 	if s != nil {
 		name = cmp.Or(name, s.Zone())
 	}
 	zone, _ := LoadZone(name) // Check reports the error
-	return DecodeOptions{Sheet: c.Sheet, Zone: zone, ColumnKey: sameColumn(s),
-		ArrowZones: s == nil || c.SetsZone || c.earlier().ArrowZones}
+	return DecodeOptions{Sheet: p.Sheet, Zone: zone, ColumnKey: sameColumn(s),
+		ArrowZones: s == nil || p.SetsZone || p.earlier().ArrowZones}
 }
 
-func (c Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
+func (p Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 	r := t.typed
-	if c.Place != nil && r.Folder != nil {
-		*c.Place = r.Folder.Place
+	if p.Place != nil && r.Folder != nil {
+		*p.Place = r.Folder.Place
 	}
 	var header []string
 	for _, column := range r.Columns {
@@ -137,26 +139,26 @@ func (c Parser) readParquetHeader(t *Table, s *schemas.Schema) error {
 		}
 		return t.typed.readAhead()
 	}
-	respell(t.Header, s)
+	normalizeCase(t.Header, s)
 	for i, name := range t.Header {
 		switch column, k := &r.Columns[i], schemas.FieldIndex(s, name); {
-		case c.asking != nil && (k < 0 || c.asking.skips(k)):
+		case p.scoring != nil && (k < 0 || p.scoring.skips(k)):
 			column.Skip = column.Unreadable != ""
 		case slices.Contains(s.Ignore, name):
-			column.Skip = !strings.EqualFold(name, schemas.Composed(c.wanted))
+			column.Skip = !strings.EqualFold(name, schemas.Composed(p.extraColumn))
 		case k < 0 && s.Grow: // a further column
 		case column.Unreadable != "":
-			return t.typed.wrong(fmt.Errorf("column %s holds %s; list it under ignore in the schema, "+
-				"or export the file without it", schemas.Quoted(name), column.Unreadable))
+			return t.typed.wrapError(fmt.Errorf("column %s holds %s; list it under ignore in the "+
+				"schema, or export the file without it", schemas.Quoted(name), column.Unreadable))
 		}
 	}
 	return t.typed.readAhead()
 }
 
-func (c Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
+func (p Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
 	rows := t.typed
-	if c.Review != nil {
-		c.Review.Sheet, c.Review.OnlySheet = rows.Sheet, rows.OnlySheet
+	if p.Review != nil {
+		p.Review.Sheet, p.Review.OnlySheet = rows.Sheet, rows.OnlySheet
 	}
 	if err := rows.readAhead(); err != nil {
 		return err
@@ -167,11 +169,11 @@ func (c Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
 	var lines [][]string
 	var scores []int
 	for _, row := range rows.ahead {
-		lines, scores = append(lines, row.fields), append(scores, likeHeader(row.fields, s))
+		lines, scores = append(lines, row.fields), append(scores, headerScore(row.fields, s))
 	}
 	at := slices.Index(scores, slices.Max(scores[:min(len(scores), maxAbove+1)]))
 	if s == nil {
-		at = validate.HeaderAt(lines, scores)
+		at = validate.FindHeader(lines, scores)
 	}
 	t.setHeader(rows.ahead[at].fields)
 	t.Line, rows.ahead = rows.ahead[at].line, rows.ahead[at+1:]
@@ -180,9 +182,10 @@ func (c Parser) readSheetHeader(t *Table, s *schemas.Schema) error {
 
 // BufferSize reads the first rows: about as many as are looked at in a CSV file.
 func (r *typedRows) readAhead() error {
-	const mostRows = 1000
-	for start := r.allowance; len(r.ahead) < mostRows; {
-		if bytes := start - r.allowance; bytes > maxRow || bytes > BufferSize && len(r.ahead) > maxAbove {
+	const maxRows = 1000
+	for start := r.allowance; len(r.ahead) < maxRows; {
+		if bytes := start - r.allowance; bytes > maxRow ||
+			bytes > BufferSize && len(r.ahead) > maxAbove {
 			break
 		}
 		var row typedRow
@@ -205,7 +208,7 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 		return 0, nil, err
 	}
 	if err := r.allowance.Spend(int64(max(0, width-len(r.last.fields)))); err != nil {
-		return 0, nil, r.wrong(err)
+		return 0, nil, r.wrapError(err)
 	}
 	for _, i := range r.commaIn {
 		if r.last.isNumber(i) {
@@ -213,7 +216,7 @@ func (r *typedRows) next(width int) (line int, fields []string, err error) {
 		}
 	}
 	r.last.pad(width)
-	r.mark(&r.last)
+	r.noteFlags(&r.last)
 	return r.last.line, r.last.fields, nil
 }
 
@@ -228,25 +231,25 @@ func (r *typedRows) read(row *typedRow) error {
 	if errors.Is(err, io.EOF) {
 		return io.EOF
 	}
-	*row = typedRow{line, row.fields[:0], row.number[:0], row.marked[:0]}
+	*row = typedRow{line, row.fields[:0], row.number[:0], row.flagged[:0]}
 	bytes := len(cells)
 	for i, cell := range cells {
 		if cell.Number && r.comma {
 			cell.Text = strings.Replace(cell.Text, ".", ",", 1)
 		}
 		if cell.LostAt != 0 || cell.Shows != 0 || cell.Formula != 0 {
-			row.marked = append(row.marked, markedCell{i, cell})
+			row.flagged = append(row.flagged, flaggedCell{i, cell})
 		}
 		row.number = append(row.number, cell.Number)
 		row.fields, bytes = append(row.fields, cell.Text), bytes+len(cell.Text)
 	}
 	if err = cmp.Or(err, r.allowance.Spend(int64(bytes))); err != nil {
-		return r.wrong(err)
+		return r.wrapError(err)
 	}
 	return nil
 }
 
-func (r *typedRows) wrong(err error) error {
+func (r *typedRows) wrapError(err error) error {
 	return usererr.WithKind(fmt.Errorf("%s: %w", r.name, err), validate.ErrOtherFile)
 }
 

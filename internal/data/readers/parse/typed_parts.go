@@ -60,20 +60,20 @@ func sameColumn(s *schemas.Schema) func(name string) string {
 	}
 }
 
-// lacksAt returns the schema's columns that the row in a line does not have. A part may lack
+// missingAt returns the schema's columns that the row in a line does not have. A part may lack
 // columns of the folder as a file may lack those of a schema that grows.
-func (f *csvFile) lacksAt(line int) ([]int, error) {
-	if f.parts.folder == nil {
-		return f.lacks, nil
+func (f *tableReader) missingAt(line int) ([]int, error) {
+	if f.locator.folder == nil {
+		return f.missing, nil
 	}
-	part, _ := f.parts.folder.Place(line)
+	part, _ := f.locator.folder.Place(line)
 	if part == f.part.name {
 		return f.part.lacks, nil
 	}
 	s := f.schema
-	absent, _ := f.partColumns(f.parts.folder.ColumnsAt(line))
+	absent, _ := f.partColumns(f.locator.folder.ColumnsAt(line))
 	file, _ := f.table.Place(line)
-	f.part = partRead{part, slices.Clone(f.lacks)}
+	f.part = partRead{part, slices.Clone(f.missing)}
 	for _, k := range absent {
 		if !schemas.IsOptional(s, &s.Columns[k]) {
 			return nil, fmt.Errorf("%s: %w", file, validate.MissingColumnError(s, k))
@@ -89,7 +89,7 @@ func (f *csvFile) lacksAt(line int) ([]int, error) {
 
 // partColumns returns the schema's columns that the folder has and a part with these fields lacks,
 // and the part's unknown ones.
-func (f *csvFile) partColumns(fields []int) (absent []int, unknown []string) {
+func (f *tableReader) partColumns(fields []int) (absent []int, unknown []string) {
 	s, has := f.schema, make([]bool, len(f.columns))
 	for _, field := range fields {
 		has[field] = true
@@ -100,24 +100,25 @@ func (f *csvFile) partColumns(fields []int) (absent []int, unknown []string) {
 		case has[i] && k < 0 && i != f.image && name != "" && schemas.FieldIndex(s, name) < 0 &&
 			!slices.Contains(s.Ignore, name):
 			unknown = append(unknown, name)
-		case !has[i] && k >= 0 && !(k == f.label && f.fields.how.Unlabelled):
+		case !has[i] && k >= 0 && !(k == f.label && f.fields.config.Unlabelled):
 			absent = append(absent, k)
 		}
 	}
 	return absent, unknown
 }
 
-// renamedInPart returns an error if a part has an unknown column, and lacks one that other parts
-// have. That says more than the columns of the whole folder do.
-func (f *csvFile) renamedInPart() error {
-	if f.parts.folder == nil {
+// checkRenamedInParts returns an error if a part has an unknown column, and lacks one that other
+// parts have. That says more than the columns of the whole folder do.
+func (f *tableReader) checkRenamedInParts() error {
+	if f.locator.folder == nil {
 		return nil
 	}
-	for _, line := range f.parts.folder.FirstLines() {
-		absent, unknown := f.partColumns(f.parts.folder.ColumnsAt(line))
+	for _, line := range f.locator.folder.FirstLines() {
+		absent, unknown := f.partColumns(f.locator.folder.ColumnsAt(line))
 		if len(absent) > 0 && len(unknown) > 0 {
 			file, _ := f.table.Place(line)
-			return fmt.Errorf("%s: %w", file, validate.RenamedColumnsError(f.schema, absent, unknown, nil))
+			return fmt.Errorf("%s: %w", file,
+				validate.RenamedColumnsError(f.schema, absent, unknown, nil))
 		}
 	}
 	return nil

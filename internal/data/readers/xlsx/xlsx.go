@@ -83,7 +83,7 @@ func (r *Reader) Close() { r.shared.close() }
 
 // list reads the archive's directory.
 func (r *Reader) list() error {
-	directory := &rationed{r.file, 1 << 20} // thousands of parts
+	directory := &meteredReader{r.file, 1 << 20} // thousands of parts
 	archive, err := zip.NewReader(directory, r.file.Size())
 	if err != nil && !errors.Is(err, zip.ErrInsecurePath) { // no part becomes a file
 		return grid.ErrDamaged
@@ -96,13 +96,13 @@ func (r *Reader) list() error {
 	return nil
 }
 
-// rationed reads a limited number of bytes.
-type rationed struct {
+// meteredReader reads a limited number of bytes.
+type meteredReader struct {
 	r    io.ReaderAt
 	left int64
 }
 
-func (r *rationed) ReadAt(b []byte, at int64) (int, error) {
+func (r *meteredReader) ReadAt(b []byte, at int64) (int, error) {
 	if r.left -= int64(len(b)); r.left < 0 {
 		return 0, grid.ErrDamaged
 	}
@@ -177,8 +177,8 @@ func (r *Reader) readWorkbook() (strs, styles string, err error) {
 	})
 }
 
-// mostTried bounds the number of sheets that are searched for values.
-const mostTried = 1000
+// maxTried bounds the number of sheets that are searched for values.
+const maxTried = 1000
 
 // Sheet returns the name of the open sheet, and whether surely no other one has values.
 func (r *Reader) Sheet() (name string, only bool) {
@@ -189,7 +189,7 @@ func (r *Reader) Sheet() (name string, only bool) {
 		values, err := r.hasValues(s)
 		return values || err != nil
 	}
-	return r.chosen.name, len(r.sheets) <= mostTried && !slices.ContainsFunc(r.sheets, mayHaveValues)
+	return r.chosen.name, len(r.sheets) <= maxTried && !slices.ContainsFunc(r.sheets, mayHaveValues)
 }
 
 // choose returns the sheet with a name, or the only one with values.
@@ -207,7 +207,7 @@ func (r *Reader) choose(name string) (sheet, error) {
 	if len(visible) == 1 {
 		return visible[0], nil
 	}
-	if len(visible) > mostTried {
+	if len(visible) > maxTried {
 		return sheet{}, fmt.Errorf("the workbook has %d sheets; choose one with --sheet", len(visible))
 	}
 	var filled []sheet

@@ -14,7 +14,8 @@ func visitsOf(change func(s *schemas.Schema)) *schemas.Schema {
 	s := &schemas.Schema{Name: "visits", Unit: "visit", Label: "bought", Columns: []schemas.Column{
 		{Name: "price", Kind: schemas.Numeric, Min: 1, Max: 100},
 		{Name: "source", Kind: schemas.Category, Categories: []string{"mail", "search"}},
-		{Name: "customer", Kind: schemas.ID, Min: 1, Max: 3, Categories: []string{"u1", "u2", "u3"}},
+		{Name: "customer", Kind: schemas.ID, Min: 1, Max: 3,
+			Categories: []string{"u1", "u2", "u3"}},
 		{Name: "item", Kind: schemas.ID, Min: 1, Max: 9},
 		{Name: "seen", Kind: schemas.Sequence, Max: 9, Length: 3},
 		{Name: "bought", Kind: schemas.Boolean, Required: true},
@@ -52,16 +53,19 @@ func TestCovers(t *testing.T) {
 			s.Columns[0], s.Columns[1] = s.Columns[1],
 				s.Columns[0]
 		},
-		"a narrower range":    func(s *schemas.Schema) { s.Columns[0].Min = 2 },
-		"a long tail":         func(s *schemas.Schema) { s.Columns[0].LongTail = true },
-		"a category less":     func(s *schemas.Schema) { s.Columns[1].Categories = []string{"mail", "advert"} },
+		"a narrower range": func(s *schemas.Schema) { s.Columns[0].Min = 2 },
+		"a long tail":      func(s *schemas.Schema) { s.Columns[0].LongTail = true },
+		"a category less": func(s *schemas.Schema) {
+			s.Columns[1].Categories = []string{"mail",
+				"advert"}
+		},
 		"a required value":    func(s *schemas.Schema) { s.Columns[1].Required = true },
 		"ids without a list":  func(s *schemas.Schema) { s.Columns[2].Categories = nil },
 		"ids that are hashed": func(s *schemas.Schema) { s.Columns[3].Hashed = true },
 		"a longer sequence":   func(s *schemas.Schema) { s.Columns[4].Length = 4 },
 		"another kind": func(s *schemas.Schema) {
-			s.Columns[5] = schemas.Column{Name: "bought", Kind: schemas.Category, Categories: []string{"yes", "no"},
-				Required: true}
+			s.Columns[5] = schemas.Column{Name: "bought", Kind: schemas.Category,
+				Categories: []string{"yes", "no"}, Required: true}
 		},
 	} {
 		if visitsOf(change).Covers(old) {
@@ -109,7 +113,8 @@ func TestTerms(t *testing.T) {
 		{schemas.Row{50, 2, 4, 1, 1, 2, 3, 0}, schemas.Row{50, 0, 3, 1, 1, 2, 3, 0}}, // mail, u3
 		// advert and u4 are new
 		{schemas.Row{.5, 0, 5, 10, 4, 12, 5, 1}, schemas.Row{none, none, none, none, 0, 4, 5, 1}},
-		{schemas.Row{none, none, none, none, 0, 0, 0, 1}, schemas.Row{none, none, none, none, 0, 0, 0, 1}},
+		{schemas.Row{none, none, none, none, 0, 0, 0, 1},
+			schemas.Row{none, none, none, none, 0, 0, 0, 1}},
 	} {
 		got := slices.Clone(c.row)
 		if !older.Put(got) || !datatest.Equal(got, c.want) {
@@ -134,7 +139,8 @@ func TestRowsWithoutRequiredValues(t *testing.T) {
 		"required": {required, schemas.Row{50, 0, 2, 9, 0, 0, 4, 1}},
 		"label":    {byItem, schemas.Row{50, 1, 2, 15, 0, 0, 4, 1}},
 	} {
-		terms := schemas.NewTerms(visitsOf(func(s *schemas.Schema) { grownVisits(s); c.change(s) }), visitsOf(c.change))
+		terms := schemas.NewTerms(visitsOf(func(s *schemas.Schema) { grownVisits(s); c.change(s) }),
+			visitsOf(c.change))
 		if terms.Keep() || terms.Put(slices.Clone(c.row)) {
 			t.Errorf("%s: a row without it is kept", name)
 		}

@@ -204,7 +204,7 @@ func (p *Pieces) check(v view) error {
 		return errors.New("the numbers of its edges, ramps and shares do not fit")
 	}
 	for k, edge := range p.Edges {
-		if !(edge >= -farthest && edge <= farthest) || k > 0 && edge <= p.Edges[k-1] {
+		if !(edge >= -maxMagnitude && edge <= maxMagnitude) || k > 0 && edge <= p.Edges[k-1] {
 			return errors.New("its edges do not rise")
 		}
 	}

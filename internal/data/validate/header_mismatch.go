@@ -12,12 +12,12 @@ import (
 
 // MissingColumnError returns the error about a file that lacks column k.
 func MissingColumnError(s *schemas.Schema, k int) error {
-	return usererr.WithKind(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name, s.Name),
-		ErrMissingColumn)
+	return usererr.WithKind(fmt.Errorf("column %q of schema %s is missing", s.Columns[k].Name,
+		s.Name), ErrMissingColumn)
 }
 
-// UnknownColumnsError returns an error that lists all unknown columns at once, in a form that can be
-// copied to the schema's ignore.
+// UnknownColumnsError returns an error that lists all unknown columns at once, in a form that can
+// be copied to the schema's ignore.
 func UnknownColumnsError(s *schemas.Schema, names []string) error {
 	text := "column " + schemas.QuotedList(names) + " is"
 	if len(names) > 1 {
@@ -29,21 +29,22 @@ func UnknownColumnsError(s *schemas.Schema, names []string) error {
 
 // RenamedColumnsError is unknownColumns for a file that also lacks columns. It suggests aliases.
 func RenamedColumnsError(s *schemas.Schema, absent []int, unknown, header []string) error {
-	return fmt.Errorf("%w; %s", UnknownColumnsError(s, unknown), AliasHint(s, absent, unknown, header))
+	return fmt.Errorf("%w; %s", UnknownColumnsError(s, unknown),
+		AliasHint(s, absent, unknown, header))
 }
 
 // AliasHint suggests for absent columns the unknown ones that are most like them, as keys of a
 // schema. Where names tell nothing, a column that must exist goes first, and then one that has the
 // same neighbours in the header, which may be nil. That is a guess, so the others are named too.
 func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string {
-	const most = 5
+	const limit = 5
 	absent, unknown = slices.Clone(absent), slices.Clone(unknown)
-	var cures []string
-	for len(absent) > 0 && len(unknown) > 0 && len(cures) < most {
+	var hints []string
+	for len(absent) > 0 && len(unknown) > 0 && len(hints) < limit {
 		at, from, best := 0, 0, 0
 		for i, k := range absent[:min(len(absent), 100)] {
 			for j, name := range unknown[:min(len(unknown), 100)] {
-				n := 6*likeness(s.Columns[k].Name, name) + neighbours(s, k, header, name)
+				n := 6*similarity(s.Columns[k].Name, name) + neighbours(s, k, header, name)
 				if !schemas.IsOptional(s, &s.Columns[k]) {
 					n += 3
 				}
@@ -53,19 +54,19 @@ func AliasHint(s *schemas.Schema, absent []int, unknown, header []string) string
 			}
 		}
 		c := &s.Columns[absent[at]]
-		cures = append(cures, fmt.Sprintf("column %s is absent; if it is called %s now, give it "+
+		hints = append(hints, fmt.Sprintf("column %s is absent; if it is called %s now, give it "+
 			"aliases: %s in the schema", c.Name, schemas.Quoted(unknown[from]),
 			flowList(append(slices.Clip(c.Aliases), unknown[from]))))
 		absent, unknown = slices.Delete(absent, at, at+1), slices.Delete(unknown, from, from+1)
 	}
 	if len(unknown) == 0 && len(absent) > 0 {
 		var others []string
-		for _, k := range absent[:min(len(absent), most)] {
+		for _, k := range absent[:min(len(absent), limit)] {
 			others = append(others, s.Columns[k].Name)
 		}
-		cures = append(cures, "also absent: "+schemas.QuotedList(others))
+		hints = append(hints, "also absent: "+schemas.QuotedList(others))
 	}
-	return strings.Join(cures, "; ")
+	return strings.Join(hints, "; ")
 }
 
 // neighbours counts on how many sides a name in a header has the neighbour that column k has in
@@ -81,8 +82,8 @@ func neighbours(s *schemas.Schema, k int, header []string, name string) (n int) 
 	return n
 }
 
-// likeness counts the runs of three bytes in a name that another one has too, in any case.
-func likeness(a, b string) (n int) {
+// similarity counts the runs of three bytes in a name that another one has too, in any case.
+func similarity(a, b string) (n int) {
 	a, b = strings.ToLower(a), strings.ToLower(b[:min(len(b), schemas.MaxWordBytes)])
 	for i := 0; i+3 <= len(a); i++ {
 		if strings.Contains(b, a[i:i+3]) {
@@ -96,7 +97,8 @@ func likeness(a, b string) (n int) {
 func flowList(names []string) string {
 	var all []string
 	for _, name := range names {
-		text, _ := json.Marshal(name[:min(len(name), schemas.MaxWordBytes)]) // a string always encodes
+		// a string always encodes
+		text, _ := json.Marshal(name[:min(len(name), schemas.MaxWordBytes)])
 		all = append(all, string(text))
 	}
 	return "[" + strings.Join(all, ", ") + "]"

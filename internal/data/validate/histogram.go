@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// scale is a histogram of the magnitudes of a column's numbers, without zeros. A step is half a
+// histogram is a histogram of the magnitudes of a column's numbers, without zeros. A step is half a
 // doubling (1, 1.5, 2, 3, 4, ...), so a factor of 100 is about 13 steps.
-type scale struct {
+type histogram struct {
 	bins  []bin
 	first int // the step of bins[0]
 	n     int
@@ -16,20 +16,21 @@ type scale struct {
 
 	last         float64
 	rises, falls int // from one number to the next
-	up, down     shift
+	up, down     cusum
 }
 
 // bin is the numbers of one step.
 type bin struct {
 	n, whole int
-	runs     int              // numbers unlike the one before; the lines of an order repeat theirs
-	line     int              // of the first
-	values   [variety]float64 // the first different ones; then 0
+	// numbers unlike the one before; the lines of an order repeat theirs
+	runs   int
+	line   int                  // of the first
+	values [minDistinct]float64 // the first different ones; then 0
 }
 
-// variety is the number of different values that count as more than one event. Rows are not
+// minDistinct is the number of different values that count as more than one event. Rows are not
 // independent: a costly product or the day's rainfall repeats one value in many of them.
-const variety = 3
+const minDistinct = 3
 
 // stepOf takes the exponent and the first bit of a positive number. Magnitudes beyond 2^±64 share
 // the outermost steps.
@@ -37,38 +38,38 @@ func stepOf(x float64) int {
 	return max(-128, min(128, int(math.Float64bits(x)>>51)-2*1023))
 }
 
-func (s *scale) see(line int, x float64) {
+func (s *histogram) observe(line int, x float64) {
 	if x = math.Abs(x); !(x > 0) {
-		s.zeros += count(x == 0)
+		s.zeros += oneIf(x == 0)
 		return
 	}
 	step := stepOf(x)
 	if uint(step-s.first) >= uint(len(s.bins)) {
-		s.reach(step)
+		s.grow(step)
 	}
 	b := &s.bins[step-s.first]
-	if b.values[variety-1] == 0 {
-		b.vary(line, x)
+	if b.values[minDistinct-1] == 0 {
+		b.addDistinct(line, x)
 	}
-	b.n, b.runs = b.n+1, b.runs+count(x != s.last)
-	b.whole += count(math.Abs(x-float64(int64(x+.5))) < 1e-6)
+	b.n, b.runs = b.n+1, b.runs+oneIf(x != s.last)
+	b.whole += oneIf(math.Abs(x-float64(int64(x+.5))) < 1e-6)
 	if s.n > 0 {
-		s.rises, s.falls = s.rises+count(x > s.last), s.falls+count(x < s.last)
-		s.up.see(s, line, step, 1)
-		s.down.see(s, line, step, -1)
+		s.rises, s.falls = s.rises+oneIf(x > s.last), s.falls+oneIf(x < s.last)
+		s.up.observe(s, line, step, 1)
+		s.down.observe(s, line, step, -1)
 	}
 	s.n, s.sum, s.last = s.n+1, s.sum+step, x
 }
 
-func count(b bool) int {
+func oneIf(b bool) int {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// reach extends the bins to a step.
-func (s *scale) reach(step int) {
+// grow extends the bins to a step.
+func (s *histogram) grow(step int) {
 	if len(s.bins) == 0 {
 		s.first = step
 	}
@@ -78,7 +79,7 @@ func (s *scale) reach(step int) {
 	s.bins = append(s.bins, make([]bin, max(0, step-s.first+1-len(s.bins)))...)
 }
 
-func (b *bin) vary(line int, x float64) {
+func (b *bin) addDistinct(line int, x float64) {
 	if b.n == 0 {
 		b.line = line
 	}
@@ -90,9 +91,9 @@ func (b *bin) vary(line int, x float64) {
 	}
 }
 
-// shift finds the line from which a column is larger, or smaller, to its end. It is Page's CUSUM
+// cusum finds the line from which a column is larger, or smaller, to its end. It is Page's CUSUM
 // (Continuous inspection schemes, 1954) against the mean of the numbers before that line.
-type shift struct {
+type cusum struct {
 	excess float64 // 0 while there is no shift
 	peak   float64 // largest excess of the present shift
 	ended  float64 // that of shifts which have ended
@@ -101,25 +102,25 @@ type shift struct {
 	n, sum int     // of the steps before it
 }
 
-// halfway is half the steps of a factor of 100.
-const halfway = 6.5
+// halfJumpSteps is half the steps of a factor of 100.
+const halfJumpSteps = 6.5
 
-func (h *shift) see(s *scale, line, step, sign int) {
+func (h *cusum) observe(s *histogram, line, step, sign int) {
 	if h.excess == 0 {
-		if 2*sign*(step*s.n-s.sum) <= 2*halfway*s.n {
+		if 2*sign*(step*s.n-s.sum) <= 2*halfJumpSteps*s.n {
 			return
 		}
 		h.mean, h.line, h.n, h.sum = float64(s.sum)/float64(s.n), line, s.n, s.sum
 	}
-	if h.excess += float64(sign)*(float64(step)-h.mean) - halfway; h.excess > h.peak {
+	if h.excess += float64(sign)*(float64(step)-h.mean) - halfJumpSteps; h.excess > h.peak {
 		h.peak = h.excess
 	} else if h.excess <= 0 {
 		h.excess, h.peak, h.ended = 0, 0, max(h.ended, h.peak)
 	}
 }
 
-// group describes the numbers of some neighbouring bins.
-type group struct {
+// summary describes the numbers of some neighbouring bins.
+type summary struct {
 	n, whole     int
 	runs         int
 	values       []float64 // different ones, at most variety of each bin
@@ -128,8 +129,8 @@ type group struct {
 	mean, square float64   // of the steps; the sum of their squared deviations
 }
 
-// beyond returns the numbers from a step upwards, or with a sign of -1 downwards.
-func (s *scale) beyond(from, sign int) (g group) {
+// tail returns the numbers from a step upwards, or with a sign of -1 downwards.
+func (s *histogram) tail(from, sign int) (g summary) {
 	var sum, squares float64
 	for i, b := range s.bins {
 		step := s.first + i
@@ -160,17 +161,17 @@ func (s *scale) beyond(from, sign int) (g group) {
 	return g
 }
 
-func (s *scale) all() group { return s.beyond(s.first, 1) }
+func (s *histogram) all() summary { return s.tail(s.first, 1) }
 
 // share returns which part of all numbers a group is. Zeros count, because no unit changes them: if
 // small numbers turn into zeros, the large ones have not jumped.
-func (s *scale) share(g group) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
+func (s *histogram) share(g summary) float64 { return float64(g.n) / float64(max(1, s.n+s.zeros)) }
 
 // top returns the largest step.
-func (s *scale) top() int { return s.first + len(s.bins) - 1 }
+func (s *histogram) top() int { return s.first + len(s.bins) - 1 }
 
-// ordered reports whether the numbers rise or fall nearly throughout, as a counter does, or the
+// isMonotonic reports whether the numbers rise or fall nearly throughout, as a counter does, or the
 // column that a file is sorted by.
-func (s *scale) ordered() bool {
+func (s *histogram) isMonotonic() bool {
 	return s.rises+s.falls >= 5 && 10*min(s.rises, s.falls) <= s.rises+s.falls
 }

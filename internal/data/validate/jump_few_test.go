@@ -10,11 +10,11 @@ import (
 func TestFewRowsInAnotherUnitAreWarnedOf(t *testing.T) {
 	same := func(x float64) float64 { return x }
 	cents := func(x float64) float64 { return math.Round(100 * x) }
-	roundIfCostly := func(x float64) float64 { return max(math.Ceil(x)*float64(count(x > 90)), x) }
+	roundIfCostly := func(x float64) float64 { return max(math.Ceil(x)*float64(oneIf(x > 90)), x) }
 	for name, c := range map[string]struct {
-		form func(float64) float64
-		odd  []float64
-		want string
+		form     func(float64) float64
+		outliers []float64
+		want     string
 	}{
 		"one in cents":      {same, []float64{5268}, "f:19: this number is about 100 times larger"},
 		"two in cents":      {same, []float64{2268, 5190}, "f:19: 2 of its numbers, the first on"},
@@ -27,17 +27,17 @@ func TestFewRowsInAnotherUnitAreWarnedOf(t *testing.T) {
 	} {
 		for seed := range uint64(20) {
 			r := rand.New(rand.NewPCG(seed, 9))
-			usual := func(n int) []float64 {
+			typical := func(n int) []float64 {
 				file := euros(r, n, .8)
 				return draw(n, func(i int) float64 { return c.form(file[i]) })
 			}
 			var s series
-			s.take(usual(1000), false)
+			s.take(typical(1000), false)
 			got := ""
-			if d, _ := s.judge(append(usual(17), c.odd...), false); d != nil {
-				d.Column = ""
-				got = d.In("f")
-				if d.Level != Possible {
+			if w, _ := s.judge(append(typical(17), c.outliers...), false); w != nil {
+				w.Column = ""
+				got = w.Text("f")
+				if w.Level != Possible {
 					t.Errorf("%s, seed %d: it is refused", name, seed)
 				}
 			}

@@ -20,19 +20,19 @@ import (
 )
 
 // ReadJSON calls each for every object of a file of JSON lines, or of one JSON array.
-func (c Parser) ReadJSON(
+func (p Parser) ReadJSON(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
-	f, err := c.OpenLines(r, name, s)
+	f, err := p.OpenLines(r, name, s)
 	if err != nil {
 		return validate.Skipped{}, err
 	}
-	f.had = make([]bool, len(s.Columns))
-	if c.asking != nil {
-		return f.questions(each)
+	f.everSeen = make([]bool, len(s.Columns))
+	if p.scoring != nil {
+		return f.readInputs(each)
 	}
-	return f.rows(func() (int, schemas.Row, error) {
-		line, row, err := f.next(f.object)
+	return f.readAll(func() (int, schemas.Row, error) {
+		line, row, err := f.readRow(f.parseObject)
 		if s.Grow && errors.Is(err, io.EOF) {
 			err = cmp.Or(f.checkKeys(), err)
 		}
@@ -41,51 +41,55 @@ func (c Parser) ReadJSON(
 }
 
 // ReadText calls each for every line of a file with a label, a tab and a text in each.
-func (c Parser) ReadText(
+func (p Parser) ReadText(
 	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
-	text := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Text })
+	text := slices.IndexFunc(s.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Text })
 	if text < 0 || len(s.Columns) != 2 {
-		return validate.Skipped{}, fmt.Errorf("read %s: a file of labelled texts needs a schema with two columns, the label and a text; %s has %d",
-			name, s.Name, len(s.Columns))
+		return validate.Skipped{}, fmt.Errorf("read %s: a file of labelled texts needs a schema "+
+			"with two columns, the label and a text; %s has %d", name, s.Name, len(s.Columns))
 	}
-	f, err := c.OpenLines(r, name, s)
+	f, err := p.OpenLines(r, name, s)
 	if err != nil {
 		return validate.Skipped{}, err
 	}
-	if c.asking != nil {
-		return f.textQuestions(text, each)
+	if p.scoring != nil {
+		return f.readTextInputs(text, each)
 	}
-	return f.rows(func() (int, schemas.Row, error) {
-		return f.next(func(line []byte, row schemas.Row) error { return f.labelled(line, row, text) })
+	return f.readAll(func() (int, schemas.Row, error) {
+		return f.readRow(func(line []byte, row schemas.Row) error {
+			return f.parseLabelled(line,
+				row, text)
+		})
 	}, each)
 }
 
-// LineFile is a file of lines.
-type LineFile struct {
-	reading
-	r       *bufio.Reader
-	Line    int
-	limit   int          // bytes of a line
-	long    []byte       // a line that is longer than the reader's buffer
-	array   *jsonArray   // if the file is an array instead of lines
-	flat    []jsonMember // of the present line
-	had     []bool       // by column: whether any object had its key
-	given   []bool       // likewise for the present object
-	objects int          // number of those that were read
+// LineReader is a file of lines.
+type LineReader struct {
+	rowReader
+	r        *bufio.Reader
+	Line     int
+	limit    int          // bytes of a line
+	long     []byte       // a line that is longer than the reader's buffer
+	array    *jsonArray   // if the file is an array instead of lines
+	flat     []jsonMember // of the present line
+	everSeen []bool       // by column: whether any object had its key
+	given    []bool       // likewise for the present object
+	objects  int          // number of those that were read
 
 	image    string         // the schema's ImageInput
 	columnOf map[string]int // by name, and by the other keys that have named a column
 }
 
-func (c Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineFile, error) {
-	text, err := c.OpenText(r, name)
+func (p Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineReader, error) {
+	text, err := p.OpenText(r, name)
 	if err != nil {
 		return nil, err
 	}
-	f := &LineFile{reading: newReading(name, s, c), r: text, limit: rowLimit(s),
+	f := &LineReader{rowReader: newRowReader(name, s, p), r: text, limit: rowLimit(s),
 		array: openArray(text), image: s.ImageInput(), columnOf: make(map[string]int, len(s.Columns))}
-	f.watch.Line = &f.Line
+	f.checker.Line = &f.Line
 	for k := range s.Columns {
 		f.columnOf[s.Columns[k].Name] = k
 	}
@@ -94,39 +98,42 @@ func (c Parser) OpenLines(r io.Reader, name string, s *schemas.Schema) (*LineFil
 
 var errNotUTF8 = usererr.WithKind(errors.New("the line is not UTF-8"), validate.ErrEncoding)
 
-// next parses the next line. After a BadRow the file can be read further; any other error is final.
-func (f *LineFile) next(parse func(line []byte, row schemas.Row) error) (int, schemas.Row, error) {
+// readRow parses the next line. After a BadRow the file can be read further; any other error is
+// final.
+func (f *LineReader) readRow(
+	parse func(line []byte, row schemas.Row) error,
+) (int, schemas.Row, error) {
 	text, err := f.nextSelected()
 	if err != nil {
 		return 0, nil, err
 	}
-	row := f.empty()
-	if a := f.fields.how.asking; a != nil {
-		a.Cells = append(a.Cells[:0], string(text))
+	row := f.newRow()
+	if sc := f.fields.config.scoring; sc != nil {
+		sc.Cells = append(sc.Cells[:0], string(text))
 	}
 	if !utf8.Valid(text) {
 		err = errNotUTF8
 	} else {
 		err = parse(text, row)
 	}
-	return f.Line, row, f.bad(f.Line, err)
+	return f.Line, row, f.badRow(f.Line, err)
 }
 
 // NextRecord returns the next line that is not blank, or the next object of an array.
-func (f *LineFile) NextRecord() (text []byte, err error) {
+func (f *LineReader) NextRecord() (text []byte, err error) {
 	if f.array != nil {
 		f.Line, text, err = f.array.next(f.name)
 		return text, err
 	}
 	for {
-		if text, err = f.read(); err != nil || len(bytes.TrimSpace(text)) > 0 {
+		if text, err = f.readLine(); err != nil || len(bytes.TrimSpace(text)) > 0 {
 			return text, err
 		}
 	}
 }
 
-// read returns the next line without its end. It is valid until the next call.
-func (f *LineFile) read() ([]byte, error) {
+// readLine returns the next line without its end. It is valid until the next call.
+func (f *LineReader) readLine() ([]byte, error) {
 	f.Line++
 	f.long = f.long[:0]
 	for {
@@ -151,8 +158,8 @@ func (f *LineFile) read() ([]byte, error) {
 	}
 }
 
-// object reads a line of JSON.
-func (f *LineFile) object(line []byte, row schemas.Row) error {
+// parseObject reads a line of JSON.
+func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
 	given := make([]bool, len(f.schema.Columns))
 	f.absent, f.given = nil, given
 	if err := f.members(line, row, given); err != nil {
@@ -160,51 +167,51 @@ func (f *LineFile) object(line []byte, row schemas.Row) error {
 	}
 	f.objects++
 	for k := range given {
-		f.had[k] = f.had[k] || given[k]
+		f.everSeen[k] = f.everSeen[k] || given[k]
 		if given[k] || f.schema.Columns[k].Of != "" {
 			continue
 		}
 		if f.schema.Grow {
 			f.absent = schemas.AppendWithParts(f.schema, f.absent, k)
-			f.watch.Absent(k)
+			f.checker.Absent(k)
 		}
 		if err := f.setText(row, k, ""); err != nil {
-			return f.renamed(err, k)
+			return f.addAliasHint(err, k)
 		}
 	}
 	return nil
 }
 
-// renamed adds to the error about an absent key that another one may stand for it.
-func (f *LineFile) renamed(err error, k int) error {
-	if f.had[k] || len(f.skipped.Further) == 0 {
+// addAliasHint adds to the error about an absent key that another one may stand for it.
+func (f *LineReader) addAliasHint(err error, k int) error {
+	if f.everSeen[k] || len(f.skipped.Further) == 0 {
 		return err
 	}
-	cure := validate.AliasHint(f.schema, []int{k}, f.skipped.Further, nil)
-	return usererr.WithKind(fmt.Errorf("%w; %s", err, cure), validate.ErrUnknownColumn)
+	hint := validate.AliasHint(f.schema, []int{k}, f.skipped.Further, nil)
+	return usererr.WithKind(fmt.Errorf("%w; %s", err, hint), validate.ErrUnknownColumn)
 }
 
 // checkKeys judges the keys of all objects together, as if they were a header. An export may leave
 // out a label that no row has yet, and a batch the owner of a guest's order.
-func (f *LineFile) checkKeys() error {
+func (f *LineReader) checkKeys() error {
 	if f.objects == 0 {
 		return nil
 	}
-	f.had[f.label] = f.had[f.label] || len(f.skipped.Further) == 0
+	f.everSeen[f.label] = f.everSeen[f.label] || len(f.skipped.Further) == 0
 	for k := range f.schema.Columns {
 		c := &f.schema.Columns[k]
-		if c.Owner && !f.had[k] && f.fields.how.Batch && len(f.skipped.Further) == 0 {
-			f.had[k], f.skipped.Absent = true, append(f.skipped.Absent, c.Name)
+		if c.Owner && !f.everSeen[k] && f.fields.config.Batch && len(f.skipped.Further) == 0 {
+			f.everSeen[k], f.skipped.Absent = true, append(f.skipped.Absent, c.Name)
 		}
 	}
-	if _, err := f.judgeColumns(f.had, f.skipped.Further, nil); err != nil {
+	if _, err := f.checkColumns(f.everSeen, f.skipped.Further, nil); err != nil {
 		return fmt.Errorf("%s: %w", f.name, err)
 	}
 	return nil
 }
 
 // members reads all keys and values of a line.
-func (f *LineFile) members(line []byte, row schemas.Row, given []bool) error {
+func (f *LineReader) members(line []byte, row schemas.Row, given []bool) error {
 	var flat bool
 	if f.flat, flat = flatMembers(f.flat[:0], line); flat {
 		for _, m := range f.flat {
@@ -234,7 +241,7 @@ func (f *LineFile) members(line []byte, row schemas.Row, given []bool) error {
 }
 
 // member reads one key and its value.
-func (f *LineFile) member(d *json.Decoder, line []byte, row schemas.Row, given []bool) error {
+func (f *LineReader) member(d *json.Decoder, line []byte, row schemas.Row, given []bool) error {
 	t, err := d.Token()
 	name, ok := t.(string)
 	if err != nil || !ok {
@@ -248,22 +255,24 @@ func (f *LineFile) member(d *json.Decoder, line []byte, row schemas.Row, given [
 }
 
 // setMember writes the value of a key into the row.
-func (f *LineFile) setMember(name string, v any, row schemas.Row, given []bool) error {
+func (f *LineReader) setMember(name string, v any, row schemas.Row, given []bool) error {
 	name = schemas.Composed(name)
 	k := f.column(name)
 	switch {
 	case name != "" && name == f.image:
 		return f.imageMember(v, row, given)
-	case k < 0 && slices.Contains(f.schema.Ignore, name), k >= 0 && f.fields.how.asking.skips(k):
+	case k < 0 && slices.Contains(f.schema.Ignore, name),
+		k >= 0 && f.fields.config.scoring.skips(k):
 		return nil
 	case k < 0 && f.schema.Grow:
-		f.further(name)
+		f.noteExtraColumn(name)
 		return nil
 	case k < 0:
 		return f.unknownKey(name)
 	case given[k]:
 		return fmt.Errorf("key %s is given twice", schemas.Quoted(name))
-	case f.schema.Columns[k].Of != "" && !f.fields.how.asking.takes(&f.schema.Columns[k]):
+	case f.schema.Columns[k].Of != "" &&
+		!f.fields.config.scoring.acceptsDerived(&f.schema.Columns[k]):
 		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
 			schemas.Quoted(name), f.schema.Columns[k].Of)
 	}
@@ -277,13 +286,15 @@ func (f *LineFile) setMember(name string, v any, row schemas.Row, given []bool) 
 	if text, ok := v.(string); ok || v == nil {
 		return f.setText(row, k, text)
 	}
-	return f.set(row, k,
-		func(_ *schemas.Column, into []float64) error { return f.fields.value(f.schema, k, v, into) })
+	return f.set(row, k, func(_ *schemas.Column,
+		into []float64) error {
+		return f.fields.parseValue(f.schema, k, v, into)
+	})
 }
 
 // column returns the index of the column that a key names, or -1. It searches only once for each
 // other spelling, since a row may have thousands of keys.
-func (f *LineFile) column(key string) int {
+func (f *LineReader) column(key string) int {
 	k, known := f.columnOf[key]
 	if !known {
 		if k = schemas.FieldIndex(f.schema, key); k >= 0 {
@@ -294,9 +305,9 @@ func (f *LineFile) column(key string) int {
 }
 
 // unknownKey returns the error about a key in a schema without Grow.
-func (f *LineFile) unknownKey(name string) error {
-	err := usererr.WithKind(fmt.Errorf("key %s is not in schema %s, nor in its ignore", schemas.Quoted(name),
-		f.schema.Name), validate.ErrUnknownColumn)
+func (f *LineReader) unknownKey(name string) error {
+	err := usererr.WithKind(fmt.Errorf("key %s is not in schema %s, nor in its ignore",
+		schemas.Quoted(name), f.schema.Name), validate.ErrUnknownColumn)
 	if len(f.flat) == 0 {
 		return err
 	}
@@ -309,12 +320,12 @@ func (f *LineFile) unknownKey(name string) error {
 	if absent := schemas.AbsentColumns(f.schema, has); len(absent) > 0 {
 		return fmt.Errorf("%w; %s", err, validate.AliasHint(f.schema, absent, []string{name}, nil))
 	}
-	return growth.MarkStrict(f.fields.how.Growth, err)
+	return growth.MarkStrict(f.fields.config.Growth, err)
 }
 
 // asText reports whether a number is read like a text in CSV: for times and open categories,
 // and if the settings for labels or missing values apply to it.
-func (f *LineFile) asText(k int, x float64) bool {
+func (f *LineReader) asText(k int, x float64) bool {
 	c := &f.schema.Columns[k]
 	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
 		len(f.fields.missing) > 0 &&
@@ -334,8 +345,8 @@ func jsonError(d *json.Decoder, err error, otherwise string) error {
 	return errors.New(otherwise)
 }
 
-// labelled reads a label, a tab and a text. text is the index of the text's column.
-func (f *LineFile) labelled(line []byte, row schemas.Row, text int) error {
+// parseLabelled reads a label, a tab and a text. text is the index of the text's column.
+func (f *LineReader) parseLabelled(line []byte, row schemas.Row, text int) error {
 	label, rest, found := bytes.Cut(line, []byte{'\t'})
 	if !found {
 		return errors.New("there is no tab after the label")

@@ -12,17 +12,17 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// review judges the file after its last row. It returns an error if doubts stop the file, and puts
-// the others among the warnings.
-func (f *reading) review() (err error) {
-	how, w := &f.fields.how, &f.watch
+// validateFile judges the file after its last row. It returns an error if doubts stop the file, and
+// puts the others among the warnings.
+func (f *rowReader) validateFile() (err error) {
+	config, w := &f.fields.config, &f.checker
 	r := w.Review()
 	r.Open = f.skipped.NoOutcome
-	var all []validate.Doubt
+	var all []validate.Warning
 	for _, d := range f.table.Warnings() {
 		if k := f.columns[d.Field]; k >= 0 {
 			d.Column = f.schema.Columns[k].Name
-			all = append(all, d.Doubt)
+			all = append(all, d.Warning)
 		}
 	}
 	for field, k := range f.columns {
@@ -30,30 +30,30 @@ func (f *reading) review() (err error) {
 			f.table.ReportRounded(field, w.Column(k))
 		}
 	}
-	all = append(w.Check(all), f.fields.times.doubts()...)
+	all = append(w.Check(all), f.fields.times.swapWarnings()...)
 	for _, text := range f.fields.warnings(f.schema) {
-		all = append(all, validate.Doubt{Kind: validate.Spelling, What: text})
+		all = append(all, validate.Warning{Kind: validate.Notation, Message: text})
 	}
 	if f.table != nil {
 		r.Totals = f.table.totals.Found()
 	}
-	warnings, err := r.Decide(f.name, f.table.placed(all), how.AsIs)
+	warnings, err := r.Decide(f.name, f.table.locate(all), config.AsIs)
 	f.skipped.Warnings = slices.Concat(f.skipped.Warnings, warnings, f.table.NoteWarnings())
 	return err
 }
 
 // FieldWarning is a doubt about a field of a table, which only the reader of its format can have.
 type FieldWarning struct {
-	validate.Doubt
+	validate.Warning
 	Field int
 }
 
-// raise notes a doubt about a field, unless that has one of its kind. It counts only if the field
-// is read.
-func (t *Table) raise(field int, d validate.Doubt) {
-	if field < len(t.Header) && !slices.ContainsFunc(t.raised,
+// addWarning notes a doubt about a field, unless that has one of its kind. It counts only if the
+// field is read.
+func (t *Table) addWarning(field int, d validate.Warning) {
+	if field < len(t.Header) && !slices.ContainsFunc(t.warnings,
 		func(old FieldWarning) bool { return old.Field == field && old.Kind == d.Kind }) {
-		t.raised = append(t.raised, FieldWarning{d, field})
+		t.warnings = append(t.warnings, FieldWarning{d, field})
 	}
 }
 
@@ -62,12 +62,12 @@ func (t *Table) Warnings() []FieldWarning {
 	if t == nil {
 		return nil
 	}
-	t.raiseFlaws()
-	return t.raised
+	t.warnOfFormulas()
+	return t.warnings
 }
 
-// placed names the part for the lines of doubts, if the table is a folder. It may be nil.
-func (t *Table) placed(all []validate.Doubt) []validate.Doubt {
+// locate names the part for the lines of doubts, if the table is a folder. It may be nil.
+func (t *Table) locate(all []validate.Warning) []validate.Warning {
 	for i := 0; t != nil && i < len(all); i++ {
 		if d := &all[i]; d.Line > 0 {
 			d.Part, d.Line = t.Place(d.Line)
@@ -77,12 +77,13 @@ func (t *Table) placed(all []validate.Doubt) []validate.Doubt {
 }
 
 // expectTotals prepares a table that was just opened for rows of totals.
-func (t *Table) expectTotals(how Parser) {
+func (t *Table) expectTotals(config Parser) {
 	ahead, whole := t.firstRows()
-	t.opening = slices.Clone(ahead[:min(len(ahead), 200)])
-	if !how.AsIs || how.SkipBad > 0 { // who leaves out bad rows does not want a total stored
-		comma := how.DecimalComma || dialects.HasDecimalComma(how.Numbers) || how.Numbers == "" && t.Separator == ';'
-		t.totals = validate.NewTotals(t.Header, comma, ahead, whole, how.SkipBad > 0)
+	t.sample = slices.Clone(ahead[:min(len(ahead), 200)])
+	if !config.AsIs || config.SkipBad > 0 { // who leaves out bad rows does not want a total stored
+		comma := config.DecimalComma || dialects.HasDecimalComma(config.Numbers) ||
+			config.Numbers == "" && t.Separator == ';'
+		t.totals = validate.NewTotals(t.Header, comma, ahead, whole, config.SkipBad > 0)
 	}
 }
 
@@ -92,33 +93,33 @@ func (t *Table) CheckHeader(skipBad bool) error {
 	if t.typed != nil && t.typed.Columns != nil { // Parquet names its columns
 		return nil
 	}
-	rows := t.opening
-	t.twoHeaders = skipBad && validate.SecondHeader(t.Header, rows)
+	rows := t.sample
+	t.twoHeaders = skipBad && validate.HasSecondHeaderRow(t.Header, rows)
 	if t.twoHeaders {
 		rows = rows[1:]
 	}
-	d := validate.Header(t.Line, t.Header, rows, t.Line > 1)
+	d := validate.CheckHeader(t.Line, t.Header, rows, t.Line > 1)
 	if d == nil {
 		return nil
 	}
-	_, err := new(validate.Review).Decide(t.name, []validate.Doubt{*d}, t.asIs)
+	_, err := new(validate.Review).Decide(t.name, []validate.Warning{*d}, t.asIs)
 	return err
 }
 
-// headless returns an error if a header that does not fit the schema is a row of data. No flag
-// cures that, since no column could be found.
-func (t *Table) headless(s *schemas.Schema) error {
-	if likeHeader(t.Header, s) > 0 || t.typed != nil && t.typed.Columns != nil {
+// checkHeaderMissing returns an error if a header that does not fit the schema is a row of data. No
+// flag cures that, since no column could be found.
+func (t *Table) checkHeaderMissing(s *schemas.Schema) error {
+	if headerScore(t.Header, s) > 0 || t.typed != nil && t.typed.Columns != nil {
 		return nil
 	}
-	if d := validate.Header(t.Line, t.Header, t.opening, false); d != nil {
-		return errors.New(d.In(t.name))
+	if d := validate.CheckHeader(t.Line, t.Header, t.sample, false); d != nil {
+		return errors.New(d.Text(t.name))
 	}
 	return nil
 }
 
-// headerAgain returns an error if the present row is a part or a copy of the header.
-func (t *Table) headerAgain(fields []string) error {
+// checkRepeatedHeader returns an error if the present row is a part or a copy of the header.
+func (t *Table) checkRepeatedHeader(fields []string) error {
 	if t.twoHeaders && t.Line == t.first {
 		return errors.New("this is the second row of the header")
 	}
@@ -136,9 +137,9 @@ func (t *Table) headerAgain(fields []string) error {
 	return errors.New("the header repeats, as if files were joined; import them one by one")
 }
 
-// blameHeader adds to the error of the first row that it goes on with the header.
-func (t *Table) blameHeader(err error) error {
-	if err == nil || t.Line != t.first || !validate.SecondHeader(t.Header, t.opening) {
+// addHeaderHint adds to the error of the first row that it goes on with the header.
+func (t *Table) addHeaderHint(err error) error {
+	if err == nil || t.Line != t.first || !validate.HasSecondHeaderRow(t.Header, t.sample) {
 		return err
 	}
 	return fmt.Errorf("%w; the header seems to have two rows, and --skip-bad 1 leaves this "+
@@ -149,7 +150,7 @@ func (t *Table) blameHeader(err error) error {
 func (t *Table) firstRows() (rows [][]string, whole bool) {
 	if t.typed != nil {
 		for _, row := range t.typed.ahead {
-			if !blank(row.fields) {
+			if !isBlank(row.fields) {
 				rows = append(rows, slices.Clone(row.fields))
 			}
 		}
@@ -157,7 +158,7 @@ func (t *Table) firstRows() (rows [][]string, whole bool) {
 	}
 	header := true
 	for row := range records(t.head, t.Separator) {
-		if !header && !blank(row) {
+		if !header && !isBlank(row) {
 			rows = append(rows, slices.Clone(row))
 		}
 		header = false

@@ -47,84 +47,84 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 	return all
 }
 
-// Past is what earlier imports show of one column. Its numbers are a sample of the stored rows,
+// History is what earlier imports show of one column. Its numbers are a sample of the stored rows,
 // taken anew for each file, so rows that are erased or deleted leave nothing behind.
 //
 // Call Import for each import from the newest back, and then Number for its values.
-type Past struct {
+type History struct {
 	Bound float64 // the largest size in the column's range, if that can grow; otherwise 0
 
 	units, former, digits string
 	// The numbers since the last confirmed jump, and those before it. A confirmed file may be an
 	// exception or the new rule, so both count until later imports have shown which.
-	since, before scale
-	into          *scale // nil while an import does not count
+	since, before histogram
+	target        *histogram // nil while an import does not count
 	imports       int
 	confirmed     bool // whether the imports have reached a confirmed jump
 	settled       bool // whether the imports before that jump are outdated
 
-	batches scale // the numbers of batches since a confirmed one
-	from    int64 // the present import's Note.Since
+	batches histogram // the numbers of batches since a confirmed one
+	from    int64     // the present import's Note.Since
 
-	filling, present filling // of all imports that count, and of the present one
-	void             bool    // whether an import before the present one had no numbers
-	absent           bool    // the present import's Note.Absent
+	fill, currentFill fillRate // of all imports that count, and of the present one
+	wasEmpty          bool     // whether an import before the present one had no numbers
+	absent            bool     // the present import's Note.Absent
 }
 
-// settling is the number of imports after a confirmed jump that outdate those before it.
-const settling = 3
+// importsToSettle is the number of imports after a confirmed jump that outdate those before it.
+const importsToSettle = 3
 
-// Import starts the next older import.
-func (p *Past) Import(note Note) {
+// StartImport starts the next older import.
+func (p *History) StartImport(note Note) {
 	if p.units == "" {
 		p.units, p.former = note.Units, note.Former
 	}
 	p.digits = cmp.Or(p.digits, note.Digits)
-	p.void = p.void || note.Void || p.present.isVoid()
-	p.present, p.from, p.absent = filling{}, note.Since, note.Absent
+	p.wasEmpty = p.wasEmpty || note.Void || p.currentFill.isEmpty()
+	p.currentFill, p.from, p.absent = fillRate{}, note.Since, note.Absent
 	switch {
 	case note.Jumped && !note.Confirmed, p.settled:
-		p.into = nil
+		p.target = nil
 	case p.confirmed:
-		p.into = &p.before
+		p.target = &p.before
 	default:
-		p.into, p.confirmed = &p.since, note.Confirmed
-		p.settled = note.Confirmed && !note.Part && p.imports >= settling
+		p.target, p.confirmed = &p.since, note.Confirmed
+		p.settled = note.Confirmed && !note.Part && p.imports >= importsToSettle
 	}
 	p.imports++
 }
 
 // Number takes a stored value of the present import, and the time of its row's arrival.
-func (p *Past) Number(x float64, arrived int64) {
+func (p *History) Number(x float64, arrived int64) {
 	if p.from > 0 && arrived >= p.from {
-		p.batches.see(0, x)
+		p.batches.observe(0, x)
 	}
-	if p.into != nil && !(p.absent && math.IsNaN(x)) {
-		p.into.see(0, x)
-		p.filling.see(x)
-		p.present.see(x)
+	if p.target != nil && !(p.absent && math.IsNaN(x)) {
+		p.target.observe(0, x)
+		p.fill.observe(x)
+		p.currentFill.observe(x)
 	}
 }
 
-// enoughPast is the number of earlier values from which they alone say what is usual.
-const enoughPast = 30
+// minHistory is the number of earlier values from which they alone say what is usual.
+const minHistory = 30
 
-// jump returns the doubt about the scale of a file's column, or nil.
-func (p *Past) jump(file *scale, recent []float64) *Doubt {
-	d := file.against(&p.since, &p.before)
-	if d == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {
-		d = file.after(recent, &p.since)
+// checkJump returns the doubt about the scale of a file's column, or nil.
+func (p *History) checkJump(file *histogram, recent []float64) *Warning {
+	w := file.compare(&p.since, &p.before)
+	if w == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {
+		w = file.compareRecent(recent, &p.since)
 	}
-	for _, other := range []*scale{&p.before, &p.batches} {
-		if d != nil && other.n > 0 && file.against(other, &p.since) == nil {
+	for _, other := range []*histogram{&p.before, &p.batches} {
+		if w != nil && other.n > 0 && file.compare(other, &p.since) == nil {
 			return nil
 		}
 	}
-	if d == nil && p.since.n < enoughPast && !p.confirmed {
-		return file.within()
+	if w == nil && p.since.n < minHistory && !p.confirmed {
+		return file.findTwoScales()
 	}
-	if d == nil {
-		return p.few(file)
+	if w == nil {
+		return p.checkFewRows(file)
 	}
-	return d
+	return w
 }
