@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/coordinator/web"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"google.golang.org/grpc/codes"
@@ -104,12 +105,12 @@ func (c consoleSource) Waiting(
 		return "", nil
 	}
 	now := c.statuses(ctx, s, j)[0]
-	if reason = now.Reason; reason == j.Reason {
+	if reason = reasonpb.Of(now).String(); reason == j.Why().String() {
 		reason = "" // the page shows it elsewhere
 	}
 	leftOut = map[string]string{}
 	for _, n := range now.LeftOut {
-		leftOut[n.Node] = n.Reason
+		leftOut[n.Node] = reasonpb.Of(n).String()
 	}
 	return reason, leftOut
 }

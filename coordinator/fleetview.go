@@ -11,6 +11,8 @@ import (
 	"choir.example/internal/job/protect"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -99,14 +101,15 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 	case u.Version == u.Due:
 		u.State = rollout.Current
 		if said.GetOffered() == 0 {
-			u.Reason = said.GetReason()
+			u.Reason = reasonpb.Of(said).String()
 		}
 	case u.Version > u.Due:
 		u.State = rollout.Withdrawn
 	case n.Report.Trouble != "":
-		u.State, u.Reason = rollout.Blocked, n.Report.Trouble
+		u.State, u.Cause = rollout.Blocked, n.Report.TroubleCause
+		u.Reason = reasonpb.Trouble(n.Report).String()
 	case said.GetOffered() >= u.Due && said.GetReason() != "":
-		u.State, u.Reason = rollout.Blocked, said.Reason
+		u.State, u.Reason, u.Cause = rollout.Blocked, reasonpb.Of(said).String(), said.Cause
 	default:
 		u.State = rollout.Behind
 	}
@@ -167,18 +170,15 @@ func fitNodes(reply *choirv1.ListNodesReply, paged bool) {
 	}
 }
 
-// withCanaryNote adds to the reason of a resting job that its release waits for a person.
-func withCanaryNote(s *state.State, j *state.Job, reason string) string {
+// canaryNote says that a resting job's release waits for a person.
+func canaryNote(s *state.State, j *state.Job) *reasons.Reason {
 	if j.Shown() != state.JobResting {
-		return reason
+		return nil
 	}
 	r, ok := s.Newest(j.MustSpec().Model)
 	if !ok || !r.IsCanary() || r.Deleted {
-		return reason
+		return nil
 	}
-	if reason != "" {
-		reason += "; "
-	}
-	return reason + fmt.Sprintf("release %d is a canary: the other nodes keep release %d until "+
-		"a person runs choir model promote %s", r.Version, r.Canary.After, r.Model)
+	return reasons.Plain(fmt.Sprintf("release %d is a canary: the other nodes keep release %d "+
+		"until a person runs choir model promote %s", r.Version, r.Canary.After, r.Model))
 }

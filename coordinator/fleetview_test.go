@@ -192,12 +192,12 @@ func TestRestingJobNamesItsCanary(t *testing.T) {
 	}
 	s, j := toyReleases(), &state.Job{Spec: spec, State: state.JobRunning, Wakes: 1,
 		Rounds: []*state.Round{{}}}
-	if got := withCanaryNote(s, j, "rests"); !strings.HasSuffix(got,
+	if got := canaryNote(s, j).String(); !strings.HasSuffix(got,
 		"keep release 2 until a person runs choir model promote toy") {
 		t.Errorf("with a canary: %q", got)
 	}
 	s.Releases["toy"][3].Canary = state.Canary{}
-	if got := withCanaryNote(s, j, "rests"); got != "rests" {
+	if got := canaryNote(s, j); got != nil {
 		t.Errorf("after its promotion: %q", got)
 	}
 }

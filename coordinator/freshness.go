@@ -26,8 +26,7 @@ const (
 	reconsiderWait = 100 * time.Millisecond // pause before the next check while it is behind
 )
 
-// errNoLeader means that no leader confirms what this coordinator knows. Its words must stay:
-// leaders of other versions look for them in a follower's trouble.
+// errNoLeader means that no leader confirms what this coordinator knows.
 var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 
 // upToDate finds out whether this coordinator is up to date, and remembers the latest answer.

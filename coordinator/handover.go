@@ -3,13 +3,14 @@ package coordinator
 import (
 	"context"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -91,7 +92,7 @@ func (h *handover) cutOffMajority(ctx context.Context) (cutOff []state.Coordinat
 	}
 	answers := h.peers.Ask(ctx, silent, &choirv1.PresenceRequest{})
 	for _, v := range silent {
-		if strings.Contains(answers[v.Name].GetTrouble(), errNoLeader.Error()) {
+		if reasonpb.Trouble(answers[v.Name]).Is(reasons.NoLeader) {
 			cutOff = append(cutOff, v)
 		}
 	}

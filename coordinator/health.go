@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"choir.example/internal/reasons"
 )
 
 // openHealth opens the listener for health checks.
@@ -73,15 +75,19 @@ func (c *Coordinator) ready() error {
 
 // trouble says why this coordinator is not ready, or else what was wrong with its disk. It is empty
 // if all is well.
-func (c *Coordinator) trouble() string {
+func (c *Coordinator) trouble() *reasons.Reason {
 	// The disk comes first: coordinators whose disks are full cannot elect a leader either.
 	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {
-		return fmt.Sprintf("not ready: its disk takes no more: %v; make room in %s", err, c.cfg.Dir)
+		return reasons.New(reasons.NotReady,
+			fmt.Sprintf("its disk takes no more: %v; make room in %s", err, c.cfg.Dir))
 	}
-	if err := c.ready(); err != nil {
-		return "not ready: " + err.Error()
+	switch err := c.ready(); {
+	case errors.Is(err, errNoLeader):
+		return reasons.New(reasons.NoLeader, err)
+	case err != nil:
+		return reasons.New(reasons.NotReady, err)
 	}
-	return c.remark()
+	return reasons.Plain(c.remark())
 }
 
 // remark says what was wrong with this coordinator's disk, or nothing.

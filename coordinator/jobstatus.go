@@ -12,6 +12,8 @@ import (
 	"choir.example/internal/eval"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -151,9 +153,9 @@ func settled(sent []*state.Round) int {
 func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 	out := &choirv1.JobStatus{Name: j.Name, State: j.Shown(), Round: j.Trained, EarlyRound: j.Early,
 		BestRound: j.Best.Round}
-	out.Release, out.Reason = s.Result(j)
+	out.Release, _ = s.Result(j)
 	out.FailedRuns = j.Ending.Failed
-	out.Reason = withCanaryNote(s, j, out.Reason)
+	out.Reason, out.Cause = reasonpb.Encode(reasons.Join(s.Why(j), canaryNote(s, j)))
 	made, ok := s.Made(j)
 	out.ReleaseRecalled = out.Release > 0 && made.Recalled > 0
 	if ok && (j.State == state.JobFinished || j.Wakes > 0) {
@@ -252,19 +254,22 @@ func (c *Coordinator) statuses(
 			status.Patience, status.MinGainPpm = spec.Patience, spec.MinGainPpm
 			status.Personalise = spec.Personalise
 		}
+		why := reasonpb.Of(status)
 		if rounds.HasWork(j) || len(jobs) == 1 {
 			all := c.rounds.Survey(ctx, s, j, rounds.SeenWindow(spec))
 			status.LeftOut = rounds.LeftOut(c.rounds.Today(s), spec, all)
 			c.rounds.Describe(ctx, s, j, status)
 			status.Notes = append(status.Notes, rounds.WithoutSet(s, j, all, status.LeftOut)...)
 			status.Notes = append(status.Notes, rounds.WhyUnplanned(s, j, all)...)
+			why = reasonpb.Of(status)
 			if rounds.WaitsForNodes(j) {
-				status.Reason = rounds.WaitReason(c.rounds.Today(s), j, all)
+				why = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
-			status.Reason = cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyTooFew(ctx, s, j),
-				status.Reason)
+			held := cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyTooFew(ctx, s, j))
+			why = cmp.Or(reasons.Plain(held), why)
 		}
-		status.Reason = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), status.Reason)
+		why = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), why)
+		status.Reason, status.Cause = reasonpb.Encode(why)
 		out = append(out, status)
 	}
 	return out
@@ -281,7 +286,8 @@ func (c operatorsService) leftOutOf(ctx context.Context,
 			continue
 		}
 		for _, n := range c.statuses(ctx, s, j)[0].LeftOut {
-			out[n.Node] = append(out[n.Node], &choirv1.JobDecline{Job: name, Reason: n.Reason})
+			out[n.Node] = append(out[n.Node],
+				&choirv1.JobDecline{Job: name, Reason: n.Reason, Cause: n.Cause})
 		}
 	}
 	return out

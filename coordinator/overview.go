@@ -11,6 +11,7 @@ import (
 	"choir.example/coordinator/internal/rounds"
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -49,7 +50,9 @@ func (c *Coordinator) assess(ctx context.Context, s *state.State) *monitor.Repor
 
 func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 	facts := monitor.Facts{State: s, Started: c.started, Assessments: c.assessments,
-		WhyWaits: func(j *state.Job) string { return c.statuses(ctx, s, j)[0].Reason }}
+		WhyWaits: func(j *state.Job) string {
+			return reasonpb.Of(c.statuses(ctx, s, j)[0]).String()
+		}}
 	var wg sync.WaitGroup
 	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })
 	wg.Go(func() { facts.Dates = c.chronicle.Dates(s) })

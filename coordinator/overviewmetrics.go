@@ -3,7 +3,8 @@ package coordinator
 import (
 	"choir.example/coordinator/internal/monitor"
 	"choir.example/internal/present/overview"
-	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -47,11 +48,13 @@ func (g *gauges) ofQuality(m *choirv1.ModelOverview) {
 // the others.
 func nodeStates() map[string]func(monitor.Node) bool {
 	return map[string]func(monitor.Node) bool{
-		"present":  func(n monitor.Node) bool { return n.Present },
-		"resting":  func(n monitor.Node) bool { return n.Resting },
-		"away":     func(n monitor.Node) bool { return !n.Present && !n.Resting },
-		"damaged":  func(n monitor.Node) bool { return n.Report.GetDamage() != "" },
-		"saw_fork": func(n monitor.Node) bool { return n.Report.GetTrouble() == rollout.SawFork },
+		"present": func(n monitor.Node) bool { return n.Present },
+		"resting": func(n monitor.Node) bool { return n.Resting },
+		"away":    func(n monitor.Node) bool { return !n.Present && !n.Resting },
+		"damaged": func(n monitor.Node) bool { return n.Report.GetDamage() != "" },
+		"saw_fork": func(n monitor.Node) bool {
+			return reasonpb.Trouble(n.Report).Is(reasons.SawFork)
+		},
 		"disk_low": func(n monitor.Node) bool { return n.Condition.GetDiskLow() },
 		"blind": func(n monitor.Node) bool {
 			return n.Condition == nil || n.Condition.Withheld != ""

@@ -11,8 +11,8 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/livequality"
-	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -54,7 +54,8 @@ func troubledFleetMetrics(t *testing.T) (lines []string) {
 				Days: []uint32{livequality.DayOf(time.Now())}, Rows: []uint32{120}, Weights: []uint32{30},
 				Values: []float32{.75}}}}})
 		tell(others[0], &choirv1.PollRequest{
-			Report: &choirv1.NodeReport{Trouble: rollout.SawFork, Damage: "its data are damaged"},
+			Report: &choirv1.NodeReport{Trouble: reasons.New(reasons.SawFork).Sentence(),
+				Damage: "its data are damaged"},
 			Condition: &choirv1.Condition{DiskLow: true, Tables: []*choirv1.TableCondition{
 				{Table: "orders", RefusedMs: 1, Refusal: "bad rows", StillRefused: true}}}})
 		tell(others[1], &choirv1.PollRequest{Resting: true, Report: &choirv1.NodeReport{},

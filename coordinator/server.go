@@ -9,6 +9,7 @@ import (
 
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
 	"choir.example/internal/rpc"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -80,8 +81,8 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 		}
 	}
 	if !allowed(method, id.Role) {
-		return nil, status.Errorf(codes.PermissionDenied, "%s may not call %s", cluster.CallerName(id),
-			method)
+		return nil, rpc.Error(codes.PermissionDenied,
+			reasons.New(reasons.WrongRole, cluster.CallerName(id), method))
 	}
 	if slices.Contains(readers, id.Role) {
 		ctx = cluster.For(ctx, id)

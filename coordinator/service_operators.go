@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -141,7 +142,7 @@ func (c *Coordinator) replicaStatuses(
 	}
 	answers := c.answers(ctx, s)
 	own := answers[c.cfg.Name]
-	own.Trouble, own.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
+	own.Trouble, own.DiskBytes = c.trouble().String(), c.usage.look(c.deps.Now()).bytes
 	for _, v := range s.Coordinators {
 		r := &choirv1.ReplicaStatus{
 			Name: v.Name, Address: v.Address, State: overview.Unreachable, Load: load[v.Name],
@@ -150,7 +151,7 @@ func (c *Coordinator) replicaStatuses(
 		if a, ok := answers[v.Name]; ok {
 			r.State, r.Applied, r.Protocol, r.Version, r.DiskBytes = "alive", a.Applied,
 				protocol.Of(a.Protocol), a.Version, a.DiskBytes
-			r.Trouble = a.Trouble
+			r.Trouble = reasonpb.Trouble(a).String()
 			if !c.replica.HasVote(v.Name) {
 				r.State = "joining" // it has no vote yet: it is still getting the log
 			}

@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/internal/cluster"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -90,7 +91,8 @@ func (c peersService) Presence(
 		return reply, nil
 	}
 	if req.Declined == nil && req.Job == "" { // rounds ask often, and do not need it
-		reply.Trouble, reply.DiskBytes = c.trouble(), c.usage.look(c.deps.Now()).bytes
+		reply.Trouble, reply.TroubleCause = reasonpb.Encode(c.trouble())
+		reply.DiskBytes = c.usage.look(c.deps.Now()).bytes
 	}
 	reply.Traffic = c.meter.Own(req.Job)
 	if req.Resign {

@@ -64,7 +64,7 @@ func (c queriesService) GetAnswer(
 			req.Name)
 	case j.Halted != "" || s.ForbidsQuery(j) != "" || j.Statistics.IsZero():
 		return status.Errorf(codes.FailedPrecondition, "query %s has no answer: %s", j.Name,
-			cmp.Or(j.Halted, s.ForbidsQuery(j), j.Reason, "it is "+j.Shown()))
+			cmp.Or(j.Halted, s.ForbidsQuery(j), j.Why().String(), "it is "+j.Shown()))
 	}
 	answer, err := c.blobs.Get(stream.Context(), j.Statistics)
 	spec := j.MustSpec()

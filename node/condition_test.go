@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
@@ -156,7 +156,9 @@ func TestKeepingAnOlderReleaseNeedsPermission(t *testing.T) {
 			{nil, &choirv1.ModelReport{Model: "toy", Version: 2}},
 			{&choirv1.PollReply{}, &choirv1.ModelReport{Model: "toy", Version: 2, VerifiedOnly: true}},
 			{&choirv1.PollReply{Figures: true},
-				&choirv1.ModelReport{Model: "toy", Version: 1, Offered: 2, Reason: rollout.DoesWorse}},
+				&choirv1.ModelReport{Model: "toy", Version: 1, Offered: 2,
+					Reason: reasons.New(reasons.DoesWorse).Sentence(),
+					Cause:  &choirv1.Reason{Code: string(reasons.DoesWorse)}}},
 		} {
 			if c.reply != nil {
 				n.hear(t.Context(), n.request(nil), c.reply)

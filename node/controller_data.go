@@ -73,8 +73,7 @@ func (c *Controller) DropEmpty(ctx context.Context) (gone store.Table, err error
 func (c *Controller) SetSchema(ctx context.Context, schema *schemas.Schema) error {
 	err := c.call(ctx, http.MethodPost, c.path("schema"), bytes.NewReader(schema.Encode()),
 		&struct{}{})
-	// A node of an earlier version answers a field such as key with this text, and with no code.
-	if err != nil && strings.Contains(err.Error(), "parse schema: unknown field") {
+	if errors.Is(err, schemas.ErrUnknownField) { // such as key, which early versions lack
 		return fmt.Errorf("the node in %s answered %w: %w", c.dir, err, errOlderNode)
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
@@ -23,10 +24,10 @@ func (n *Node) damages() []*refusal.Error {
 	all := []*refusal.Error{n.id.LostTrust(), n.witness.Loss(), n.orders.Behind(),
 		n.lostTombstones(), n.trainer.Ledger.Loss()}
 	if text := n.tables.Damage(); text != "" {
-		all = append(all, refusal.New(text, "its data are damaged"))
+		all = append(all, refusal.New(text, reasons.DataDamaged))
 	}
 	if err := n.trainer.Records.Loss(); err != nil {
-		all = append(all, refusal.New(err.Error(), "it has lost the record of a masked job"))
+		all = append(all, refusal.New(err.Error(), reasons.LostMaskRecord))
 	}
 	return slices.DeleteFunc(all, func(d *refusal.Error) bool { return d == nil })
 }
@@ -43,7 +44,7 @@ func (n *Node) damage() string {
 // publicDamage names the worst damage to the coordinators. It is empty if there is none.
 func (n *Node) publicDamage() string {
 	if all := n.damages(); len(all) > 0 {
-		return all[0].Public
+		return all[0].Public.Sentence()
 	}
 	return ""
 }
@@ -52,7 +53,7 @@ func (n *Node) publicDamage() string {
 // customer was erased, so the coordinators hear only what they hear of any damage to the data.
 func (n *Node) lostTombstones() *refusal.Error {
 	if err := n.tables.LostTombstones(); err != nil {
-		return refusal.New(err.Error(), "its data are damaged")
+		return refusal.New(err.Error(), reasons.DataDamaged)
 	}
 	return nil
 }

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"choir.example/fedavg"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/fedtest"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/training"
 	"choir.example/node/internal/transport"
-	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -71,7 +71,7 @@ func TestDeclineIsTold(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		want := []string{"it has no data", "it has fewer than 6 training examples", worker.DefaultReason}
+		want := []string{"it has no data", "it has fewer than 6 training examples", defaultReason}
 		if len(told) != len(want) {
 			t.Fatalf("told %v, want %q", told, want)
 		}
@@ -152,8 +152,13 @@ func TestLargeFileIsDeclined(t *testing.T) {
 		if why == nil {
 			t.Fatalf("%v is no refusal", err)
 		}
-		if got := why.Public; !strings.HasSuffix(got, "323MiB and has 48MiB") {
+		if got := why.Public.String(); !strings.HasSuffix(got, "323MiB and has 48MiB") {
 			t.Errorf("%q: %v", got, err)
 		}
 	})
 }
+
+var (
+	defaultReason = reasons.New(reasons.TaskFailed).Sentence()
+	stoppedReason = reasons.New(reasons.Stopped).Sentence()
+)

@@ -2,10 +2,10 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"sync/atomic"
 
+	"choir.example/internal/reasons"
 	"choir.example/node/inference"
 	"choir.example/node/internal/erasure"
 	"choir.example/node/internal/membership"
@@ -33,7 +33,7 @@ func AwaitEnrolment(ctx context.Context, cfg Config, deps Deps, token *seal.Toke
 	stop := func() {}
 	defer func() { stop() }()
 	return enrol(ctx, cfg, deps, token, func(why error) error {
-		why = fmt.Errorf("it waits for a coordinator to enrol it: %w", why)
+		why = reasons.New(reasons.AwaitsEnrolment, why).Err()
 		if reason.Swap(&why) != nil || cfg.Health == "" {
 			return nil
 		}

@@ -23,7 +23,6 @@ import (
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/training"
-	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -492,7 +491,7 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 			fedtest.Must(m.Store().Delete(imported.ID))
 		}
 		c.settle()
-		if d := c.declined(m, a.Task); d.GetReason() != worker.DefaultReason || m.sessions.Held("") != 0 {
+		if d := c.declined(m, a.Task); d.GetReason() != defaultReason || m.sessions.Held("") != 0 {
 			t.Errorf("declined %v, holds %d bytes", d, m.sessions.Held(""))
 		}
 		a.step(stepInput)
@@ -593,7 +592,7 @@ func TestStopAtAStep(t *testing.T) {
 		}
 		c.restart(m)
 		a := c.open(c.task(1, 1, 1), stepInput, all...)
-		c.wantDecline(m, a.Task, stepInput, worker.StoppedReason)
+		c.wantDecline(m, a.Task, stepInput, stoppedReason)
 		if fmt.Sprint(steps) != "[keys shares input]" ||
 			len(m.files("masks/*.answer"))+len(m.files("spool/*")) > 0 {
 			t.Errorf("steps %v, files %v", steps, m.files("*/*"))

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"choir.example/internal/platform/pause"
-	"choir.example/internal/present/rollout"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
@@ -146,10 +147,10 @@ func (n *Node) report() *choirv1.NodeReport {
 		Models: n.modelReports(), Damage: n.publicDamage(),
 		Mended: len(sealedfile.Repairs(n.cfg.Dir)) > 0, OddColumns: n.oddColumns()}
 	if why := n.releaseTrouble(); why != nil {
-		r.Trouble = why.Public
+		r.Trouble, r.TroubleCause = reasonpb.Encode(why.Public)
 	}
 	if n.witness.Fork() != "" {
-		r.Trouble = rollout.SawFork
+		r.Trouble, r.TroubleCause = reasonpb.Encode(reasons.New(reasons.SawFork))
 	}
 	if r.Predicts {
 		r.OnlyModels = n.cfg.models()

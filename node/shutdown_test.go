@@ -11,7 +11,6 @@ import (
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/storetest"
 	"choir.example/node/internal/transport"
-	"choir.example/node/internal/worker"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -39,7 +38,7 @@ func TestGoodbye(t *testing.T) {
 		}
 		last := heard.Last()
 		if !last.Leaving || !last.Resting || last.WaitMs != 0 || len(last.Declined) != 1 ||
-			last.Declined[0].Reason != worker.StoppedReason || last.Declined[0].Key.Round != 3 {
+			last.Declined[0].Reason != stoppedReason || last.Declined[0].Key.Round != 3 {
 			t.Errorf("its last poll was %v", last)
 		}
 		if kept, err := n.outbox.Spool.Get(fedtest.Header("node-01")); kept == nil || err != nil {

@@ -13,6 +13,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/internal/rpc"
 	"choir.example/model"
 	"choir.example/node"
@@ -362,7 +363,7 @@ func (s *systemRun) follow(ctx context.Context) error {
 	if s.ended || last.State == "finished" {
 		return nil
 	}
-	return fmt.Errorf("job %s: %s%s: %w", last.State, last.Reason, s.lastWarning(),
+	return fmt.Errorf("job %s: %s%s: %w", last.State, reasonpb.Of(last), s.lastWarning(),
 		federation.ErrFederation)
 }
 

@@ -2,10 +2,10 @@ package state
 
 import (
 	"fmt"
-	"strings"
 
 	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 )
 
 // A recall does not change a resting job, which notices it only when its next run is due. Its
@@ -18,37 +18,37 @@ func (s *State) HeldByRecall(j *Job) bool {
 		(j.Updated == nil || j.Updated.Over != r.Version || j.Declared().Family.Has(capability.Trainer))
 }
 
-// heldByRecall is the reason of a job whose model's newest release is recalled, with the cures that
+// heldByRecall is the reason of a job whose model's newest release is recalled, with the fixes that
 // work.
-func (s *State) heldByRecall(j *Job, r Release) string {
-	cure := "to train anew, change a setting with choir job update " + j.Name + " FILE"
+func (s *State) heldByRecall(j *Job, r Release) *reasons.Reason {
+	fix := reasons.New(reasons.FixRetrain, j.Name)
 	if !protocol.JobUpdates.In(s.Speaks()) || j.Declared().Family.Has(capability.Trainer) {
-		cure = "submit a new job"
+		fix = reasons.New(reasons.FixSubmit)
 	}
 	_, other := s.newest(r.Model, func(r Release) bool { return !r.Deleted && !s.IsRecalled(r) })
 	if other || !protocol.JobUpdates.In(s.Speaks()) {
-		cure = "roll back to a release that fits this job, or " + cure
+		fix = reasons.New(reasons.FixRollBackOr, fix)
 	}
-	return held(r, "was recalled; "+cure)
+	return held(r, reasons.BaselineRecalled, fix)
 }
 
 // reasonAfterRecall returns a job's reason without what a recall has made untrue, and what has
 // become of its last release if that was recalled.
-func (s *State) reasonAfterRecall(j *Job) (reason, recall string) {
+func (s *State) reasonAfterRecall(j *Job) (reason *reasons.Reason, recall string) {
 	newest, _ := s.Newest(j.MustSpec().Model)
 	made, ok := s.Made(j)
 	switch {
 	case s.HeldByRecall(j):
 		return s.heldByRecall(j, newest), ""
 	case !ok || made.Recalled == 0:
-		return j.Reason, ""
+		return j.Why(), ""
 	}
 	recall = fmt.Sprintf("its release %d was recalled", made.Version)
 	if newest.Recalled == 0 {
 		recall += fmt.Sprintf(", and nodes get release %d", newest.Version)
 	}
-	if j.Wakes > 0 && j.Served == made.Variants[0].Blob && strings.HasPrefix(j.Reason, stays) {
-		return "", recall // the release that its last run lost to does not stay
+	if j.Wakes > 0 && j.Served == made.Variants[0].Blob && j.Why().Is(reasons.NotReleased) {
+		return nil, recall // the release that its last run lost to does not stay
 	}
-	return j.Reason, recall
+	return j.Why(), recall
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -198,9 +199,11 @@ func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte
 
 // callBackers notes which backers have judged a job's run, in which so many nodes had validation
 // rows. It says why they are too few, empty if they are enough. Only then do new nodes join them.
-func (t *transition) callBackers(j *Job, spec *choirv1.JobSpec, now, measured int64) string {
+func (t *transition) callBackers(
+	j *Job, spec *choirv1.JobSpec, now, measured int64,
+) *reasons.Reason {
 	if !t.guardsReleases() || !j.Declared().NodesEvaluate {
-		return ""
+		return nil
 	}
 	judges, count := j.judges(spec, measured)
 	b, left := t.backers(j, spec, now)
@@ -234,10 +237,9 @@ func (t *transition) callBackers(j *Job, spec *choirv1.JobSpec, now, measured in
 		t.Backers = put(t.Backers, spec.Model, next)
 	}
 	if !held {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("%sonly %d of the %d nodes behind it have judged the new model, and half "+
-		"must; %s", stays, q.there, q.of, j.quorumCure(spec, q))
+	return notReleased(reasons.New(reasons.TooFewBackers, q.there, q.of, j.quorumCure(spec, q)))
 }
 
 // startsAfresh reports whether a recurring job owes nothing to earlier backers: nothing is served,
@@ -269,8 +271,8 @@ func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool)
 	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo && waited >= longestGap(spec) {
 		return ""
 	}
-	return fmt.Sprintf("%sonly %d of the %d nodes behind it could judge a new model, and half "+
-		"must; %s", stays, q.there, q.of, j.quorumCure(spec, q))
+	return notReleased(reasons.Plain(fmt.Sprintf("only %d of the %d nodes behind it could judge "+
+		"a new model, and half must; %s", q.there, q.of, j.quorumCure(spec, q)))).String()
 }
 
 // quorumCure says how a job gets enough judges.

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -62,48 +63,52 @@ func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 }
 
 // whyHeld says why a resting job skips a run, empty if it trains.
-func (s *State) whyHeld(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (string, error) {
+func (s *State) whyHeld(
+	j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline,
+) (*reasons.Reason, error) {
 	r, ok := s.Baseline(spec)
 	if r.Version != b.GetVersion() {
-		return "", fmt.Errorf("train job %s again from release %d: %w", j.Name, b.GetVersion(), ErrStale)
+		return nil, fmt.Errorf("train job %s again from release %d: %w", j.Name,
+			b.GetVersion(), ErrStale)
 	}
-	cure := "; roll back to a release that fits this job, or submit a new job"
+	fix := reasons.New(reasons.FixSubmit)
 	if protocol.JobUpdates.In(s.Speaks()) {
-		cure = "; roll back to a release that fits this job, or change the job with choir job update"
+		fix = reasons.New(reasons.FixUpdate)
 	}
+	fix = reasons.New(reasons.FixRollBackOr, fix)
 	_, released := s.newest(spec.Model, func(r Release) bool { return r.Job == j.Name })
 	switch {
 	case !ok || r.Version == j.Replaces:
-		return "", nil
+		return nil, nil
 	case s.IsRecalled(r):
 		return s.heldByRecall(j, r), nil
 	case r.Deleted:
-		return held(r, "has no files to compare with"+cure), nil
+		return held(r, reasons.BaselineDeleted, fix), nil
 	case j.PrivateOnly && !s.IsPrivate(r):
-		return held(r, "is not private, so the job neither starts from it nor competes with it; "+
-			"stop any job that releases this model without privacy, and roll back to a private release "+
-			"or submit a new job"), nil
+		return held(r, reasons.BaselineNotPrivate), nil
 	case !b.Comparable:
-		return held(r, "has another schema, so the job cannot compare with it"+cure), nil
+		return held(r, reasons.BaselineOtherSchema, fix), nil
 	case len(b.Start) == 0 && released && !j.mayOutgrow(r): // its model was taken back or replaced
-		return held(r, "has another architecture, so the job cannot start from it"+cure), nil
+		return held(r, reasons.BaselineOtherArchitecture, fix), nil
 	}
 	return s.whyUndecided(j, r), nil
 }
 
 // whyUndecided says which decision about the served release a job waits for, empty if none.
-func (s *State) whyUndecided(j *Job, r Release) string {
+func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
-		return held(r, "is a canary; promote it or roll it back")
+		return held(r, reasons.BaselineIsCanary)
 	}
 	if s.standing(r.Job).Halted != "" {
-		return held(r, "is of job "+r.Job+", which an officer halted; replace it or have it approved")
+		return held(r, reasons.BaselineHalted, r.Job)
 	}
-	return ""
+	return nil
 }
 
-func held(r Release, why string) string {
-	return fmt.Sprintf("on hold: release %d of %s %s", r.Version, r.Model, why)
+// held returns the reason of a job that a release puts on hold.
+func held(r Release, code reasons.Code, more ...any) *reasons.Reason {
+	args := append([]any{r.Version, r.Model}, more...)
+	return reasons.New(reasons.OnHold, reasons.New(code, args...))
 }
 
 // follow makes the served release the start of a run that whyHeld has allowed.
@@ -146,13 +151,13 @@ func (s *State) stillToBeat(j *Job, spec *choirv1.JobSpec) Digest {
 }
 
 // whyOvertaken says why a run releases nothing whatever it measured, empty if its figures decide.
-func (s *State) whyOvertaken(j *Job, spec *choirv1.JobSpec) string {
+func (s *State) whyOvertaken(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	r, ok := s.Baseline(spec)
 	switch {
 	case !ok || r.Version == j.Replaces:
-		return ""
+		return nil
 	case r.Variants[0].Blob != j.Served:
-		return held(r, "came after this run began, and stays")
+		return held(r, reasons.BaselineIsNewer)
 	}
 	return s.whyUndecided(j, r)
 }

@@ -114,7 +114,7 @@ func (j *Job) stop() (changed bool, err error) {
 // stopIfAsked stops a job that was asked to stop, once it has no open round.
 func (t *transition) stopIfAsked(j *Job) {
 	if j.Stopping && j.Active() == nil {
-		t.end(j, JobStopped, "")
+		t.end(j, JobStopped, nil)
 	}
 }
 
@@ -157,7 +157,8 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	if err := j.storeRounds(spec); err != nil {
 		return err
 	}
-	j.State, j.Reason = JobRunning, ""
+	j.State = JobRunning
+	t.setReason(j, nil)
 	t.hurry(j)
 	j.outgrow(rounds)
 	if rounds == 0 {

@@ -6,6 +6,8 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/tally"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -119,6 +121,9 @@ type Job struct {
 	// the schemas that updates have replaced, oldest first
 	OldSchemas []OldSchema `json:",omitempty"`
 
+	// the code and arguments of Reason; nil before protocol V5. Use Why to read it.
+	Cause *reasons.Reason `json:",omitempty"`
+
 	Tally tally.Job `json:",omitzero"` // its times and bytes; empty before protocol V4
 
 	parsed *parsedSpec // of Spec; see read
@@ -209,9 +214,6 @@ func (j *Job) Shown() string {
 	return j.State
 }
 
-// MaxReason is the maximum length of the reason for an end, in bytes.
-const MaxReason = 4096
-
 // endJob ends a running job without an open round. Only the leader of the current term may do this.
 func (t *transition) endJob(c *choirv1.EndJob) error {
 	j, err := t.editJob(c.Job)
@@ -221,21 +223,22 @@ func (t *transition) endJob(c *choirv1.EndJob) error {
 	if j.State != JobRunning || j.Active() != nil || c.Term != t.term {
 		return fmt.Errorf("end job %s in term %d: %w", c.Job, c.Term, ErrStale)
 	}
-	if err := checkText("reason", c.Reason, MaxReason); err != nil {
+	if err := checkReason(c); err != nil {
 		return err
 	}
 	if c.State != JobFinished && c.State != JobFailed {
 		return fmt.Errorf("%w: job state %q", ErrFormat, c.State)
 	}
 	if c.State == JobFailed {
-		t.fail(j, j.MustSpec(), c.TimeMs, c.Reason)
+		t.fail(j, j.MustSpec(), c.TimeMs, reasonpb.Of(c))
 		return nil
 	}
-	t.end(j, c.State, c.Reason)
+	t.end(j, c.State, reasonpb.Of(c))
 	return nil
 }
 
-func (t *transition) end(j *Job, state, reason string) {
-	j.State, j.Reason, j.Stopping = state, reason, false
-	t.record(&audit.JobEnded{Job: j.Name, State: state, Reason: reason})
+func (t *transition) end(j *Job, state string, reason *reasons.Reason) {
+	j.State, j.Stopping = state, false
+	t.setReason(j, reason)
+	t.record(&audit.JobEnded{Job: j.Name, State: state, Reason: j.Reason})
 }

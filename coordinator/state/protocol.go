@@ -274,6 +274,12 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 	"choir.v1.MoveCoordinator.time_ms":  protocol.CoordinatorMoves,
 
 	"choir.v1.ControlJob.for_protection": protocol.SwitchToMasking,
+
+	"choir.v1.AbandonRound.cause": protocol.ReasonCodes,
+	"choir.v1.EndJob.cause":       protocol.ReasonCodes,
+	"choir.v1.Reason.code":        protocol.ReasonCodes,
+	"choir.v1.Reason.args":        protocol.ReasonCodes,
+	"choir.v1.Reason.text":        protocol.ReasonCodes,
 }
 
 // Needs returns the oldest protocol version that has all fields of a command. An older program

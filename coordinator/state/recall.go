@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -162,7 +163,7 @@ func (t *transition) endRecalled(name string, o *audit.Order) error {
 	}
 	j.Final, j.Shadow = why, (Shadow{})
 	if !j.Ended() {
-		t.end(j, JobFailed, why)
+		t.end(j, JobFailed, reasons.Plain(why))
 	}
 	return nil
 }

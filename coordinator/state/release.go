@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
@@ -127,10 +128,10 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if rel.Withheld() != "" {
 			outcome = RunLost
 		}
-		t.conclude(j, spec, c.TimeMs, outcome, "")
+		t.conclude(j, spec, c.TimeMs, outcome, nil)
 		return nil
 	}
-	t.end(j, JobFinished, spent)
+	t.end(j, JobFinished, reasons.Plain(spent))
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -35,8 +36,9 @@ func Again(job string, time int64, term uint64) *choirv1.Command {
 }
 
 // beginRest makes a job rest until every_ms after from, a time in Unix milliseconds.
-func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason string) {
-	j.Wakes, j.Reason, j.Runs.MayTry = from+int64(spec.EveryMs), reason, false
+func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
+	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
+	t.setReason(j, reason)
 	if j.Runs.Due > 0 { // a trial keeps the job's rhythm, unless that leaves the nodes no rest
 		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
 	}
@@ -74,11 +76,11 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 	if err != nil {
 		return err
 	}
-	if why == "" && !j.Ending.Resumes {
+	if why == nil && !j.Ending.Resumes {
 		why = j.planUpdated(spec, c.Baseline, &plan)
 	}
-	if why != "" {
-		j.Reason = why
+	if why != nil {
+		t.setReason(j, why)
 		if !plan.Trial {
 			j.Wakes = c.TimeMs + int64(spec.EveryMs)
 		}
@@ -106,7 +108,8 @@ func (t *transition) trainAgain(j *Job, c *choirv1.ControlJob) error {
 		return err
 	}
 	action := t.chooseStart(j, spec, c.Baseline)
-	j.Wakes, j.Reason, j.Early, j.Best = 0, "", 0, Best{}
+	j.Wakes, j.Early, j.Best = 0, 0, Best{}
+	t.setReason(j, nil)
 	j.restartCurve(spec)
 	t.record(&audit.JobControlled{Job: j.Name, Action: action, Rounds: spec.EveryRounds,
 		Spec: sha256.Sum256(j.Spec)})

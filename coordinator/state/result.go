@@ -2,10 +2,9 @@ package state
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"choir.example/internal/eval/stopping"
+	"choir.example/internal/reasons"
 )
 
 // Withheld says why no variant of the release was published, empty if one was. All variants are
@@ -79,17 +78,19 @@ func (s *State) Made(j *Job) (Release, bool) {
 // Result returns the outcome of a job: the version that it published, 0 if none, and the reason for
 // its state.
 func (s *State) Result(j *Job) (published uint64, reason string) {
-	own, recall := s.reasonAfterRecall(j)
-	reasons := []string{own, recall, s.restingUntil(j), j.Halted}
-	if made, ok := s.Made(j); ok {
-		withheld := made.Withheld()
-		switch {
-		case withheld == "":
-			published = made.Version
-		case j.State == JobFinished || j.Wakes > 0:
-			reasons[1] = "nothing was published: " + withheld
-		}
+	if made, ok := s.Made(j); ok && made.Withheld() == "" {
+		published = made.Version
 	}
-	return published, strings.Join(slices.DeleteFunc(reasons, func(r string) bool { return r == "" }),
-		"; ")
+	return published, s.Why(j).String()
+}
+
+// Why returns the reason of Result with its code, or nil if there is none.
+func (s *State) Why(j *Job) *reasons.Reason {
+	own, release := s.reasonAfterRecall(j)
+	made, ok := s.Made(j)
+	if ok && made.Withheld() != "" && (j.State == JobFinished || j.Wakes > 0) {
+		release = "nothing was published: " + made.Withheld()
+	}
+	return reasons.Join(own, reasons.Plain(release), reasons.Plain(s.restingUntil(j)),
+		reasons.Plain(j.Halted))
 }

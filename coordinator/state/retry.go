@@ -3,9 +3,9 @@ package state
 import (
 	"cmp"
 	"crypto/sha256"
-	"fmt"
 	"time"
 
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -46,7 +46,9 @@ func retryPause(spec *choirv1.JobSpec, runs uint32) int64 {
 }
 
 // conclude makes a job rest after a run that has reached its end.
-func (t *transition) conclude(j *Job, spec *choirv1.JobSpec, now int64, outcome, reason string) {
+func (t *transition) conclude(
+	j *Job, spec *choirv1.JobSpec, now int64, outcome string, reason *reasons.Reason,
+) {
 	if outcome != RunHeld {
 		t.endRun(j, spec, now, reason)
 		if t.guardsReleases() {
@@ -73,7 +75,7 @@ func (e Ending) owedSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now
 
 // fail ends a job, or only its run if it recurs. now is the leader's clock in Unix milliseconds.
 // Older logs and final failures have none.
-func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason string) {
+func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reasons.Reason) {
 	if now <= 0 || spec.EveryMs == 0 {
 		t.end(j, JobFailed, reason)
 		return
@@ -99,15 +101,18 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason strin
 		due = j.Wakes
 	}
 	j.retryAt(now+pause, due)
-	j.Reason, j.Runs.MayTry = "its run failed: "+reason, false
+	j.Runs.MayTry = false
 	if e.Failed > 1 {
-		j.Reason = fmt.Sprintf("%d runs in a row failed, the last: %s", e.Failed, reason)
+		t.setReason(j, reasons.New(reasons.RunsFailed, e.Failed, reason))
+	} else {
+		t.setReason(j, reasons.New(reasons.RunFailed, reason))
 	}
 }
 
 // resumeRun lets a private job finish its failed run.
 func (t *transition) resumeRun(j *Job) {
-	j.Wakes, j.Reason, j.Ending.Interrupted, j.Ending.Resumes = 0, "", false, false
+	j.Wakes, j.Ending.Interrupted, j.Ending.Resumes = 0, false, false
+	t.setReason(j, nil)
 	j.Forgiven, j.Voids = 0, 0
 	if last := j.Current(); last != nil && last.Phase == PhaseAbandoned && !j.usedUp(last) {
 		j.Forgiven = last.Attempt

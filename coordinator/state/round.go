@@ -9,6 +9,8 @@ import (
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -240,7 +242,7 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	if r.Term != c.Term {
 		return fmt.Errorf("abandon by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
-	if err := cmp.Or(checkText("reason", c.Reason, MaxReason), j.checkAbandon(r, c)); err != nil {
+	if err := cmp.Or(checkReason(c), j.checkAbandon(r, c)); err != nil {
 		return err
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Phase != PhaseCharged {
@@ -272,7 +274,7 @@ func (t *transition) countAttempt(
 	}
 	if tries := r.Attempt - max(j.Forgiven, j.Past); tries >= spec.MaxAttempts {
 		t.fail(j, spec, c.TimeMs,
-			fmt.Sprintf("round %d abandoned after %d attempts: %s", r.Number, tries, c.Reason))
+			reasons.New(reasons.RoundAbandoned, r.Number, tries, reasonpb.Of(c)))
 	}
 }
 

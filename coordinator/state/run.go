@@ -6,6 +6,7 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 
@@ -168,7 +169,7 @@ func (j *Job) firstRound() uint64 {
 }
 
 // endRun makes a job rest whose model was judged. why is empty if the model was released.
-func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why string) {
+func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reasons.Reason) {
 	t.beginRest(j, spec, now, why)
 	if !t.RunsByPlan(j) {
 		return
@@ -178,5 +179,5 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why string
 	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now}
 	run.Winner, run.Served, _ = j.WinnerPlace(spec)
 	r.End(j.Plan, run)
-	r.MayTry = r.Trials < audit.MostTrials && (run.Released || t.whyOvertaken(j, spec) == "")
+	r.MayTry = r.Trials < audit.MostTrials && (run.Released || t.whyOvertaken(j, spec) == nil)
 }

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/job/capability"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	"choir.example/privacy/secagg"
 	choirv1 "choir.example/proto/choir/v1"
@@ -323,10 +324,11 @@ func (t *transition) beginUpdate(j *Job, c *choirv1.ControlJob) error {
 	if j.restsAsPlanned() {
 		j.Ending.Owed = c.TimeMs
 	}
-	j.Wakes, j.Reason, j.Replaces = c.TimeMs, "", 0
+	j.Wakes, j.Replaces = c.TimeMs, 0
+	t.setReason(j, nil)
 	if spent {
 		j.Wakes += int64(spec.EveryMs)
-		j.Reason = "an update ended its run, and a private job has one run in each period"
+		t.setReason(j, reasons.New(reasons.AwaitsPeriod))
 	}
 	j.Runs.MayTry, j.Runs.Due, j.Ending.Resumes = false, 0, false
 	j.Voids, j.Unjudged, j.Steps = 0, false, nil

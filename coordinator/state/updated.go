@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/capability"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -60,7 +61,7 @@ func (j *Job) mayOutgrow(r Release) bool {
 func (s *State) replaceIncomparable(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) {
 	r, ok := s.Baseline(spec)
 	if !ok || j.Updated == nil || r.Version != j.Updated.Over || r.Version == j.Replaces ||
-		s.whyUndecided(j, r) != "" {
+		s.whyUndecided(j, r) != nil {
 		return
 	}
 	switch recalled := s.IsRecalled(r); {
@@ -89,23 +90,24 @@ func (j *Job) startsAlone(b *choirv1.Baseline) bool {
 func (j *Job) PrefersAnew() bool { return j.MayRenew() && !j.Declared().Privacy.Protects() }
 
 // planUpdated makes a plan fit an updated job. It says why the job is on hold, if it is.
-func (j *Job) planUpdated(spec *choirv1.JobSpec, b *choirv1.Baseline, p *review.Plan) string {
+func (j *Job) planUpdated(
+	spec *choirv1.JobSpec, b *choirv1.Baseline, p *review.Plan,
+) *reasons.Reason {
 	if j.Updated == nil {
-		return ""
+		return nil
 	}
 	anew := j.startsAlone(b) && len(spec.Schema) > 0 &&
 		(j.Statistics.IsZero() || b != nil && j.PrefersAnew())
 	switch {
 	case anew && !j.MayRenew() && (j.lastClosed() != nil || spec.Start != nil):
-		return "on hold: it must train anew, and its terms allow no new statistics; " +
-			"ask for them with choir job update " + j.Name + " FILE --renew-statistics"
+		return reasons.New(reasons.OnHold, reasons.New(reasons.NeedsStatistics, j.Name))
 	case anew && !p.Anew:
 		p.Anew, p.Why = true, "since its update it has no model to train on from"
 	case j.Updated.NeedsPlan && *p == review.Plan{}:
 		p.Why = "it was updated"
 	}
 	j.Updated = &Updated{Over: j.Updated.Over}
-	return ""
+	return nil
 }
 
 // startAlone is chooseStart for a run that startsAlone. It keeps the job's own model.

@@ -6,6 +6,7 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/model/task"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -17,69 +18,73 @@ func (s *State) guardsReleases() bool { return protocol.RunOutcomes.In(s.Speaks(
 // outcome and, unless that is RunReleased, the rule that has held it back.
 func (t *transition) verdict(
 	j *Job, spec *choirv1.JobSpec, now int64, served, own Evaluation,
-) (outcome, why string) {
-	if why := t.whyOvertaken(j, spec); why != "" {
+) (outcome string, why *reasons.Reason) {
+	if why := t.whyOvertaken(j, spec); why != nil {
 		return RunOvertaken, why
 	}
-	if why := t.callBackers(j, spec, now, own.Nodes); why != "" {
+	if why := t.callBackers(j, spec, now, own.Nodes); why != nil {
 		return RunHeld, why
 	}
 	why = j.whyNotReleased(j.task(), served, own)
-	if why == "" && j.Plan.Margin > 0 && !j.Served.IsZero() { // unless the review decides
-		why = stays + "the new model must win clearly, and too few nodes have compared it row by row"
+	if why == nil && j.Plan.Margin > 0 && !j.Served.IsZero() { // unless the review decides
+		why = reasons.New(reasons.TooFewReviews)
 	}
 	m, reviewed := j.WinnerReview(spec)
 	if reviewed && m.Nodes > 0 && own.first(j.task()) != task.Unknown {
 		why = j.whyNotByReview(m, served, own, why)
 	}
-	if why != "" {
-		return RunLost, why
+	if why != nil {
+		return RunLost, notReleased(why)
 	}
-	return RunReleased, ""
+	return RunReleased, nil
 }
 
-// stays begins the reason of a run that releases nothing.
-const stays = "the release before stays: "
+// notReleased returns the reason of a run that releases nothing.
+func notReleased(why *reasons.Reason) *reasons.Reason {
+	return reasons.New(reasons.NotReleased, why)
+}
+
+// compareMetrics states the first metric of the served model and of the new one.
+func compareMetrics(judge task.Task, served, own Evaluation) *reasons.Reason {
+	return reasons.New(reasons.NotBetter, judge.Figures()[0].Title, decimal(served.first(judge)),
+		decimal(own.first(judge)))
+}
 
 // whyNotReleased says why a newly trained model is not released, empty if it is. Measured on the
 // same rows, the model is no better than the served one, or it lacks the figure to compare.
-func (j *Job) whyNotReleased(judge task.Task, served, own Evaluation) string {
-	name := judge.Figures()[0].Title
+func (j *Job) whyNotReleased(judge task.Task, served, own Evaluation) *reasons.Reason {
 	switch {
 	case j.Served.IsZero():
-		return ""
+		return nil
 	case own.first(judge) == task.Unknown:
-		return fmt.Sprintf("%sthe validation rows gave no %s of the new model", stays, name)
+		return reasons.New(reasons.NoMetric, judge.Figures()[0].Title)
 	case !own.Better(judge, served):
-		return fmt.Sprintf("%s%s %s, the new model has %s", stays, name,
-			decimal(served.first(judge)), decimal(own.first(judge)))
+		return compareMetrics(judge, served, own)
 	}
-	return ""
+	return nil
 }
 
 // whyNotByReview says why a review keeps a model from being released, empty if it does not.
 // byFigures is what the figures alone say. They decide if the review lacks over a quarter of the
 // judging nodes or rows, as when nodes have an older program.
-func (j *Job) whyNotByReview(m review.Model, served, own Evaluation, byFigures string) string {
+func (j *Job) whyNotByReview(
+	m review.Model, served, own Evaluation, byFigures *reasons.Reason,
+) *reasons.Reason {
 	judge := j.task()
-	figures := fmt.Sprintf("%s %s, the new model has %s", judge.Figures()[0].Title,
-		decimal(served.first(judge)), decimal(own.first(judge)))
+	figures := compareMetrics(judge, served, own)
 	switch nodes := int64(m.Nodes); {
 	case 2*int64(m.WorseNodes) > nodes && 2*nodes >= own.Nodes:
-		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes; %s", stays,
-			m.WorseNodes, m.Nodes, figures)
+		return reasons.New(reasons.WorseForNodes, m.WorseNodes, m.Nodes, figures)
 	case 2*m.WorseRows > max(m.Gain.Count, own.Examples):
-		return fmt.Sprintf("%sthe new model is clearly worse for %d of %d nodes, which have most "+
-			"of the %d judged rows; %s", stays, m.WorseNodes, m.Nodes, m.Gain.Count, figures)
+		return reasons.New(reasons.WorseForRows, m.WorseNodes, m.Nodes, m.Gain.Count, figures)
 	case 4*nodes < 3*own.Nodes || 4*m.Gain.Count < 3*own.Examples:
 		return byFigures
 	case !m.Gain.Exceeds(j.Plan.Margin):
-		return fmt.Sprintf("%s%s; on the newest %d validation rows its loss is %s", stays, figures,
-			m.Gain.Count, shortOf(j.Plan.Margin))
+		return reasons.New(reasons.LossNotLower, figures, m.Gain.Count, shortOf(j.Plan.Margin))
 	case fallsClearly(judge, served, own):
-		return stays + figures + ", which is clearly worse, although its loss is not"
+		return reasons.New(reasons.MetricDegraded, figures)
 	}
-	return ""
+	return nil
 }
 
 // fallsClearly reports whether a model's first figure is below the served one's by more than

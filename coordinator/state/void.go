@@ -6,6 +6,8 @@ import (
 
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -41,13 +43,14 @@ func (j *Job) Outlasts(r *Round) bool {
 // useUp does what follows the abandonment of a round that nodes may have unmasked. The round is
 // void. If the next round would repeat the sum, the run fails or the job ends.
 func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.AbandonRound) error {
+	why := reasonpb.Of(c)
 	if !j.Outlasts(r) {
 		j.Final = fmt.Sprintf("nodes may have unmasked round %d, and a second sum of the same numbers "+
 			"could reveal a node; submit a new job", r.Number)
 		if j.Stopping {
-			t.end(j, JobStopped, j.Final)
+			t.end(j, JobStopped, reasons.Plain(j.Final))
 		} else {
-			t.end(j, JobFailed, r.Reason+"; "+j.Final)
+			t.end(j, JobFailed, reasons.Join(why, reasons.Plain(j.Final)))
 		}
 		return nil
 	}
@@ -58,15 +61,13 @@ func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.A
 	}
 	j.Voided, j.Forgiven, j.Steps = r.Number, 0, nil
 	t.record(&audit.RoundVoid{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Skipped: c.Skip})
-	barren := fmt.Sprintf("no training round closed; round %d, the last, is void: %s",
-		r.Number, r.Reason)
+	barren := reasons.New(reasons.NoRoundClosed, r.Number, why)
 	switch {
 	case r.Masks.Repeats: // a restore has no clock
 		t.fail(j, spec, cmp.Or(c.TimeMs, r.Masks.Time),
-			fmt.Sprintf("round %d is void: %s", r.Number, r.Reason))
+			reasons.New(reasons.RoundVoid, r.Number, why))
 	case j.Voids >= spec.MaxAttempts:
-		t.fail(j, spec, c.TimeMs, fmt.Sprintf("%d rounds in a row are void, the last is round %d: %s",
-			j.Voids, r.Number, r.Reason))
+		t.fail(j, spec, c.TimeMs, reasons.New(reasons.RoundsVoid, j.Voids, r.Number, why))
 	case j.Unjudged:
 		return t.endEarly(j, spec, r)
 	case r.Number < spec.Rounds:
@@ -75,7 +76,7 @@ func (t *transition) useUp(j *Job, r *Round, spec *choirv1.JobSpec, c *choirv1.A
 	case spec.EveryMs > 0:
 		t.beginRest(j, spec, r.Masks.Time, barren)
 	default:
-		t.end(j, JobFailed, barren+"; "+j.moreRounds())
+		t.end(j, JobFailed, reasons.Join(barren, reasons.Plain(j.moreRounds())))
 	}
 	return nil
 }

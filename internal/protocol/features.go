@@ -119,4 +119,7 @@ const (
 	TableHistory    Feature = V5 // the state keeps each table's plain reporters and fixed sets
 	PrivateLineage  Feature = V5 // new private jobs keep apart from releases that are not private
 	SwitchToMasking Feature = V5 // an update, or a pause, moves a plain job to more protection
+
+	// Cluster
+	ReasonCodes Feature = V5 // the log and the state keep a code beside the reason of a job
 )

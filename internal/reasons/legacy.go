@@ -2,11 +2,166 @@ package reasons
 
 import (
 	"iter"
+	"regexp"
 	"strings"
 )
 
-// This file holds the sentences that versions before protocol 5 stored, sent and parsed. They are
-// frozen: rewording a message must not change them.
+// NOTHING IN THIS FILE MAY BE REWORDED. It has the sentences that older versions parse, and those
+// that replaying the log must reproduce. Only this file examines the text of a message. To change
+// what people read, edit texts.go.
+
+// frozen has the sentences that are stored and sent, with %s for each argument.
+var frozen = map[Code]string{
+	TrainingDiverged: "its training diverged",
+
+	NoTable:          "it has no table %s",
+	NoColumn:         "its table %s has no column %s",
+	UnsuitableColumn: "its column %s %s",
+
+	PolicyCohort:  "its owner's policy wants a minimum_cohort of %s, and the job has %s",
+	QueriesOff:    "its owner has not set queries: exact in node.yaml",
+	ReportsOff:    "its owner has set report: false, which stops queries too",
+	RowsProtected: "it protects its rows by masks or noise, which exact answers would undo",
+
+	FetchesEncoder: "it fetches the encoder",
+	EncodesTexts:   "it is still encoding its texts",
+
+	SawFork: "it has seen a fork of the audit log",
+
+	DoesWorse: "it does worse on the node's validation rows than the release in use",
+
+	AwaitsApproval: "waits for an officer's approval%s: choir job approve %s",
+	AwaitsPeriod:   "an update ended its run, and a private job has one run in each period",
+	AwaitsEncoder: "waits for nodes to fetch the encoder and encode their texts: %s are ready, " +
+		"%s are at it",
+
+	OnHold:           "on hold: %s",
+	BaselineRecalled: "release %s of %s was recalled; %s",
+	BaselineDeleted:  "release %s of %s has no files to compare with; %s",
+	BaselineIsCanary: "release %s of %s is a canary; promote it or roll it back",
+	BaselineIsNewer:  "release %s of %s came after this run began, and stays",
+	BaselineNotPrivate: "release %s of %s is not private, so the job neither starts from it nor " +
+		"competes with it; stop any job that releases this model without privacy, and roll back " +
+		"to a private release or submit a new job",
+	BaselineOtherSchema: "release %s of %s has another schema, so the job cannot compare with " +
+		"it; %s",
+	BaselineOtherArchitecture: "release %s of %s has another architecture, so the job cannot " +
+		"start from it; %s",
+	BaselineHalted: "release %s of %s is of job %s, which an officer halted; replace it or have " +
+		"it approved",
+	NeedsStatistics: "it must train anew, and its terms allow no new statistics; ask for them " +
+		"with choir job update %s FILE --renew-statistics",
+
+	FixRollBackOr: "roll back to a release that fits this job, or %s",
+	FixSubmit:     "submit a new job",
+	FixUpdate:     "change the job with choir job update",
+	FixRetrain:    "to train anew, change a setting with choir job update %s FILE",
+
+	NotReleased:    "the release before stays: %s",
+	NoMetric:       "the validation rows gave no %s of the new model",
+	NotBetter:      "%s %s, the new model has %s",
+	TooFewReviews:  "the new model must win clearly, and too few nodes have compared it row by row",
+	WorseForNodes:  "the new model is clearly worse for %s of %s nodes; %s",
+	LossNotLower:   "%s; on the newest %s validation rows its loss is %s",
+	MetricDegraded: "%s, which is clearly worse, although its loss is not",
+	TooFewBackers: "only %s of the %s nodes behind it have judged the " +
+		"new model, and half must; %s",
+	WorseForRows: "the new model is clearly worse for %s of %s nodes, which have most of the %s " +
+		"judged rows; %s",
+
+	RunFailed:      "its run failed: %s",
+	RunsFailed:     "%s runs in a row failed, the last: %s",
+	RoundAbandoned: "round %s abandoned after %s attempts: %s",
+	RoundVoid:      "round %s is void: %s",
+	RoundsVoid:     "%s rounds in a row are void, the last is round %s: %s",
+	NoRoundClosed:  "no training round closed; round %s, the last, is void: %s",
+	QueryCohort:    "%s, and the query needs %s",
+
+	WrongRole:       "%s may not call %s",
+	UnknownPath:     "unknown path %s; /v2/openapi.json lists all paths",
+	AwaitsEnrolment: "it waits for a coordinator to enrol it: %s",
+}
+
+// Sentences in a job's status that commands of every version compare with.
+const (
+	RunIsDue  = "it is due"
+	TrialLost = "after the lost trial, the job goes on with the rows that its release learnt from"
+)
+
+// legacy is the code of a sentence that came without one.
+const legacy Code = "LEGACY"
+
+// Older versions recognise a reason by how its sentence begins, or by a phrase anywhere in it.
+var (
+	prefixes = map[Code]string{
+		OnHold:        "on hold",
+		NotReleased:   "the release before stays: ",
+		AwaitsEncoder: "waits for nodes to fetch the encoder",
+		UnknownPath:   "unknown path",
+	}
+	phrases = map[Code]string{
+		TrainingDiverged: "diverged",
+		StepDiverged:     "diverged",
+		NoTable:          "has no table",
+		NoColumn:         "has no column",
+		UnsuitableColumn: "its column ",
+		PolicyCohort:     "minimum_cohort of",
+		QueriesOff:       "has not set queries: exact",
+		ReportsOff:       "has set report: false",
+		RowsProtected:    "protects its rows",
+		QueryCohort:      "the query needs",
+		AwaitsApproval:   "choir job approve",
+		NoLeader:         "no leader confirms what this coordinator knows",
+		WrongRole:        " may not call ",
+		AwaitsEnrolment:  "waits for a coordinator to enrol it",
+	}
+	roundAbandoned = regexp.MustCompile(`(?s)^round (\d+) abandoned after (\d+) attempts: (.*)`)
+)
+
+// Decode returns the reason of a sentence that was stored or sent without a code. It returns nil
+// for an empty one.
+func Decode(sentence string) *Reason {
+	if sentence == "" {
+		return nil
+	}
+	for _, code := range []Code{FetchesEncoder, EncodesTexts, SawFork, DoesWorse} {
+		if sentence == frozen[code] {
+			return &Reason{Code: code, Text: sentence}
+		}
+	}
+	if m := roundAbandoned.FindStringSubmatch(sentence); m != nil {
+		return &Reason{RoundAbandoned,
+			[]*Reason{Plain(m[1]), Plain(m[2]), {Code: legacy, Text: m[3]}}, sentence}
+	}
+	return &Reason{Code: legacy, Text: sentence}
+}
+
+func legacyMatches(sentence string, code Code) bool {
+	return prefixes[code] != "" && strings.HasPrefix(sentence, prefixes[code]) ||
+		phrases[code] != "" && strings.Contains(sentence, phrases[code])
+}
+
+// withLegacyPhrase adds the phrase that older versions look for, if a sentence lacks it. That
+// happens if the phrase came from the text of an error, and that was reworded.
+func withLegacyPhrase(sentence string, code Code) string {
+	if strings.Contains(sentence, phrases[code]) {
+		return sentence
+	}
+	return sentence + " (" + phrases[code] + ")"
+}
+
+// DecodeReply returns the code of a node's HTTP error that came without one, or an empty code.
+func DecodeReply(sentence string) Code {
+	switch {
+	case legacyMatches(sentence, UnknownPath):
+		return UnknownPath
+	case legacyMatches(sentence, AwaitsEnrolment):
+		return AwaitsEnrolment
+	case strings.Contains(sentence, "parse schema: unknown field"):
+		return UnknownField
+	}
+	return ""
+}
 
 // DecodeWarning identifies a validation warning that was stored without a code. It finds only
 // those about the given columns, because a column's name may contain any separator.

@@ -1,13 +1,17 @@
 package rpc
 
 import (
+	"errors"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"choir.example/internal/reasons"
 )
 
 // Reasons; docs/internals/wire.md lists all of them.
@@ -26,8 +30,12 @@ const reasonDomain = "choir"
 // WithReason adds a reason to the status of an error, for callers that have to tell apart errors
 // with the same code.
 func WithReason(err error, reason string) error {
-	s, detailErr := status.Convert(err).WithDetails(&errdetails.ErrorInfo{Reason: reason,
-		Domain: reasonDomain})
+	return withInfo(err, &errdetails.ErrorInfo{Reason: reason})
+}
+
+func withInfo(err error, info *errdetails.ErrorInfo) error {
+	info.Domain = reasonDomain
+	s, detailErr := status.Convert(err).WithDetails(info)
 	if detailErr != nil {
 		return err // the caller gets code and text only
 	}
@@ -35,14 +43,40 @@ func WithReason(err error, reason string) error {
 }
 
 // Reason returns the reason that a coordinator gave, or "" if it gave none.
-func Reason(err error) string {
+func Reason(err error) string { return infoOf(err).GetReason() }
+
+func infoOf(err error) *errdetails.ErrorInfo {
 	for _, detail := range status.Convert(err).Details() {
 		if info, ok := detail.(*errdetails.ErrorInfo); ok && info.Domain == reasonDomain {
-			return info.Reason
+			return info
 		}
 	}
-	return ""
+	return nil
 }
+
+// Error returns the status of an error with a code and arguments, which must be plain texts.
+func Error(code codes.Code, r *reasons.Reason) error {
+	info := &errdetails.ErrorInfo{Reason: string(r.Code), Metadata: map[string]string{}}
+	for i, arg := range r.Args {
+		info.Metadata[argKey(i)] = arg.Sentence()
+	}
+	return withInfo(status.Error(code, r.Sentence()), info)
+}
+
+// Cause returns the reason of a call's error, also if an older coordinator sent only a sentence.
+func Cause(err error) *reasons.Reason {
+	text, info := status.Convert(err).Message(), infoOf(err)
+	if info == nil {
+		return reasons.Decode(text)
+	}
+	r := &reasons.Reason{Code: reasons.Code(info.Reason), Text: text}
+	for i := range len(info.Metadata) {
+		r.Args = append(r.Args, reasons.Plain(info.Metadata[argKey(i)]))
+	}
+	return r
+}
+
+func argKey(i int) string { return "arg" + strconv.Itoa(i+1) }
 
 // HasCode reports whether a call failed with the code. err may join the errors of several calls, of
 // which status.Code would look only at the first.
@@ -60,7 +94,15 @@ func HasCode(err error, code codes.Code) bool {
 
 // Said returns the error with the text of the other end only, without what gRPC adds to it. Code
 // and reason stay.
-func Said(err error) error { return said{status.Convert(err)} }
+func Said(err error) error {
+	s := status.Convert(err)
+	// The message of a wrapped error includes what the caller has added.
+	if p := s.Proto(); p != nil && errors.Unwrap(err) == nil {
+		p.Message = Cause(err).String()
+		s = status.FromProto(p)
+	}
+	return said{s}
+}
 
 type said struct{ status *status.Status }
 

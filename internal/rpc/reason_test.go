@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"choir.example/internal/reasons"
 )
 
 // A reason is sent in addition to text and code, which stay the same for clients that do not know
@@ -45,5 +47,21 @@ func TestHasCode(t *testing.T) {
 	}
 	if HasCode(nil, codes.OK) || HasCode(errors.New("x"), codes.Unknown) {
 		t.Error("no call ended with a code")
+	}
+}
+
+func TestErrorsCarryCodeAndArguments(t *testing.T) {
+	const sentence = "node a may not call /Submit"
+	sent := Error(codes.PermissionDenied, reasons.New(reasons.WrongRole, "node a", "/Submit"))
+	reworded := status.Convert(sent).Proto()
+	if reworded.Message != sentence {
+		t.Errorf("older commands get %q", reworded.Message)
+	}
+	reworded.Message = "other words"
+	older := status.Error(codes.PermissionDenied, sentence)
+	for _, err := range []error{sent, status.ErrorProto(reworded), older} {
+		if !Cause(err).Is(reasons.WrongRole) || Said(err).Error() != sentence {
+			t.Errorf("%v has the cause %#v, and says %q", err, Cause(err), Said(err))
+		}
 	}
 }

@@ -1,11 +1,13 @@
 package inference
 
 import (
+	"cmp"
 	"errors"
 
 	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
+	"choir.example/internal/reasons"
 	"choir.example/internal/usererr"
 	"choir.example/node/store"
 	"choir.example/privacy/seal"
@@ -20,9 +22,9 @@ type ErrorReply struct {
 	Strict bool   `json:"strict,omitempty"`  // a schema with grow: true would take the rows
 }
 
-// reasons name the errors that callers check for. If an error matches several, the first one
+// namedErrors are the errors that callers check for. If an error matches several, the first one
 // counts.
-var reasons = []struct {
+var namedErrors = []struct {
 	name string
 	err  error
 }{
@@ -56,11 +58,14 @@ var reasons = []struct {
 	{"BAD_RECIPIENT", seal.ErrBadRecipient},
 	{"BAD_IDENTITY", seal.ErrBadIdentity},
 	{"UNKNOWN_PREDICTION", ErrUnknownPrediction},
+	{string(reasons.UnknownPath), reasons.UnknownPath},
+	{string(reasons.UnknownField), schemas.ErrUnknownField},
+	{string(reasons.AwaitsEnrolment), reasons.AwaitsEnrolment},
 }
 
 func NewErrorReply(err error) ErrorReply {
 	e := ErrorReply{Error: err.Error(), Strict: errors.Is(err, growth.ErrStrict)}
-	for _, r := range reasons {
+	for _, r := range namedErrors {
 		if errors.Is(err, r.err) {
 			e.Reason = r.name
 			break
@@ -71,9 +76,9 @@ func NewErrorReply(err error) ErrorReply {
 
 // Err returns an error that matches the same reason as the node's error did.
 func (e ErrorReply) Err() error {
-	err := errors.New(e.Error)
-	for _, r := range reasons {
-		if r.name == e.Reason {
+	err, name := errors.New(e.Error), cmp.Or(e.Reason, string(reasons.DecodeReply(e.Error)))
+	for _, r := range namedErrors {
+		if r.name == name {
 			err = usererr.WithKind(err, r.err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 // Clients of a running node can check for the same errors as callers that open its store.
 func TestErrorsCrossTheSocket(t *testing.T) {
-	for _, r := range reasons {
+	for _, r := range namedErrors {
 		b, err := json.Marshal(NewErrorReply(fmt.Errorf("n1: %w", r.err)))
 		if err != nil {
 			t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/reasons"
 )
 
 // openAPI describes every route below.
@@ -84,8 +85,7 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 				return
 			}
 		}
-		ReplyError(w, http.StatusNotFound,
-			fmt.Errorf("unknown path %s; /v2/openapi.json lists all paths", r.URL.Path))
+		ReplyError(w, http.StatusNotFound, reasons.New(reasons.UnknownPath, r.URL.Path).Err())
 	}
 }
 

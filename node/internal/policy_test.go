@@ -68,7 +68,7 @@ func TestWeakerJobsAreRefused(t *testing.T) {
 	} {
 		err := c.rules.Allows(&choirv1.JobSpec{MinimumCohort: 3}, c.job)
 		why, refused := errors.AsType[*refusal.Error](err)
-		if refused != (c.want != "") || refused && !strings.Contains(why.Public, c.want) {
+		if refused != (c.want != "") || refused && !strings.Contains(why.Public.String(), c.want) {
 			t.Errorf("%+v: %v, want %q", c.rules, err, c.want)
 		}
 	}
@@ -81,7 +81,7 @@ func TestPeersAreReadForEachJob(t *testing.T) {
 	job := fedavg.Privacy{Updates: fedavg.UpdatesMasked}
 	why, _ := errors.AsType[*refusal.Error](rules.AdmitMasks(job, key))
 	if why == nil || !strings.Contains(why.Text, rules.Peers) ||
-		strings.Contains(why.Public, rules.Peers) {
+		strings.Contains(why.Public.String(), rules.Peers) {
 		t.Errorf("without the file: %+v", why)
 	}
 	a, b := strings.Repeat("a", 64), strings.Repeat("b", 64)

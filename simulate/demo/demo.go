@@ -17,6 +17,7 @@ import (
 	"choir.example/coordinator"
 	"choir.example/internal/data/datasets"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -231,7 +232,7 @@ func (d *demo) train(ctx context.Context) error {
 		return err
 	}
 	if s.State != "finished" {
-		return fmt.Errorf("job %s %s: %s", s.Name, s.State, s.Reason)
+		return fmt.Errorf("job %s %s: %s", s.Name, s.State, reasonpb.Of(s))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -26,7 +27,7 @@ func (a *assessor) checkExcluded(j *state.Job, model string) {
 				"rows with the job's schema (choir data import --schema SCHEMA FILE); to go on " +
 				"without the node: choir cluster revoke NODE"}
 		if whyBlind(a.Nodes[i]) == "" && !j.Declared().Guarded() {
-			one.text += ": " + d.Reason
+			one.text += ": " + reasonpb.Of(d).String()
 		}
 		found.note(a.Nodes[i], one)
 	}

@@ -35,7 +35,7 @@ func (a *assessor) checkJob(j *state.Job) {
 	}
 	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
 		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
-			add(overview.Job, "has "+j.State+": "+j.Reason, cureOfEnd(j))
+			add(overview.Job, "has "+j.State+": "+j.Why().String(), cureOfEnd(j))
 		}
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/eval/review"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons"
 	"choir.example/model/task"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
@@ -128,7 +129,7 @@ func (w *world) block(reason string, ages ...time.Duration) {
 
 // refuse makes the first nodes find some releases worse than their own.
 func (w *world) refuse(nodes int, ages ...time.Duration) {
-	w.block(rollout.DoesWorse, ages...)
+	w.block(reasons.New(reasons.DoesWorse).Sentence(), ages...)
 	for _, n := range w.Nodes[:nodes] {
 		n.Uptake[0] = w.Nodes[0].Uptake[0]
 	}
@@ -369,8 +370,8 @@ func TestConcerns(t *testing.T) {
 			w.Nodes[0].Condition = &choirv1.Condition{Withheld: "its rows are protected", DiskLow: true}
 		},
 		"critical fork: node n0": func(w *world) {
-			w.block(rollout.SawFork, 2*day)
-			w.Nodes[0].Report.Trouble = rollout.SawFork
+			w.block(reasons.New(reasons.SawFork).Sentence(), 2*day)
+			w.Nodes[0].Report.Trouble = reasons.New(reasons.SawFork).Sentence()
 		},
 		"warning blocked: node n0: release 4 of buy is not taken: no room": func(w *world) {
 			w.block("no room", 2*day, time.Hour)

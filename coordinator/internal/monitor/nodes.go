@@ -13,6 +13,8 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -102,8 +104,8 @@ func (a *assessor) addSilent(nodes []string, longest time.Duration) {
 }
 
 func (a *assessor) checkFiles(n Node, found troubles) {
-	if n.Report.GetTrouble() == rollout.SawFork {
-		found.note(n, trouble{kind: overview.Fork, text: rollout.SawFork,
+	if why := reasonpb.Trouble(n.Report); why.Is(reasons.SawFork) {
+		found.note(n, trouble{kind: overview.Fork, text: why.String(),
 			cure: "save the evidence with choir node head FILE on the node, and tell the privacy " +
 				"officer; docs/how-to/backup.md says how to check and end a fork"})
 	}
@@ -144,9 +146,9 @@ func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 }
 
 func (a *assessor) checkUptake(n Node, found troubles) {
-	why := n.Report.GetTrouble()
-	if why != "" && (why == rollout.SawFork || why == n.Report.Damage) { // it has that concern
-		return
+	why := reasonpb.Trouble(n.Report)
+	if why != nil && (why.Is(reasons.SawFork) || why.Sentence() == n.Report.Damage) {
+		return // it has that concern
 	}
 	for _, u := range n.Uptake {
 		if u.State != rollout.Blocked {
@@ -157,7 +159,7 @@ func (a *assessor) checkUptake(n Node, found troubles) {
 			text: fmt.Sprintf("release %d of %s is not taken: %s", u.Due, u.Model, u.Reason),
 			cure: "remove the cause; " + askNode}
 		missed := a.firstAfter(u.Model, u.Version, meant)
-		if u.Reason == rollout.DoesWorse { // that happens by chance, so it takes a second release
+		if reasonpb.Of(u).Is(reasons.DoesWorse) { // may be random, so it takes a second release
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true
 			one.cure = "check the nodes' rows and labels; if they are right, give them a model of their own"

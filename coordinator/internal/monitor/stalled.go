@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/present/format"
 	"choir.example/internal/present/overview"
+	"choir.example/internal/reasons"
 	"choir.example/model/task"
 )
 
@@ -49,7 +50,7 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return a.unlessStarting(&stall{text: "cannot release: " + o.Quorum, nodes: o.Missing,
 			fix: "start the missing nodes; the job then tries again by itself"})
 	case j.Ending.Outcome == state.RunHeld && a.owesRun(j):
-		return &stall{text: "cannot release: " + j.Reason, nodes: o.Missing,
+		return &stall{text: "cannot release: " + j.Why().String(), nodes: o.Missing,
 			fix: "start the missing nodes, or " + addValidationRows + "; the job tries again by itself"}
 	case j.Ending.Outcome == state.RunLost && !j.Plan.Trial && a.wasNotEvaluated(j):
 		_, reason := a.State.Result(j)
@@ -109,7 +110,7 @@ func (a *assessor) owesRun(j *state.Job) bool { return j.Ending.Owed <= a.Now.Un
 func (a *assessor) isOnHold(j *state.Job) bool {
 	e := j.Ending
 	skipped := e.Owed > 0 && j.Wakes > max(e.Owed, a.Now.UnixMilli()) && e.Failed+e.Held == 0 &&
-		j.Reason != "" && !(j.Updated != nil && j.Declared().Privacy.Protects())
+		j.Why().Is(reasons.OnHold)
 	return skipped || a.State.HeldByRecall(j)
 }
 

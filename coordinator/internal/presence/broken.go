@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
 )
 
 // markBroken makes the nodes that a job has found broken unfit for it. j may be nil.
@@ -13,7 +14,7 @@ func (all Statuses) markBroken(j *state.Job) {
 	}
 	for _, node := range j.Broken {
 		if one, ok := all[node]; ok {
-			one.Unfit, one.Preparing = whyBroken(j, node), false
+			one.Unfit, one.Preparing = reasons.Plain(whyBroken(j, node)), false
 			all[node] = one
 		}
 	}

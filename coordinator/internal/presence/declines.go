@@ -12,11 +12,16 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 const (
-	maxText = 200 // longest text of a node that is kept, in bytes
+	maxText  = 200 // longest text of a node that is kept, in bytes
+	maxCause = 320 // largest code with arguments that is kept, in bytes
 	// MaxDeclines is the most declines in one poll or in one answer to a peer.
 	MaxDeclines = 64
 )
@@ -36,7 +41,7 @@ func newDeclines() Declines {
 
 type decline struct {
 	id     attempt.ID
-	reason string
+	reason *reasons.Reason
 	used   bool // the node has helped to unmask the round before
 	inARow int  // tasks of the job that it has declined, with this one
 }
@@ -57,7 +62,7 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 			d.jobs[key.Job] = map[string]decline{}
 		}
 		inARow := d.jobs[key.Job][node].countWith(s.Jobs[key.Job], node, key)
-		d.jobs[key.Job][node] = decline{key, printable(t.Reason), t.Used, inARow}
+		d.jobs[key.Job][node] = decline{key, sanitize(t.Reason, t.Cause), t.Used, inARow}
 	}
 	close(d.news)
 	d.news = make(chan struct{})
@@ -100,10 +105,35 @@ func (d *Declines) reasons(key attempt.ID) (out []*choirv1.NodeDecline) {
 	defer d.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(d.jobs[key.Job])) {
 		if told := d.jobs[key.Job][node]; told.id == key && len(out) < MaxDeclines {
-			out = append(out, &choirv1.NodeDecline{Node: node, Reason: told.reason})
+			out = append(out, NodeDecline(node, told.reason))
 		}
 	}
 	return out
+}
+
+// NodeDecline returns the message that says why a node does not take part.
+func NodeDecline(node string, why *reasons.Reason) *choirv1.NodeDecline {
+	d := &choirv1.NodeDecline{Node: node}
+	d.Reason, d.Cause = reasonpb.Encode(why)
+	return d
+}
+
+// sanitize returns a node's reason in a form that is safe to print and record. It ignores a cause
+// that is too large or not printable.
+func sanitize(sentence string, cause *choirv1.Reason) *reasons.Reason {
+	if proto.Size(cause) > maxCause || !isPrintable(cause) {
+		cause = nil
+	}
+	r := reasonpb.Decode(printable(sentence), cause)
+	if len(r.String()) > maxText {
+		return reasons.Decode(r.Sentence())
+	}
+	return r
+}
+
+func isPrintable(m *choirv1.Reason) bool {
+	return printable(m.GetCode()) == m.GetCode() && printable(m.GetText()) == m.GetText() &&
+		!slices.ContainsFunc(m.GetArgs(), func(a *choirv1.Reason) bool { return !isPrintable(a) })
 }
 
 // printable makes a foreign text safe to print and record: one line of limited length.
@@ -118,57 +148,64 @@ func printable(text string) string {
 }
 
 // Declined returns the nodes that declined an attempt, as any coordinator heard it, with their
-// reasons. Another coordinator tells only MaxDeclines reasons; its further nodes have an empty one.
-func (p *Tracker) Declined(ctx context.Context, s *state.State, id attempt.ID) map[string]string {
-	reasons := map[string]string{}
+// reasons. Another coordinator sends only MaxDeclines reasons; its further nodes have nil.
+func (p *Tracker) Declined(
+	ctx context.Context, s *state.State, id attempt.ID,
+) map[string]*reasons.Reason {
+	declined := map[string]*reasons.Reason{}
 	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Declined: id.Key()}) {
 		for _, node := range reply.Declining {
-			reasons[node] += ""
+			if _, known := declined[node]; !known {
+				declined[node] = nil
+			}
 		}
 		for _, d := range reply.Declined {
-			reasons[d.Node] = printable(d.Reason)
+			declined[d.Node] = sanitize(d.Reason, d.Cause)
 		}
 	}
 	p.Declines.mu.Lock()
 	defer p.Declines.mu.Unlock()
 	for node, told := range p.Declines.jobs[id.Job] {
 		if told.id == id {
-			reasons[node] = told.reason
+			declined[node] = told.reason
 		}
 	}
-	return reasons
+	return declined
 }
 
 // WhyDeclined describes why nodes declined an attempt, as any coordinator heard it. The most
-// frequent reasons come first. It is empty if no node declined.
-func (p *Tracker) WhyDeclined(ctx context.Context, s *state.State, id attempt.ID) string {
+// frequent reasons come first. It is nil if no node declined.
+func (p *Tracker) WhyDeclined(
+	ctx context.Context, s *state.State, id attempt.ID,
+) *reasons.Reason {
 	all := p.Declines.reasons(id)
 	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Declined: id.Key()}) {
 		all = append(all, reply.Declined...)
 	}
-	nodes := map[string][]string{} // by reason
+	nodes, why := map[string][]string{}, map[string]*reasons.Reason{} // by text
 	for _, d := range all {
-		reason := printable(d.Reason)
-		if !slices.Contains(nodes[reason], d.Node) {
-			nodes[reason] = append(nodes[reason], d.Node)
+		reason := sanitize(d.Reason, d.Cause)
+		if text := reason.String(); !slices.Contains(nodes[text], d.Node) {
+			nodes[text], why[text] = append(nodes[text], d.Node), reason
 		}
 	}
-	reasons := slices.SortedFunc(maps.Keys(nodes), func(a, b string) int {
+	texts := slices.SortedFunc(maps.Keys(nodes), func(a, b string) int {
 		return cmp.Or(cmp.Compare(len(nodes[b]), len(nodes[a])), cmp.Compare(a, b))
 	})
-	var text strings.Builder
-	for _, reason := range reasons[:min(len(reasons), 3)] {
-		names := nodes[reason]
+	var parts []*reasons.Reason
+	for _, text := range texts[:min(len(texts), 3)] {
+		names := nodes[text]
 		slices.Sort(names)
 		more := ""
 		if len(names) > 3 {
-			names, more = names[:3], fmt.Sprintf(" and %d more", len(nodes[reason])-3)
+			names, more = names[:3], fmt.Sprintf(" and %d more", len(names)-3)
 		}
-		fmt.Fprintf(&text, "; %s%s declined: %s", strings.Join(names, ", "), more, reason)
+		who := strings.Join(names, ", ") + more
+		parts = append(parts, reasons.New(reasons.Declined, who, why[text]))
 	}
-	return text.String()
+	return reasons.Join(parts...)
 }
 
 // Refusers returns a function that reports whether a node has declined an attempt or been revoked.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -34,12 +35,14 @@ func (p *Tracker) NoteReport(
 // cleanReport returns a copy of bounded size that is safe to print.
 func cleanReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 	out := &choirv1.NodeReport{Version: printable(r.Version), Predicts: r.Predicts,
-		Trouble: printable(r.Trouble), Damage: printable(r.Damage), Mended: r.Mended,
-		OddColumns: cleanOdd(r.OddColumns)}
+		Damage: printable(r.Damage), Mended: r.Mended, OddColumns: cleanOdd(r.OddColumns)}
+	out.Trouble, out.TroubleCause = reasonpb.Encode(sanitize(r.Trouble, r.TroubleCause))
 	for _, m := range r.Models[:min(len(r.Models), maxModels)] {
-		out.Models = append(out.Models, &choirv1.ModelReport{Model: printable(m.Model),
+		clean := &choirv1.ModelReport{Model: printable(m.Model),
 			Version: m.Version, VerifiedOnly: m.VerifiedOnly, Offered: m.Offered,
-			Reason: printable(m.Reason), Recalled: m.Recalled[max(0, len(m.Recalled)-maxModels):]})
+			Recalled: m.Recalled[max(0, len(m.Recalled)-maxModels):]}
+		clean.Reason, clean.Cause = reasonpb.Encode(sanitize(m.Reason, m.Cause))
+		out.Models = append(out.Models, clean)
 	}
 	for _, name := range r.OnlyModels[:min(len(r.OnlyModels), maxModels)] {
 		out.OnlyModels = append(out.OnlyModels, printable(name))

@@ -4,19 +4,20 @@ import (
 	"time"
 
 	"choir.example/coordinator/internal/attempt"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 // Status is what coordinators know of a node from its calls.
 type Status struct {
-	Ago      time.Duration // time since its last call ended; 0 during a call
-	Protocol uint32        // newest protocol version that it speaks
-	Working  string        // job whose task it has and has not answered
-	Left     bool          // it said goodbye, or did not reconnect in time
-	Resting  bool          // it is connected, but takes no tasks now, as outside its hours
-	Unfit    string        // why it cannot take part in the job in question
-	Spent    bool          // the reason is that its own privacy budget ran out during the job
-	Recalled bool          // an earlier process heard it, this one did not
+	Ago      time.Duration   // time since its last call ended; 0 during a call
+	Protocol uint32          // newest protocol version that it speaks
+	Working  string          // job whose task it has and has not answered
+	Left     bool            // it said goodbye, or did not reconnect in time
+	Resting  bool            // it is connected, but takes no tasks now, as outside its hours
+	Unfit    *reasons.Reason // why it cannot take part in the job in question
+	Spent    bool            // the reason is that its own privacy budget ran out during the job
+	Recalled bool            // an earlier process heard it, this one did not
 
 	Preparing bool // Unfit ends by itself
 

@@ -7,6 +7,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -38,7 +39,7 @@ func (p *Tracker) Survey(
 func (s Statuses) dropOutdated(j *state.Job) {
 	for node, one := range s {
 		if j != nil && one.unfitTerms != "" && one.unfitTerms != string(j.Terms[:]) {
-			one.Unfit, one.Spent, one.Preparing = "", false, false
+			one.Unfit, one.Spent, one.Preparing = nil, false, false
 			s[node] = one
 		}
 	}
@@ -108,10 +109,11 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 		}
 		told := &choirv1.Sighting{
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
-			Protocol: one.Protocol, Working: one.Working, Left: one.Left, Unfit: one.Unfit,
+			Protocol: one.Protocol, Working: one.Working, Left: one.Left,
 			Spent: one.Spent, Resting: one.Resting, UnfitTerms: []byte(one.unfitTerms),
 			Preparing: one.Preparing,
 		}
+		told.Unfit, told.UnfitCause = reasonpb.Encode(one.Unfit)
 		if req.Job != "" {
 			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}
@@ -133,7 +135,8 @@ func (s Statuses) take(peer string, reply *choirv1.PresenceReply) {
 	for _, x := range reply.Sightings {
 		s.add(x.Node, Status{
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
-			Working: x.Working, Left: x.Left, Unfit: printable(x.Unfit), Spent: x.Spent,
+			Working: x.Working, Left: x.Left, Spent: x.Spent,
+			Unfit:  sanitize(x.Unfit, x.UnfitCause),
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
 			unfitTerms: string(x.UnfitTerms), Preparing: x.Preparing,
 			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,

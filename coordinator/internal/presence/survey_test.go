@@ -12,6 +12,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -105,11 +106,12 @@ func TestSurveySaysWhoCannotTakePartInAJob(t *testing.T) {
 		call(there, "b", &choirv1.PollRequest{})
 		s.Jobs["job"].Broken = []string{"b"}
 		all := here.Survey(t.Context(), s, "job", 0)
-		if all["a"].Unfit != "no rows" || !strings.Contains(all["b"].Unfit, "wrong masks") {
+		if all["a"].Unfit.String() != "no rows" ||
+			!strings.Contains(all["b"].Unfit.String(), "wrong masks") {
 			t.Errorf("for the job: %+v", all)
 		}
 		all = here.Survey(t.Context(), s, "other", 0)
-		if len(all) != 2 || all["a"].Unfit+all["b"].Unfit != "" {
+		if len(all) != 2 || all["a"].Unfit.String()+all["b"].Unfit.String() != "" {
 			t.Errorf("for another job: %+v", all)
 		}
 	})
@@ -129,7 +131,7 @@ func TestAnUpdateOutdatesWhatNodesHoldAgainstAJob(t *testing.T) {
 		all := here.Survey(t.Context(), s, "job", 0)
 		for node, want := range map[string]string{"before, here": "", "before, there": "", "since": "x",
 			"older program": "x"} {
-			if one, heard := all[node]; !heard || one.Unfit != want {
+			if one, heard := all[node]; !heard || one.Unfit.String() != want {
 				t.Errorf("%s: %+v, want the reason %q", node, one, want)
 			}
 		}
@@ -148,8 +150,8 @@ func TestDeclinesAreMerged(t *testing.T) {
 		decline(there, "b", id, "no rows", false)
 		decline(there, "c", id, "no rows\x1b", true)
 		decline(there, "d", attempt.ID{Job: "job", Round: 1, Number: 1}, "earlier", true)
-		const want = "; b, c declined: no rows; a declined: battery"
-		if got := here.WhyDeclined(t.Context(), s, id); got != want {
+		const want = "b, c declined: no rows; a declined: battery"
+		if got := here.WhyDeclined(t.Context(), s, id); got.String() != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 		if got := here.Unmasked(t.Context(), s, id); !slices.Equal(got, []string{"c"}) {
@@ -193,4 +195,32 @@ func TestASlowNodeThatRestsIsNotAway(t *testing.T) {
 	if slow[0].Away || !slow[1].Away {
 		t.Error(slow)
 	}
+}
+
+// A node's cause crosses coordinators, unless it is unsafe to show.
+func TestCausesOfNodesAreSanitized(t *testing.T) {
+	noTable := func(name string) *choirv1.Reason {
+		return &choirv1.Reason{Code: string(reasons.NoTable), Args: []*choirv1.Reason{{Text: name}}}
+	}
+	withTwo(t, func(t *testing.T, here, there *Tracker, s *state.State) {
+		id := attempt.ID{Job: "job", Round: 1, Number: 1}
+		for _, c := range []struct {
+			cause *choirv1.Reason
+			want  string
+		}{
+			{noTable("t"), "it has no table t"},
+			{noTable("t\x1b[2J"), "as sent"},
+			{noTable(strings.Repeat("t", maxText-1)), "as sent"},
+			{&choirv1.Reason{Code: "NEWER"}, "as sent"},
+			{&choirv1.Reason{Code: "NEWER", Args: slices.Repeat([]*choirv1.Reason{{}}, 999)},
+				"as sent"},
+		} {
+			there.Declines.Note(s, "a",
+				[]*choirv1.Decline{{Key: id.Key(), Reason: "as sent\n", Cause: c.cause}})
+			got := here.Declined(t.Context(), s, id)["a"]
+			if got.String() != c.want || got.Sentence() != "as sent" || len(got.Args) > 1 {
+				t.Errorf("%.60v became %q with %d arguments", c.cause, got, len(got.Args))
+			}
+		}
+	})
 }

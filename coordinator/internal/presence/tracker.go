@@ -21,6 +21,7 @@ import (
 	"choir.example/coordinator/internal/disk"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/privacy/seal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -161,9 +162,10 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 		if r.unfit == nil {
 			r.unfit = map[string]*choirv1.Unfit{}
 		}
-		r.unfit[u.Job] = &choirv1.Unfit{Reason: printable(u.Reason), Spent: u.Spent,
-			Preparing: u.Preparing,
-			Terms:     u.Terms[:min(len(u.Terms), len(state.Digest{}))]}
+		clean := &choirv1.Unfit{Spent: u.Spent, Preparing: u.Preparing,
+			Terms: u.Terms[:min(len(u.Terms), len(state.Digest{}))]}
+		clean.Reason, clean.Cause = reasonpb.Encode(sanitize(u.Reason, u.Cause))
+		r.unfit[u.Job] = clean
 	}
 }
 
@@ -209,7 +211,7 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 	for name, r := range p.nodes {
 		s := Status{Protocol: protocol.Of(r.protocol), Working: r.working,
 			Left:  r.leaving && r.exchanges == 0,
-			Unfit: r.unfit[job].GetReason(), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
+			Unfit: reasonpb.Of(r.unfit[job]), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
 			unfitTerms: string(r.unfit[job].GetTerms()), Preparing: r.unfit[job].GetPreparing(),
 			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)

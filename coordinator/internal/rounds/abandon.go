@@ -2,25 +2,53 @@ package rounds
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"choir.example/coordinator/state"
+	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
+	"choir.example/model"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
 )
 
 // abandonError carries the reason for ending a round without a result.
-type abandonError struct{ reason string }
+type abandonError struct{ reason *reasons.Reason }
 
-func (e *abandonError) Error() string { return "abandon: " + e.reason }
-
-// abandonReason returns the recorded reason for a round that err ended. It cuts the text to the
-// log's limit, as a refused reason would leave the round open.
-func abandonReason(err error) string {
-	text := err.Error()
-	var a *abandonError
-	if errors.As(err, &a) {
-		text = a.reason
+// abandon returns an abandonError with the text of err.
+func abandon(err error) *abandonError {
+	if errors.Is(err, model.ErrDiverged) {
+		return &abandonError{reasons.New(reasons.StepDiverged, err)}
 	}
-	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], "")
+	return abandonf("%v", err)
+}
+
+// abandonf returns an abandonError whose reason has no code.
+func abandonf(format string, args ...any) *abandonError {
+	return &abandonError{reasons.Plain(fmt.Sprintf(format, args...))}
+}
+
+func (e *abandonError) Error() string { return "abandon: " + e.reason.String() }
+
+// abandonReason returns the reason of a round that err has ended.
+func abandonReason(err error) *reasons.Reason {
+	if a, ok := errors.AsType[*abandonError](err); ok {
+		return a.reason
+	}
+	return reasons.Plain(err.Error())
+}
+
+// encodeReason returns the fields of a command for a reason. It keeps to the log's limits, because
+// a refused reason would leave the round open. Older coordinators stop at a cause.
+func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
+	text, cause := reasonpb.Encode(r)
+	if !protocol.ReasonCodes.In(s.Speaks()) || max(len(text), proto.Size(cause)) > state.MaxReason {
+		cause = nil
+	}
+	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], ""), cause
 }
 
 // excusedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.

@@ -11,6 +11,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -62,7 +63,8 @@ func (a ledAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
 
 // tooFew abandons an attempt that misses the minimum cohort. have says what it has.
 func (a ledAttempt) tooFew(ctx context.Context, have string) *abandonError {
-	return &abandonError{fmt.Sprintf("%s, the minimum cohort is %d%s", have, a.spec.MinimumCohort,
+	why := reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort)
+	return &abandonError{reasons.Join(why,
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
@@ -147,7 +149,7 @@ func (rs *Rounds) merge(
 	}
 	sum, err := rs.addBatches(ctx, s, r, updatecodec.Plain(shape), r.Batches, own, each)
 	if err != nil {
-		return nil, &abandonError{err.Error()}
+		return nil, abandon(err)
 	}
 	all.sum = updatecodec.PlainSum(sum)
 	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })

@@ -209,7 +209,7 @@ func (rs *Rounds) encode(
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case err != nil:
-		return &abandonError{fmt.Sprintf("the encoder %s is lost: %v", e.Name, err)}
+		return abandonf("the encoder %s is lost: %v", e.Name, err)
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/job/jobspec"
-	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/internal/testutil/tier"
 	"choir.example/internal/textencoder/encodertest"
 	"choir.example/internal/textencoder/vectors"
@@ -125,9 +125,18 @@ func TestRoundsWaitForNodesThatPrepare(t *testing.T) {
 
 // A node may have its encoder before the attempt that it declined has ended.
 func TestAShortPreparationCostsNoAttempt(t *testing.T) {
-	for reason, fails := range map[string]bool{protocol.FetchesEncoder: false,
-		protocol.EncodesTexts: false, "it is paused": true} {
-		t.Run(reason, func(t *testing.T) {
+	for _, c := range []struct {
+		reason string
+		cause  *choirv1.Reason
+		fails  bool
+	}{
+		{"it fetches the encoder", nil, false}, // from an older node
+		{"it is still encoding its texts", nil, false},
+		{"it is paused", nil, true},
+		{"reworded", &choirv1.Reason{Code: string(reasons.FetchesEncoder)}, false},
+		{"it fetches the encoder", &choirv1.Reason{Code: string(reasons.Resting)}, true},
+	} {
+		t.Run(c.reason, func(t *testing.T) {
 			withLeader(t, "a b", func(t *testing.T, l *testLeader) {
 				l.arrive("a b")
 				spec := l.textJob(resolved(nil, encodertest.Dim))
@@ -135,11 +144,12 @@ func TestAShortPreparationCostsNoAttempt(t *testing.T) {
 				l.submit(spec)
 				key := l.invited("a b").Key(testJob)
 				for _, node := range []string{"a", "b"} {
-					l.says(node, &choirv1.PollRequest{Declined: []*choirv1.Decline{{Key: key, Reason: reason}}})
+					l.says(node, &choirv1.PollRequest{Declined: []*choirv1.Decline{
+						{Key: key, Reason: c.reason, Cause: c.cause}}})
 				}
 				l.logged("OpenRound AbandonRound")
-				if got := l.Replica.State().Jobs[testJob].Ended(); got != fails {
-					t.Errorf("the job has ended: %v, want %v", got, fails)
+				if got := l.Replica.State().Jobs[testJob].Ended(); got != c.fails {
+					t.Errorf("the job has ended: %v, want %v", got, c.fails)
 				}
 			})
 		})

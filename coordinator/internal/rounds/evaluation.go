@@ -3,7 +3,6 @@ package rounds
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"math"
 	"slices"
 
@@ -73,12 +72,12 @@ func (rs *Rounds) evaluatePublic(
 			return err
 		}
 		if m.Schema == nil {
-			return &abandonError{fmt.Sprintf("variant %s has no schema", v.Name)}
+			return abandonf("variant %s has no schema", v.Name)
 		}
 		heard := gate.NewRecorder(m, m.Predictor())
 		e, err := measure(m, heard)
 		if err != nil {
-			return &abandonError{err.Error()}
+			return abandon(err)
 		}
 		v.Evaluation = evaluationSum(0, updatecodec.EvaluationIn(rs.Replica.State().Speaks(), p.Task, e))
 		if i%n == 0 {

@@ -12,6 +12,8 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -59,9 +61,9 @@ func (rs *Rounds) selection(
 	var again []string // can be invited, but sent no update in an earlier attempt
 	for _, name := range eligible {
 		one, known := all[name]
-		if reason := exclusionReason(job, one); known && reason != "" {
+		if reason := exclusionReason(job, one); known && reason != nil {
 			if one.Present() {
-				out.leftOut = append(out.leftOut, &choirv1.NodeDecline{Node: name, Reason: reason})
+				out.leftOut = append(out.leftOut, presence.NodeDecline(name, reason))
 			}
 			if one.Present() && prepares(j, one) {
 				out.preparing++
@@ -148,10 +150,10 @@ func share(job *choirv1.JobSpec, seen int) int {
 	return (seen*int(cmp.Or(job.PresentPercent, defaultPresentPercent)) + 99) / 100
 }
 
-// exclusionReason returns why a job does not invite a present node, or an empty string if it may.
-func exclusionReason(job *choirv1.JobSpec, one presence.Status) string {
+// exclusionReason returns why a job does not invite a present node, or nil if it may.
+func exclusionReason(job *choirv1.JobSpec, one presence.Status) *reasons.Reason {
 	if err := CheckProtocol(job, one.Protocol); err != nil {
-		return err.Error()
+		return reasons.Plain(err.Error())
 	}
 	return one.Unfit
 }
@@ -203,7 +205,7 @@ func awaited(last *state.Round, node string, known bool, waited time.Duration) b
 func (rs *Rounds) tellLeftOut(s *state.State, job string, nodes []*choirv1.NodeDecline) {
 	var texts []string
 	for _, n := range nodes[:min(len(nodes), presence.MaxDeclines)] {
-		texts = append(texts, n.Node+": "+n.Reason)
+		texts = append(texts, n.Node+": "+reasonpb.Of(n).String())
 	}
 	text := strings.Join(texts, "; ")
 	rs.mu.Lock()

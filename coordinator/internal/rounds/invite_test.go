@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -19,7 +20,7 @@ func TestSelection(t *testing.T) {
 	gone := presence.Status{Protocol: protocol.V2, Ago: time.Minute, Left: true}
 	lost := presence.Status{Protocol: protocol.V2, Ago: 30 * time.Hour, Left: true}
 	busy, unfit := here, here
-	busy.Working, unfit.Unfit = "job", "it has no data"
+	busy.Working, unfit.Unfit = "job", reasons.New(reasons.NoData)
 	closed := &state.Round{Number: 1, Phase: state.PhaseClosed,
 		Accepted: map[string]state.Acceptance{"a": {}, "b": {}, "c": {}}}
 	tried := &state.Round{Number: 2, Attempt: 1, Phase: state.PhaseAbandoned,

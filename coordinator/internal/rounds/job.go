@@ -7,6 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -37,7 +38,7 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			rs.vectors.prune(rs.Replica.State()) // an update may have replaced a set
 			err = rs.rest(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
-			err = &abandonError{tooLarge.Error()} // the job fails, and an operator can continue it
+			err = abandon(tooLarge) // the job fails, and an operator can continue it
 		case more || j.Active() != nil:
 			err = rs.round(ctx, term, job)
 			if spent := (*spentError)(nil); errors.As(err, &spent) {
@@ -46,9 +47,11 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 		case jobspec.Publishes(spec):
 			err = rs.publish(ctx, term, job, "")
 		case j.IsQuery():
-			err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFinished, "it is answered", term))
+			err = rs.ProposeAsLeader(ctx,
+				rs.endJob(job, state.JobFinished, reasons.Plain("it is answered"), term))
 		default:
-			err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFinished, "it makes no release", term))
+			err = rs.ProposeAsLeader(ctx,
+				rs.endJob(job, state.JobFinished, reasons.Plain("it makes no release"), term))
 		}
 		if err == nil || ctx.Err() != nil || errors.Is(err, state.ErrStale) {
 			said = ""
@@ -62,9 +65,11 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 	}
 }
 
-func endJob(job, end, reason string, term uint64) *choirv1.Command {
-	return &choirv1.Command{Body: &choirv1.Command_EndJob{EndJob: &choirv1.EndJob{Job: job, State: end,
-		Reason: reason, Term: term}}}
+// endJob returns the command that ends a job.
+func (rs *Rounds) endJob(job, end string, reason *reasons.Reason, term uint64) *choirv1.Command {
+	c := &choirv1.EndJob{Job: job, State: end, Term: term}
+	c.Reason, c.Cause = encodeReason(rs.Replica.State(), reason)
+	return &choirv1.Command{Body: &choirv1.Command_EndJob{EndJob: c}}
 }
 
 // handleFailure abandons the active round, or ends the job, if the error is final. Otherwise it
@@ -78,8 +83,9 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
 		// another job took the rest of the budget; endSpent comes next
 	case r != nil && errors.As(cause, &reason):
-		c := &choirv1.AbandonRound{Key: r.Key(job), Reason: abandonReason(cause), Term: r.Term,
+		c := &choirv1.AbandonRound{Key: r.Key(job), Term: r.Term,
 			Spent: rs.invitedSpent(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
+		c.Reason, c.Cause = encodeReason(s, abandonReason(cause))
 		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
 			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
 		} else {
@@ -88,9 +94,9 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
 	case r == nil && errors.Is(cause, state.ErrBudget): // this ends a recurring job, too
-		err = rs.ProposeAsLeader(ctx, endJob(job, state.JobFailed, abandonReason(cause), term))
+		err = rs.ProposeAsLeader(ctx, rs.endJob(job, state.JobFailed, abandonReason(cause), term))
 	case r == nil && errors.As(cause, &reason):
-		end := endJob(job, state.JobFailed, abandonReason(cause), term)
+		end := rs.endJob(job, state.JobFailed, abandonReason(cause), term)
 		end.GetEndJob().TimeMs = rs.failureTime(s, job)
 		err = rs.ProposeAsLeader(ctx, end)
 	default:

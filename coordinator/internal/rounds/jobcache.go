@@ -3,7 +3,6 @@ package rounds
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -70,7 +69,7 @@ func (c *jobCache) parseWhole(spec *choirv1.JobSpec) (*ParsedJob, error) {
 		defer cancel()
 		schema, err := c.blobs.Get(ctx, state.Digest(spec.SchemaBlob))
 		if err != nil {
-			return nil, &abandonError{fmt.Sprintf("schema %x is lost: %v", spec.SchemaBlob, err)}
+			return nil, abandonf("schema %x is lost: %v", spec.SchemaBlob, err)
 		}
 		jobspec.Fill(spec, schema)
 	}

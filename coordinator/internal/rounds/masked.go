@@ -235,7 +235,7 @@ func (m masked) awaitInput(ctx context.Context, r *state.Round) error {
 // groups.
 func (m masked) confirm(ctx context.Context, r *state.Round) error {
 	if !m.Opens(m.Replica.State(), r) {
-		return &abandonError{"the leader came after the round began, and cannot open its updates"}
+		return abandonf("the leader came after the round began, and cannot open its updates")
 	}
 	end, err := m.askGroups(ctx, r, m.needs(r), 0)
 	if err == nil {
@@ -387,6 +387,6 @@ func (m masked) checkUnused(ctx context.Context) error {
 		return nil
 	}
 	slices.Sort(used)
-	return &excusedError{skip: true, abandonError: &abandonError{
-		"it was unmasked before the restore, by " + some(slices.Compact(used))}}
+	return &excusedError{skip: true, abandonError: abandonf(
+		"it was unmasked before the restore, by %s", some(slices.Compact(used)))}
 }

@@ -10,6 +10,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -67,8 +68,8 @@ func (rs *Rounds) excluded(
 	for _, name := range s.Eligible(spec) {
 		one, heard := all[name]
 		reason := cmp.Or(exclusionReason(spec, one), failing[name])
-		if heard && reason != "" && !one.Preparing && !one.Spent {
-			out = append(out, &choirv1.NodeDecline{Node: name, Reason: reason})
+		if heard && reason != nil && !one.Preparing && !one.Spent {
+			out = append(out, presence.NodeDecline(name, reason))
 		}
 	}
 	return out
@@ -80,7 +81,9 @@ const minMissedRounds, maxMissedRounds = 2, 3
 
 // failing returns the failing nodes with their reasons. Unlike unfit nodes, they are invited again
 // and again. A job with a goal does not wait for all, so there only a node that declines counts.
-func (rs *Rounds) failing(ctx context.Context, s *state.State, j *state.Job) map[string]string {
+func (rs *Rounds) failing(
+	ctx context.Context, s *state.State, j *state.Job,
+) map[string]*reasons.Reason {
 	var last []*state.Round // newest first
 	for _, r := range slices.Backward(j.Rounds) {
 		if len(last) == maxMissedRounds {
@@ -103,13 +106,14 @@ func (rs *Rounds) failing(ctx context.Context, s *state.State, j *state.Job) map
 	// Coordinators keep only a node's latest decline, which may be of a later round.
 	declined := rs.presence.Declined(ctx, s, attempt.Of(last[0].Key(j.Name)))
 	maps.Copy(declined, rs.presence.Declined(ctx, s, attempt.Of(j.Current().Key(j.Name))))
-	reasons, waitsForAll := map[string]string{}, j.MustSpec().Goal == 0
+	failing, waitsForAll := map[string]*reasons.Reason{}, j.MustSpec().Goal == 0
 	for _, name := range nodes {
 		if why, ok := declined[name]; ok || waitsForAll {
-			reasons[name] = cmp.Or(why, "it sent no update in the last training rounds")
+			failing[name] = cmp.Or(why,
+				reasons.Plain("it sent no update in the last training rounds"))
 		}
 	}
-	return reasons
+	return failing
 }
 
 // countNodes sets Available, Needed, WholeSets and Missing. A masked job trains without complete
@@ -122,7 +126,7 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 	for _, name := range s.Eligible(spec) {
 		one, heard := all[name]
 		hasBudget, _ := s.Nodes[name].Budget(spec, kind)
-		fit := exclusionReason(spec, one) == "" || one.Preparing
+		fit := exclusionReason(spec, one) == nil || one.Preparing
 		able := fit && hasBudget && overBudget(s, spec, name) == ""
 		busy := rivals(s, "", map[string]bool{}, worksFor(name)) // for any job
 		if able && heard {

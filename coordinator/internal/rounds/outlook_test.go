@@ -15,7 +15,7 @@ func TestOutlookNamesExcludedNodes(t *testing.T) {
 		l.arrive("a b c d e f")
 		for node, why := range map[string]*choirv1.Unfit{
 			"a": {Job: testJob, Reason: "it has no data"},
-			"b": {Job: testJob, Reason: protocol.EncodesTexts, Preparing: true},
+			"b": {Job: testJob, Reason: "it is still encoding its texts", Preparing: true},
 			"c": {Job: testJob, Reason: "its budget is spent", Spent: true},
 		} {
 			l.says(node, &choirv1.PollRequest{Protocol: protocol.Current, Unfit: []*choirv1.Unfit{why}})

@@ -35,7 +35,7 @@ func (rs *Rounds) plan(
 			return nil, &spentError{why}
 		}
 		if why := s.ForbidsQuery(j); why != "" {
-			return nil, &abandonError{why}
+			return nil, abandonf("%s", why)
 		}
 		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || isHeldByUpdate(j) ||
 			s.WhySetsUnfit(j) != "" {
@@ -135,7 +135,7 @@ func (rs *Rounds) eligible(
 func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, error) {
 	p, err := rs.ParsedJob(j)
 	if err != nil {
-		return state.Digest{}, &abandonError{err.Error()}
+		return state.Digest{}, abandon(err)
 	}
 	return rs.storeModel(ctx, p.firstModel(nil, nil))
 }

@@ -9,7 +9,7 @@ import (
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
-	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 )
 
 // A node learns of a job's encoder from its first task. It declines that, and says in its polls
@@ -56,7 +56,7 @@ func (p *preparations) forget(job string) {
 
 // prepares reports whether a node is about to take part in a job with an encoder.
 func prepares(j *state.Job, one presence.Status) bool {
-	return one.Preparing && one.Unfit != "" && len(state.EncoderBlobs(j.MustSpec())) > 0
+	return one.Preparing && one.Unfit != nil && len(state.EncoderBlobs(j.MustSpec())) > 0
 }
 
 // invitedPrepare reports whether an attempt is forgiven, because invited nodes were not ready. An
@@ -72,7 +72,7 @@ func (rs *Rounds) invitedPrepare(
 	// A node that is ready by now no longer says so in its polls.
 	all, why := rs.survey(ctx, s, j, spec), rs.presence.Declined(ctx, s, attempt.Of(r.Key(j.Name)))
 	return slices.ContainsFunc(r.Cohort, func(node string) bool {
-		return all[node].Preparing || why[node] == protocol.FetchesEncoder ||
-			why[node] == protocol.EncodesTexts
+		return all[node].Preparing || why[node].Is(reasons.FetchesEncoder) ||
+			why[node].Is(reasons.EncodesTexts)
 	})
 }

@@ -95,11 +95,11 @@ func (rs *Rounds) publicRows(
 ) ([]schemas.Row, error) {
 	csv, err := rs.blobs.Get(ctx, state.Digest(id))
 	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("the %s set is lost: %v", field, err)}
+		return nil, abandonf("the %s set is lost: %v", field, err)
 	}
 	rows, err := PublicSet{field, csv}.rows(schema, spec)
 	if err != nil {
-		return nil, &abandonError{err.Error()}
+		return nil, abandon(err)
 	}
 	return rows, rs.putVectors(ctx, spec, state.Digest(id), schema, rows)
 }
@@ -117,11 +117,11 @@ func (rs *Rounds) publicExamples(
 	}
 	body, err := rs.blobs.Get(ctx, j.Statistics)
 	if err != nil {
-		return nil, nil, &abandonError{fmt.Sprintf("statistics %v are lost: %v", j.Statistics, err)}
+		return nil, nil, abandonf("statistics %v are lost: %v", j.Statistics, err)
 	}
 	t, err := schemas.DecodeStatistics(p.Schema, body)
 	if err != nil {
-		return nil, nil, &abandonError{err.Error()}
+		return nil, nil, abandon(err)
 	}
 	x, y = t.Matrix(rows)
 	return x, y, nil

@@ -3,7 +3,6 @@ package rounds
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 
 	"choir.example/coordinator/state"
@@ -84,7 +83,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 		for i, id := range winner.Variants {
 			file, err := rs.blobs.Open(ctx, id)
 			if err != nil {
-				return &abandonError{fmt.Sprintf("variant %s is lost: %v", names[i], err)}
+				return abandonf("variant %s is lost: %v", names[i], err)
 			}
 			file.Close()
 			cmd.Variants = append(cmd.Variants,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -15,6 +14,8 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/query"
 	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -22,19 +23,19 @@ import (
 const queryWait = 10 * time.Second
 
 // tooFewToAsk says why a query has opened no round.
-func tooFewToAsk(nodes selection) string {
-	text := fmt.Sprintf("%s can be asked, and the query needs %d",
-		format.Count(len(nodes.free), "node"), nodes.need)
+func tooFewToAsk(nodes selection) *reasons.Reason {
+	parts := []*reasons.Reason{reasons.New(reasons.QueryCohort,
+		format.Count(len(nodes.free), "node")+" can be asked", nodes.need)}
 	for _, n := range nodes.leftOut[:min(len(nodes.leftOut), 3)] {
-		text += fmt.Sprintf("; %s: %s", n.Node, n.Reason)
+		parts = append(parts, reasons.New(reasons.NodeLeftOut, n.Node, reasonpb.Of(n)))
 	}
-	return text
+	return reasons.Join(parts...)
 }
 
 // tooFewAnswers is tooFew for a query.
 func (a ledAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
-	return &abandonError{fmt.Sprintf("%s answered%s, and the query needs %d%s",
-		format.Count(n, "node"), within, a.spec.MinimumCohort,
+	have := format.Count(n, "node") + " answered" + within
+	return &abandonError{reasons.Join(reasons.New(reasons.QueryCohort, have, a.spec.MinimumCohort),
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
@@ -62,21 +63,21 @@ func (rs *Rounds) storeAnswer(
 	}
 	body, err := json.Marshal(answer)
 	if err != nil {
-		return state.Digest{}, &abandonError{err.Error()}
+		return state.Digest{}, abandon(err)
 	}
 	return rs.storeUncached(ctx, body)
 }
 
 func whySilent(
-	spec *choirv1.JobSpec, r *state.Round, node string, declined map[string]string,
+	spec *choirv1.JobSpec, r *state.Round, node string, declined map[string]*reasons.Reason,
 	all presence.Statuses,
 ) string {
 	if reason, ok := declined[node]; ok {
-		return cmp.Or(reason, "it declined; choir node status on its machine says why")
+		return cmp.Or(reason.String(), "it declined; choir node status on its machine says why")
 	}
 	switch one := all[node]; {
-	case exclusionReason(spec, one) != "":
-		return exclusionReason(spec, one)
+	case exclusionReason(spec, one) != nil:
+		return exclusionReason(spec, one).String()
 	case r.Incidents[node] != "":
 		return "its answer was refused: " + r.Incidents[node]
 	case one.Resting:

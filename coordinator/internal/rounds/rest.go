@@ -10,6 +10,8 @@ import (
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -69,7 +71,7 @@ func (rs *Rounds) WhyCannotWake(ctx context.Context, s *state.State, j *state.Jo
 	if err != nil || next.Jobs[j.Name].Wakes == 0 {
 		return "", err
 	}
-	return next.Jobs[j.Name].Reason, nil
+	return next.Jobs[j.Name].Why().String(), nil
 }
 
 // trialOf returns the plan of a trial that cuts a job's rest short, if it needs one.
@@ -122,7 +124,7 @@ func olderNodes(s *state.State, spec *choirv1.JobSpec, all presence.Statuses) []
 	return slices.DeleteFunc(s.Eligible(spec), func(name string) bool {
 		one := all[name]
 		return one.Protocol == 0 || protocol.RunPlans.In(one.Protocol) ||
-			exclusionReason(spec, one) != ""
+			exclusionReason(spec, one) != nil
 	})
 }
 
@@ -142,7 +144,7 @@ func (rs *Rounds) Survey(
 	all := rs.presence.Survey(ctx, s, j.Name, within)
 	for name, one := range all {
 		if err := CheckPlan(j, one.Protocol); err != nil && j.Wakes == 0 {
-			one.Unfit = err.Error()
+			one.Unfit = reasons.Plain(err.Error())
 			all[name] = one
 		}
 	}
@@ -158,7 +160,8 @@ func (rs *Rounds) DescribeRun(
 		out.Notes = append(out.Notes, review.TrialLost)
 	}
 	if plan, ok := rs.trialOf(ctx, s, j, rs.Config.Now().UnixMilli()); ok {
-		out.State, out.Reason = state.JobRunning, "a trial begins: "+plan.Why
+		out.State = state.JobRunning
+		out.Reason, out.Cause = reasonpb.Encode(reasons.Plain("a trial begins: " + plan.Why))
 	} else {
 		out.NextRunMs = rs.NextRun(ctx, s, j)
 	}

@@ -2,7 +2,6 @@ package rounds
 
 import (
 	"context"
-	"fmt"
 	"sync"
 
 	"choir.example/coordinator/state"
@@ -54,7 +53,7 @@ func (rs *Rounds) storeStatistics(
 ) (m roundResult, err error) {
 	t, err := p.Protection.Statistics(p.Schema, sum)
 	if err != nil {
-		return m, &abandonError{err.Error()}
+		return m, abandon(err)
 	}
 	if m.statistics, err = rs.StoreBlob(ctx, t.Encode()); err != nil {
 		return m, err
@@ -138,7 +137,7 @@ func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, er
 	if f := rs.Config.StepFailed; f != nil && ctx.Err() == nil {
 		f(job, r, err)
 	}
-	return &abandonError{err.Error()}
+	return abandon(err)
 }
 
 // trusted returns the coordinators' own update.
@@ -162,12 +161,12 @@ func (rs *Rounds) kept(ctx context.Context, p *ParsedJob, id state.Digest) ([][]
 	}
 	body, err := rs.blobs.Get(ctx, id)
 	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("state %v of the strategy is lost: %v", id, err)}
+		return nil, abandonf("state %v of the strategy is lost: %v", id, err)
 	}
 	defer memory.Release(len(body))
 	kept, err := fedavg.DecodeState(body, len(p.FirstState()), p.Size())
 	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("state %v of the strategy: %v", id, err)}
+		return nil, abandonf("state %v of the strategy: %v", id, err)
 	}
 	return kept, nil
 }

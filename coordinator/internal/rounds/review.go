@@ -52,7 +52,7 @@ func (rs *Rounds) reviewOf(
 	layout := p.in(r).Review
 	read, err := layout.Read(sum.Scalars[:layout.Len()], sum.Count, p.Declared.LeastEvaluated)
 	if err != nil {
-		return nil, &abandonError{err.Error()}
+		return nil, abandon(err)
 	}
 	if p.Declared.Masks.On {
 		read.HideNodes()

@@ -1,8 +1,6 @@
 package rounds
 
 import (
-	"fmt"
-
 	"choir.example/fedavg"
 	"choir.example/privacy/secagg"
 )
@@ -25,6 +23,6 @@ func (u *unmasking) follow(group int, sum *fedavg.Sum) error {
 // wrapped voids a round in which a group's sum outgrew its narrow ring. To go on with the other
 // groups would leave out just the largest updates.
 func wrapped(group int) error {
-	return &excusedError{wrapped: true, abandonError: &abandonError{fmt.Sprintf(
-		"group %d: %v, as its updates grew; the next round is exact", group+1, secagg.ErrWrapped)}}
+	return &excusedError{wrapped: true, abandonError: abandonf(
+		"group %d: %v, as its updates grew; the next round is exact", group+1, secagg.ErrWrapped)}
 }

@@ -9,6 +9,7 @@ import (
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -38,7 +39,7 @@ func checkBudgets(
 		switch one, heard := all[name]; {
 		case one.Spent || overBudget(s, spec, name) != "":
 			spent++
-		case exclusionReason(spec, one) == "" && (heard || waited < presence.Window):
+		case exclusionReason(spec, one) == nil && (heard || waited < presence.Window):
 			able++
 		}
 	}
@@ -69,9 +70,9 @@ func (rs *Rounds) endSpent(ctx context.Context, term uint64, job, reason string)
 	case j.MustSpec().EveryMs > 0:
 		return rs.Replica.Pause(ctx, restingAgain)
 	case !s.HasNewModel(j):
-		return rs.ProposeAsLeader(ctx, endJob(job, state.JobFailed, reason, term))
+		return rs.ProposeAsLeader(ctx, rs.endJob(job, state.JobFailed, reasons.Plain(reason), term))
 	case jobspec.Publishes(j.MustSpec()):
 		return rs.publish(ctx, term, job, reason)
 	}
-	return rs.ProposeAsLeader(ctx, endJob(job, state.JobFinished, reason, term))
+	return rs.ProposeAsLeader(ctx, rs.endJob(job, state.JobFinished, reasons.Plain(reason), term))
 }

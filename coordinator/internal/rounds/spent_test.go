@@ -6,11 +6,13 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/audit"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
 func TestSpentJobWaitsOnlyForNodesThatMayCome(t *testing.T) {
+	unfit := reasons.Plain("x")
 	spec := &choirv1.JobSpec{Name: "j", Rounds: 5, MinimumCohort: 1}
 	j := &state.Job{Name: "j", Rounds: []*state.Round{{Phase: state.PhaseClosed}}}
 	capped := &audit.Account{Most: 5, Paid: map[string]audit.Paid{"a": {Rounds: 5}}}
@@ -24,10 +26,11 @@ func TestSpentJobWaitsOnlyForNodesThatMayCome(t *testing.T) {
 		"b was heard":      {capped, presence.Statuses{"b": {Ago: time.Hour}}, time.Hour, false},
 		"b may be moving":  {capped, nil, time.Second, false},
 		"b is gone":        {capped, nil, time.Minute, true},
-		"b has other data": {capped, presence.Statuses{"b": {Unfit: "x"}}, 0, true},
-		"b is spent, too":  {capped, presence.Statuses{"b": {Unfit: "x", Spent: true}}, 0, true},
+		"b has other data": {capped, presence.Statuses{"b": {Unfit: unfit}}, 0, true},
+		"b is spent, too":  {capped, presence.Statuses{"b": {Unfit: unfit, Spent: true}}, 0, true},
 		"nobody is spent":  {&audit.Account{Most: 5}, nil, time.Hour, false},
-		"no private job":   {nil, presence.Statuses{"b": {Unfit: "x", Spent: true}}, time.Hour, false},
+		"no private job": {nil, presence.Statuses{"b": {Unfit: unfit, Spent: true}},
+			time.Hour, false},
 	} {
 		s := &state.State{Jobs: map[string]*state.Job{"j": j},
 			Nodes:  map[string]state.Node{"a": {}, "b": {}},

@@ -8,6 +8,8 @@ import (
 
 	"choir.example/coordinator/internal/attempt"
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -48,12 +50,13 @@ func (rs *Rounds) Describe(
 	if r.Masks.Step == stepKeys || r.Masks.Step == stepInput {
 		out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r, report.Missing)
 	}
-	out.Reason = fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
+	why := fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
 		some(report.Missing))
 	if r.Masks.Step == stepUnmask && !j.Outlasts(r) {
-		out.Reason += "; its sum must not be repeated, so start these nodes, or end the job " +
+		why += "; its sum must not be repeated, so start these nodes, or end the job " +
 			"for good: choir job stop " + j.Name
 	}
+	out.Reason, out.Cause = reasonpb.Encode(reasons.Plain(why))
 }
 
 // slowFrom is the age of an attempt from which the nodes that it waits for count as slow.

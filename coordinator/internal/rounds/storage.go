@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 
 	"choir.example/coordinator/internal/blobs"
@@ -45,7 +44,7 @@ func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest,
 	defer memory.Release(4 * len(m.Params))
 	body, err := encode(m)
 	if err != nil {
-		return state.Digest{}, &abandonError{err.Error()}
+		return state.Digest{}, abandon(err)
 	}
 	if !protocol.WeightDigests.In(rs.Replica.State().Speaks()) {
 		return rs.StoreBlob(ctx, body)
@@ -83,12 +82,12 @@ func encode(m *model.Model) ([]byte, error) {
 func (rs *Rounds) LoadModel(ctx context.Context, id state.Digest) (*model.Model, error) {
 	body, err := rs.blobs.Get(ctx, id)
 	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("model %v is lost: %v", id, err)}
+		return nil, abandonf("model %v is lost: %v", id, err)
 	}
 	defer memory.Release(len(body))
 	m, err := model.DecodeAny(body)
 	if err != nil {
-		return nil, &abandonError{fmt.Sprintf("model %v: %v", id, err)}
+		return nil, abandonf("model %v: %v", id, err)
 	}
 	return m, nil
 }

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/eval/review"
 	"choir.example/internal/job"
 	"choir.example/internal/job/capability"
 	"choir.example/internal/job/jobspec"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -179,7 +179,7 @@ func (rs *Rounds) updateBegins(ctx context.Context, s *state.State, j *state.Job
 		return j.Wakes
 	case j.Wakes <= j.Ending.Time: // an operator has asked for the run now, whatever the period
 		return now
-	case trial, j.Ending.Failed+j.Ending.Held > 0, strings.HasPrefix(j.Reason, "on hold"),
+	case trial, j.Ending.Failed+j.Ending.Held > 0, j.Why().Is(reasons.OnHold),
 		s.HeldByRecall(j):
 		// the update may be the cure
 		return now

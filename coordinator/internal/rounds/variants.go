@@ -38,12 +38,12 @@ func (rs *Rounds) compressed(
 			return nil, err
 		}
 		if err != nil { // a retry would fail too: the same model and seed give the same variants
-			return nil, &abandonError{err.Error()}
+			return nil, abandon(err)
 		}
 		memory.Release(4 * len(c.Float.Params))
 		body, err := m.Encode()
 		if err != nil {
-			return nil, &abandonError{err.Error()}
+			return nil, abandon(err)
 		}
 		id, err := rs.StoreBlob(ctx, body)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/coordinator/internal/presence"
 	"choir.example/coordinator/state"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/dp"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -22,9 +23,9 @@ func LeftOut(
 	s *state.State, spec *choirv1.JobSpec, all presence.Statuses,
 ) (out []*choirv1.NodeDecline) {
 	for _, name := range s.Eligible(spec) {
-		reason := cmp.Or(exclusionReason(spec, all[name]), overBudget(s, spec, name))
-		if reason != "" && all.Present(name) {
-			out = append(out, &choirv1.NodeDecline{Node: name, Reason: reason})
+		reason := cmp.Or(exclusionReason(spec, all[name]), reasons.Plain(overBudget(s, spec, name)))
+		if reason != nil && all.Present(name) {
+			out = append(out, presence.NodeDecline(name, reason))
 		}
 	}
 	return out
@@ -87,7 +88,7 @@ func attend(
 	a := attendance{reservers: map[string]bool{}, employers: map[string]bool{}}
 	for _, name := range s.Eligible(spec) {
 		one, known := all[name]
-		if exclusionReason(spec, one) != "" || overBudget(s, spec, name) != "" {
+		if exclusionReason(spec, one) != nil || overBudget(s, spec, name) != "" {
 			if one.Present() {
 				a.leftOut++
 			}
@@ -172,18 +173,18 @@ func rivals(
 	return any
 }
 
-// WaitReason says what a job's next round lacks. It is empty if the round lacks nothing.
-func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
+// WaitReason says what a job's next round lacks. It is nil if the round lacks nothing.
+func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Reason {
 	spec, kind, more := next(j)
 	spent := s.BudgetSpent(j)
 	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
 		return ApprovalReason(s, j, dp.Day(s.Day).Start())
 	}
 	if why := s.WhySetsUnfit(j); why != "" {
-		return "opens no round: " + why + "; see choir job regroup " + j.Name
+		return reasons.Plain("opens no round: " + why + "; see choir job regroup " + j.Name)
 	}
 	if spent != "" {
-		return "waits for spent days to leave its window: " + spent
+		return reasons.New(reasons.AwaitsWindow, spent)
 	}
 	a := attend(s, j.Name, spec, kind, all)
 	want, least := int(spec.Goal), int(spec.MinimumCohort)
@@ -198,31 +199,33 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) string {
 	barred := barredNext(s, j)
 	able := func(node string) bool {
 		return all.Present(node) && !s.Nodes[node].Revoked && !barred[node] &&
-			exclusionReason(spec, all[node])+overBudget(s, spec, node) == ""
+			exclusionReason(spec, all[node]) == nil && overBudget(s, spec, node) == ""
 	}
+	var lack string
 	switch {
 	case a.preparing > 0:
-		return fmt.Sprintf("waits for nodes to fetch the encoder and encode their texts: %d are ready, "+
-			"%d are at it", a.present, a.preparing)
+		return reasons.New(reasons.AwaitsEncoder, a.present, a.preparing)
 	case len(nextWhole(j)) > 0 && inWholeGroups(j, s.Eligible(spec), able) < least:
-		return fmt.Sprintf("waits for nodes: %s; the job's groups are fixed, and take part only whole; %s",
+		lack = fmt.Sprintf("%s; the job's groups are fixed, and take part only whole; %s",
 			some(j.Missing(able)), regroupCure(j))
 	case a.present < least:
-		return fmt.Sprintf("waits for nodes: %s%s, the minimum cohort is %d", there, a.working(), least)
+		lack = fmt.Sprintf("%s%s, the minimum cohort is %d", there, a.working(), least)
 	case a.free < least && a.reserved > 0:
-		return fmt.Sprintf("waits for budget: %s, with budget left: %d, reserved by rounds of %s: %d; "+
-			"the minimum cohort is %d", there, a.free, list(a.reservers), a.reserved, least)
+		return reasons.New(reasons.AwaitsBudget, there, a.free, list(a.reservers),
+			a.reserved, least)
 	case a.free < least:
-		return fmt.Sprintf("waits for nodes: %s%s, with budget left: %d; the minimum cohort is %d", there,
+		lack = fmt.Sprintf("%s%s, with budget left: %d; the minimum cohort is %d", there,
 			a.working(), a.free, least)
 	case a.present < want && spec.Goal == 0:
-		return fmt.Sprintf("waits for nodes: %s%s, and %d are needed, of the %d heard lately", there,
-			a.working(), want, a.seen)
+		lack = fmt.Sprintf("%s%s, and %d are needed, of the %d heard lately", there, a.working(),
+			want, a.seen)
 	case a.present < want:
-		return fmt.Sprintf("waits for nodes, at most %v: %s%s, the goal is %d",
-			time.Duration(spec.WaitMs)*time.Millisecond, there, a.working(), want)
+		return reasons.New(reasons.AwaitsGoal, time.Duration(spec.WaitMs)*time.Millisecond,
+			there+a.working(), want)
+	default:
+		return nil
 	}
-	return ""
+	return reasons.New(reasons.AwaitsNodes, lack)
 }
 
 // where returns a job's condition on nodes, as its file states it.
@@ -238,16 +241,16 @@ func where(spec *choirv1.JobSpec) string {
 }
 
 // ApprovalReason says that a job's next round or release waits for an officer, if it does.
-func ApprovalReason(s *state.State, j *state.Job, now time.Time) string {
+func ApprovalReason(s *state.State, j *state.Job, now time.Time) *reasons.Reason {
 	if why := s.LacksMasks(j); why != "" && WaitsForNodes(j) {
-		return "opens no further round: " + why
+		return reasons.Plain("opens no further round: " + why)
 	}
 	why, because := s.WhyUnapproved(j, now), ""
 	if j.Active() != nil || !HasWork(j) || j.Wakes > 0 || why == "" {
-		return ""
+		return nil
 	}
 	if why != state.NotApproved {
 		because = ", because it " + why
 	}
-	return "waits for an officer's approval" + because + ": choir job approve " + j.Name
+	return reasons.New(reasons.AwaitsApproval, because, j.Name)
 }

@@ -84,7 +84,7 @@ func TestWhatAJobWaitsFor(t *testing.T) {
 		for _, r := range c.present {
 			present[string(r)] = presence.Status{Protocol: protocol.V1}
 		}
-		if got := WaitReason(s, j, present); got != c.want {
+		if got := WaitReason(s, j, present).String(); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
@@ -111,7 +111,7 @@ func TestARunAnewThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 		for _, name := range strings.Fields(nodes) {
 			s.Nodes[name], present[name] = state.Node{}, presence.Status{Protocol: protocol.V4}
 		}
-		got := WaitReason(s, j, present)
+		got := WaitReason(s, j, present).String()
 		if !strings.HasPrefix(got, "waits for nodes: a;") || !strings.HasSuffix(got, "regroup mine") {
 			t.Errorf("with %s: %q", nodes, got)
 		}

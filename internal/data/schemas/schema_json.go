@@ -66,6 +66,9 @@ func checkValue(d *json.Decoder, depth int) error {
 	return err
 }
 
+// ErrUnknownField says that a schema has a key that this version does not know.
+var ErrUnknownField = errors.New("unknown field")
+
 func checkKey(d *json.Decoder, seen []string) (string, error) {
 	t, err := d.Token()
 	if err != nil {
@@ -73,7 +76,7 @@ func checkKey(d *json.Decoder, seen []string) (string, error) {
 	}
 	key, ok := t.(string)
 	if !ok || !slices.Contains(schemaKeys, key) {
-		return "", fmt.Errorf("unknown field %q", key)
+		return "", fmt.Errorf("%w %q", ErrUnknownField, key)
 	}
 	if slices.Contains(seen, key) {
 		return "", fmt.Errorf("field %q is given twice", key)

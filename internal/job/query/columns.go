@@ -16,6 +16,11 @@ type UnknownError struct {
 
 func (e *UnknownError) Error() string { return e.Text }
 
+// ColumnError says that a question cannot use a column.
+type ColumnError struct{ Column, Problem string }
+
+func (e *ColumnError) Error() string { return "column " + e.Column + " " + e.Problem }
+
 func column(s *schemas.Schema, name string) (*schemas.Column, error) {
 	var names []string
 	for i := range s.Columns {
@@ -57,14 +62,14 @@ func measures(c *schemas.Column) error {
 func allow(c *schemas.Column, rule string, kinds ...schemas.Kind) error {
 	switch {
 	case c.Owner:
-		return fmt.Errorf("column %s names the owners of rows, and no query reads those", c.Name)
+		return &ColumnError{c.Name, "names the owners of rows, and no query reads those"}
 	case c.Key:
-		return fmt.Errorf("column %s belongs to the key of rows, and no query reads that", c.Name)
+		return &ColumnError{c.Name, "belongs to the key of rows, and no query reads that"}
 	case !slices.Contains([]string{"", schemas.PartWeekday, schemas.PartMonth}, c.Part):
-		return fmt.Errorf("column %s is the %s of a time, and queries take only whole days",
-			c.Name, c.Part)
+		return &ColumnError{c.Name,
+			fmt.Sprintf("is the %s of a time, and queries take only whole days", c.Part)}
 	case !slices.Contains(kinds, c.Kind):
-		return fmt.Errorf("column %s is of kind %s, and %s", c.Name, c.Kind, rule)
+		return &ColumnError{c.Name, fmt.Sprintf("is of kind %s, and %s", c.Kind, rule)}
 	}
 	return nil
 }

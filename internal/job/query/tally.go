@@ -1,7 +1,6 @@
 package query
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -68,7 +67,7 @@ func (p *Plan) Check(table *schemas.Schema) error {
 			return err
 		}
 		if own.Part != want.Part {
-			return fmt.Errorf("column %s has another meaning in the question", name)
+			return &ColumnError{name, "has another meaning in the question"}
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -20,12 +21,6 @@ const (
 	Withdrawn = "withdrawn" // it has a newer one, which was deleted or lost in a restore
 	Unused    = "unused"    // it has no prediction server, or its owner wants other models
 	Unknown   = "unknown"   // there is no report
-)
-
-// Reasons in nodes' reports that coordinators recognise. Older nodes send them, so they stay as is.
-const (
-	SawFork   = "it has seen a fork of the audit log"
-	DoesWorse = "it does worse on the node's validation rows than the release in use"
 )
 
 const (
@@ -87,7 +82,7 @@ func Serves(n *choirv1.NodeStatus) (out []string) {
 
 // Problems says why a node does not have the releases that are meant for it.
 func Problems(n *choirv1.NodeStatus) (out []string) {
-	if trouble := n.Report.GetTrouble(); trouble != "" && !n.Revoked {
+	if trouble := reasonpb.Trouble(n.Report).String(); trouble != "" && !n.Revoked {
 		return []string{"cannot take releases: " + trouble}
 	}
 	for _, u := range n.Uptake {

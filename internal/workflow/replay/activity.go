@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/internal/rpc"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
@@ -97,7 +98,8 @@ func (f *Fleet) watch(ctx context.Context) (a Activity, err error) {
 		} else if err != nil {
 			return a, fmt.Errorf("follow the job: %w", err)
 		}
-		a.Status, a.Reason, a.Rounds = s, s.Reason, a.Rounds+f.countNewAttempts(s.Rounds)
+		a.Status, a.Reason = s, reasonpb.Of(s).String()
+		a.Rounds += f.countNewAttempts(s.Rounds)
 		if a.Rounds > 0 && (a.Runs == 0 || s.Plan.String() != plan) {
 			a.addRun(s.Plan)
 			plan = s.Plan.String()
@@ -107,7 +109,7 @@ func (f *Fleet) watch(ctx context.Context) (a Activity, err error) {
 			break
 		}
 		if s.State == "failed" || s.State == "finished" {
-			return a, fmt.Errorf("the job has %s: %s", s.State, s.Reason)
+			return a, fmt.Errorf("the job has %s: %s", s.State, a.Reason)
 		}
 		waiting.Stop()
 		if s.Reason != "" && len(s.Slow) == 0 {

@@ -8,6 +8,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/dp"
@@ -67,8 +68,7 @@ func (l *Ledger) Admit(j Job, today dp.Day) error {
 		return l.affords(round, j.Policy)
 	}
 	if err := a.Enough(j.Privacy, j.Spec.MinimumExamples); err != nil && j.Privacy.Window == 0 {
-		text := err.Error() + "; a job counts rows once, so more rows help only a new job"
-		return refusal.New(text, text)
+		return refusal.Public(reasons.TooFewCounted, err)
 	}
 	return nil
 }
@@ -93,8 +93,7 @@ func (l *Ledger) Enter(
 		}
 		entries, rounds := l.current().paidIn(j, c.days)
 		if entries > 0 && !j.within(entries+1, rounds) {
-			text := "new statistics would pass the job's epsilon; " + untilDaysLeave
-			return a.Entry, false, refusal.New(text, text)
+			return a.Entry, false, refusal.Public(reasons.StatisticsOverBudget, untilDaysLeave)
 		}
 		a.Entered = a.Entered.Add(c.days, 1)
 	}
@@ -126,9 +125,7 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 		cure = untilDaysLeave
 	}
 	if !j.within(max(entries, 1), paid+1) {
-		text := fmt.Sprintf("it has paid for %d rounds, and another would pass the job's epsilon; %s",
-			paid, cure)
-		return refusal.New(text, text)
+		return refusal.Public(reasons.RoundOverBudget, paid, cure)
 	}
 	return nil
 }

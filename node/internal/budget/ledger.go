@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"choir.example/fedavg"
+	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/policy"
 	"choir.example/node/internal/refusal"
@@ -132,15 +133,13 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 // mayPay refuses days that count as spent, and all days once the node has retired.
 func (b ledgerState) mayPay(days dp.Window) error {
 	if text, public := b.Estate.Refuses(days); text != "" {
-		return refusal.New(text, public)
+		return &refusal.Error{Text: text, Public: public}
 	}
 	return nil
 }
 
-const enteredElsewhere = "its rows entered this job on a lost machine; a new job needs a new name"
-
 // errEnteredElsewhere refuses to draw a job's noised statistics a second time.
-var errEnteredElsewhere = refusal.New(enteredElsewhere, enteredElsewhere)
+var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
 // mayJoin refuses a job whatever its days. A job with a window may still find days without a hold.
 func (b ledgerState) mayJoin(job string, entered bool, p fedavg.Privacy) error {

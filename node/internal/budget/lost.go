@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/dp"
@@ -89,5 +90,5 @@ func (e Estate) loss() *refusal.Error {
 	return refusal.New("the file ledger and its spare were lost, so the node does not know what it "+
 		"has spent, and takes part in no private job; to charge what the audit log shows, run "+
 		"choir node succeed --trust-log. The log does not show tasks that a coordinator has left "+
-		"out, or what the rows spent in another federation", "it has lost its privacy ledger")
+		"out, or what the rows spent in another federation", reasons.LostLedger)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"choir.example/internal/job/protect"
+	"choir.example/internal/reasons"
 	"choir.example/privacy/dp"
 )
 
@@ -69,10 +70,10 @@ type Hold struct {
 
 // Refuses says why the rows of some days may pay nothing: to the owner, and to coordinators. Both
 // are empty if they may.
-func (e Estate) Refuses(days dp.Window) (text, public string) {
+func (e Estate) Refuses(days dp.Window) (text string, public *reasons.Reason) {
 	if e.Successor != "" {
 		return fmt.Sprintf("this node has passed its privacy ledger to %s, and takes part in no "+
-			"private job", e.Successor), "it has retired from private jobs"
+			"private job", e.Successor), reasons.New(reasons.Retired)
 	}
 	if lost := e.loss(); lost != nil {
 		return lost.Text, lost.Public
@@ -80,10 +81,10 @@ func (e Estate) Refuses(days dp.Window) (text, public string) {
 	for _, h := range e.Holds {
 		if days.From <= h.Until || days.From >= days.To {
 			return fmt.Sprintf("its rows up to %v count as spent since a restore; choir node status "+
-				"names the cure", h.Until), "its rows were restored, and what they have spent is not known"
+				"names the cure", h.Until), reasons.New(reasons.SpendingUnknown)
 		}
 	}
-	return "", ""
+	return "", nil
 }
 
 // Guards reports whether a hold says that the rows were protected.

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -32,7 +33,7 @@ func (k *Keeper) fetch(ctx context.Context, e *entry) {
 			return
 		}
 		if diskspace.IsFull(err) {
-			err, wait = refusal.Because(err, "its disk has no room for the encoder"), min(wait, lookEvery)
+			err, wait = refusal.Because(err, reasons.EncoderDiskFull), min(wait, lookEvery)
 		}
 		k.mu.Lock()
 		e.here, e.verified, e.checked, e.failure = err == nil, info, k.Now(), err

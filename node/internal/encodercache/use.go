@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/platform/mapfile"
+	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
@@ -161,7 +162,7 @@ func (k *Keeper) open(e *entry) (m *mapping, err error) {
 	m = &mapping{users: 1, predictions: make(chan struct{}, k.lanes()),
 		others: make(chan struct{}, k.lanes())}
 	if m.file, err = mapfile.Open(k.path(e)); err != nil {
-		return nil, refusal.Because(err, "it cannot map the encoder into memory")
+		return nil, refusal.Because(err, reasons.EncoderUnmappable)
 	}
 	if !mapfile.Guard(func() { m.encoder, err = textencoder.Open(m.file.Bytes) }) {
 		_ = m.file.Close()
@@ -170,7 +171,7 @@ func (k *Keeper) open(e *entry) (m *mapping, err error) {
 	if err != nil {
 		_ = m.file.Close()
 		return nil, refusal.Because(fmt.Errorf("encoder %.12s: %w", e.digest, err),
-			"its program cannot read the encoder")
+			reasons.EncoderUnreadable)
 	}
 	return m, nil
 }

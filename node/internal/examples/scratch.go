@@ -1,6 +1,9 @@
 package examples
 
-import "choir.example/node/internal/refusal"
+import (
+	"choir.example/internal/reasons"
+	"choir.example/node/internal/refusal"
+)
 
 // ReserveEncoder counts an encoder's working memory as that of a served model, or refuses it. Its
 // weights are mapped, and do not count. 0 bytes free the memory.
@@ -17,7 +20,7 @@ func (p *Pool) ReserveEncoder(digest string, bytes int64) error {
 	default:
 		short := p.budget.Short("the encoder's working memory with the served models", all,
 			"use a smaller encoder")
-		return refusal.New(short.Error(), "the encoder does not fit into its memory: "+short.Figures)
+		return refusal.New(short.Error(), reasons.EncoderTooLarge, short.Figures)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 )
@@ -46,7 +47,7 @@ func (id *Identity) LostTrust() *refusal.Error {
 	return refusal.New(fmt.Sprintf("%v, so the node cannot tell which coordinators to trust, and "+
 		"takes no tasks, releases or orders; get a new token from an operator, and start the node "+
 		"with choir node --join-file FILE", lost),
-		"it has lost its list of trusted coordinators, and needs a new token")
+		reasons.LostRoster)
 }
 
 // TrustFiles returns the names of the sealed files that say whom the node trusts.

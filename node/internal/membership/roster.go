@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/identity"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -119,12 +120,12 @@ func (m *Member) startOver() {
 }
 
 func (m *Member) refuseRoster(err error) {
-	public := "it cannot take the roster; see its log"
+	public := reasons.RosterUnusable
 	switch {
 	case errors.Is(err, identity.ErrBrokenChain):
-		public = "it refuses the roster and needs a new token"
+		public = reasons.RosterUntrusted
 	case errors.Is(err, seal.ErrExpired):
-		public = "by its clock the roster's certificates are not valid"
+		public = reasons.RosterExpired
 	}
 	m.refusal.Store(refusal.New("the node refuses the coordinators' roster: "+err.Error(), public))
 	m.warnOnce("roster not taken", err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
@@ -32,10 +33,9 @@ func (f *Follower) Behind() *refusal.Error {
 	if !f.behind {
 		return nil
 	}
-	const public = "it has lost recalls or erasures, and does not have them again yet"
 	if f.verified.lost == nil {
 		return refusal.New("ordered erasures were lost, so the node does not train until a "+
-			"coordinator has sent them again", public)
+			"coordinator has sent them again", reasons.LostOrders)
 	}
 	cure := " until a coordinator has sent its recalls again"
 	if roster, _ := f.Roster(); audit.RestoreBefore(roster.Version) > 0 {
@@ -43,7 +43,7 @@ func (f *Follower) Behind() *refusal.Error {
 			"then stop the node, remove " + f.verified.file.Paths() + ", and start it"
 	}
 	return refusal.New(fmt.Sprintf("%v, so the node serves no model and does not train%s",
-		f.verified.lost, cure), public)
+		f.verified.lost, cure), reasons.LostOrders)
 }
 
 // LacksRecalls reports whether the node has lost its recalls, so that any model may be recalled.

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/config/setting"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/masking"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
@@ -100,7 +101,7 @@ func (p Rules) Demand(job fedavg.Privacy, key ed25519.PublicKey) (d secagg.Deman
 	}
 	if d.Peers, err = masking.ReadPeers(p.Peers, key); err != nil {
 		return d, refusal.New(err.Error(),
-			"its owner's file of peers cannot be used; choir node status on its machine says why")
+			reasons.BadPeersFile)
 	}
 	return d, nil
 }

@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/config/setting"
 	"choir.example/internal/job/mechanism"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
@@ -98,16 +99,14 @@ func (p Rules) Check() error {
 
 // Forbidden returns a refusal by the policy. It says nothing about rows, so coordinators hear it.
 func Forbidden(format string, args ...any) error {
-	text := "its owner's policy " + fmt.Sprintf(format, args...)
-	return refusal.New(text, text)
+	return refusal.Public(reasons.Policy, fmt.Sprintf(format, args...))
 }
 
 // Allows refuses a job whose settings are weaker than the policy.
 func (p Rules) Allows(job *choirv1.JobSpec, privacy fedavg.Privacy) error {
 	switch {
 	case job.MinimumCohort < p.MinimumCohort:
-		return Forbidden("wants a minimum_cohort of %d, and the job has %d", p.MinimumCohort,
-			job.MinimumCohort)
+		return refusal.Public(reasons.PolicyCohort, p.MinimumCohort, job.MinimumCohort)
 	case p.Protects() && !privacy.Protects():
 		return Forbidden("wants protect: example")
 	case p.Protects() && privacy.User != p.User: // the epsilon of one unit is not that of another

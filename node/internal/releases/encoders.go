@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
+	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/node/internal/encodercache"
@@ -59,7 +60,7 @@ func (f *Follower) whyNotEncoders(m *model.Model) error {
 	if !f.hasUseFor(m) {
 		return refusal.New(fmt.Sprintf("it needs an encoder, which a node fetches only for its own "+
 			"tables and listed models; make the table %s, or list %s under models", m.Schema.Name, m.Name),
-			"it fetches no encoder for a model that it does not list and has no table for")
+			reasons.EncoderUnwanted)
 	}
 	f.Trainer.Encoders.Want(encodercache.Offer(m.Name), encodercache.Digests(m.Schema)...)
 	return f.checkEncoders(m)
@@ -78,7 +79,7 @@ func (f *Follower) checkEncoders(m *model.Model) error {
 	for _, digest := range encodercache.Digests(m.Schema) {
 		if err := f.Trainer.Encoders.Check(digest); errors.Is(err, encodercache.ErrMissing) {
 			return fmt.Errorf("%w%w", err,
-				&refusal.Error{Public: "it fetches the release's encoder", Preparing: true})
+				&refusal.Error{Public: reasons.New(reasons.FetchesReleaseEncoder), Preparing: true})
 		} else if err != nil {
 			return err
 		}
@@ -101,7 +102,7 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		return err
 	}
 	return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
-		"it fails the node's self-test"))
+		reasons.SelfTestFailed))
 }
 
 // keepEncoders makes a model want the encoders of a release, alone or beside those that it has. If

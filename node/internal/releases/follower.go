@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"choir.example/internal/reasons"
 	"choir.example/node/inference"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/blobs"
@@ -186,7 +187,7 @@ func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error 
 
 var errNoSchema = refusal.New("without a schema nobody knows its inputs; "+
 	"give the job one, in which a text column with keep: true hands its texts to the trainer",
-	"the release has no schema")
+	reasons.ReleaseLacksSchema)
 
 // Take fetches a release and uses it. It reports whether the release is settled: in use, or
 // unusable, so that it is not fetched again.

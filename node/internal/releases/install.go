@@ -15,7 +15,7 @@ import (
 	"choir.example/internal/platform/memory"
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/platform/shred"
-	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/partial"
@@ -52,7 +52,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return err
 	}
 	if err := f.Client.AskRelease(ctx, ref, head, take); err != nil {
-		return refusal.Because(err, "no coordinator proves the release to it")
+		return refusal.Because(err, reasons.ReleaseUnproven)
 	}
 	if err := f.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
 		return err
@@ -60,7 +60,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	c.basis.Private, c.basis.Release = f.Trainer.Ledger.HasEntered(rel.Job), rel.Version
 	v, err := f.variantOf(rel)
 	if err != nil {
-		return refusal.Because(err, "the release has no variant for it")
+		return refusal.Because(err, reasons.NoVariant)
 	}
 	if v.Name != f.Variant && len(rel.Variants) > 1 {
 		f.complain(ref, "the release was not published in the configured variant", "variant",
@@ -126,7 +126,7 @@ func (f *Follower) fetchRelease(
 		done()
 		if !p.IsDone() {
 			if err := f.Client.Prefetch(ctx, p); err != nil {
-				return nil, nil, refusal.Because(err, cannotDownload)
+				return nil, nil, refusal.Because(err, reasons.DownloadFailed)
 			}
 		}
 		if done, err = f.claim(ctx, bytes); err != nil {
@@ -137,12 +137,10 @@ func (f *Follower) fetchRelease(
 		Tail: f.Cache.FrozenTensors(rel.Job)})
 	if err != nil {
 		done()
-		return nil, nil, refusal.Because(err, cannotDownload)
+		return nil, nil, refusal.Because(err, reasons.DownloadFailed)
 	}
 	return body, done, nil
 }
-
-const cannotDownload = "it cannot download the release"
 
 // variantOf returns the configured variant of a release, or if that was not published, int8 or
 // float32.
@@ -202,7 +200,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	m, err := model.DecodeAny(body)
 	switch err = cmp.Or(err, unread); {
 	case err != nil:
-		return transport.Final(refusal.Because(err, "its program cannot read the release"))
+		return transport.Final(refusal.Because(err, reasons.ReleaseUnreadable))
 	case m.Schema == nil:
 		return transport.Final(errNoSchema)
 	}
@@ -265,9 +263,6 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	return nil
 }
 
-// worseReason tells coordinators why a node keeps an older release.
-const worseReason = rollout.DoesWorse
-
 // verify refuses a model that fails its self-test, or does worse than the one in use. Each test
 // makes a predictor, in the memory of the file or of the predictor before.
 func (f *Follower) verify(m *model.Model, c candidate, s size) error {
@@ -276,17 +271,17 @@ func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	defer collect()
 	if err := f.Server.SelfTest(m); err != nil {
 		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
-			"it fails the node's self-test"))
+			reasons.SelfTestFailed))
 	}
 	if c.rollback {
 		return nil
 	}
 	if err := f.checkLabel(m); err != nil {
-		return transport.Final(refusal.Because(err, "it predicts another label than the release in use"))
+		return transport.Final(refusal.Because(err, reasons.OtherLabel))
 	}
 	collect()
 	if err := f.Evaluator.CheckWorse(m, c.Version, c.basis); err != nil {
-		return transport.Final(refusal.Because(err, worseReason))
+		return transport.Final(refusal.Because(err, reasons.DoesWorse))
 	}
 	return nil
 }

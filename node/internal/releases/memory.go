@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/pause"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/examples"
@@ -95,7 +96,7 @@ func (f *Follower) takeFitting(
 	short := f.shortage(rel, wanted)
 	f.noteShortage(rel, "does not serve", short)
 	return transport.Final(refusal.Because(fmt.Errorf("%w: %w", errTooLarge, short),
-		errTooLarge.Error()+": "+short.Figures))
+		reasons.ReleaseTooLarge, short.Figures))
 }
 
 // shortage says which memory would do for the wanted variant.

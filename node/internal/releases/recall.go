@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"choir.example/internal/platform/shred"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
 	"choir.example/privacy/audit"
@@ -34,8 +35,9 @@ func (f *Follower) checkNotRecalled(model string, version uint64, ids ...[32]byt
 	if o == nil {
 		return nil
 	}
-	why := fmt.Sprintf("release %d of %s was recalled", o.Version, o.Model)
-	return transport.Final(refusal.New(why+" by "+o.By, why))
+	why := refusal.Public(reasons.ReleaseRecalled, o.Version, o.Model)
+	why.Text += " by " + o.By
+	return transport.Final(why)
 }
 
 // ObeyRecall stops serving a release and destroys its copies.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node/internal/acceptance"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/transport"
@@ -14,14 +16,14 @@ import (
 )
 
 // publicReason tells coordinators why a release was not taken.
-func publicReason(err error) string {
+func publicReason(err error) *reasons.Reason {
 	if why, ok := errors.AsType[*refusal.Error](err); ok {
 		return why.Public
 	}
 	if store.IsDiskFull(err) {
-		return "its disk is full"
+		return reasons.New(reasons.DiskFull)
 	}
-	return "it cannot install the release; its log says why"
+	return reasons.New(reasons.InstallFailed)
 }
 
 // Trouble explains why the node cannot take releases, nil if it can. That one release does not
@@ -30,8 +32,8 @@ func (f *Follower) Trouble() *refusal.Error {
 	all, _ := f.offers.list()
 	for _, one := range all {
 		if one.failures > 1 && !one.repeated && !transport.IsFinal(one.err) {
-			return refusal.New(fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err),
-				publicReason(one.err))
+			return &refusal.Error{Public: publicReason(one.err),
+				Text: fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err)}
 		}
 	}
 	return nil
@@ -88,23 +90,26 @@ func (f *Follower) modelReport(
 ) *choirv1.ModelReport {
 	m := &choirv1.ModelReport{Model: name, VerifiedOnly: verifiedOnly, Recalled: f.lostRecalls(name)}
 	_, m.Version = f.Server.Model(name)
+	var why *reasons.Reason
 	if worse := f.Evaluator.Refused(name); worse != nil {
-		m.Offered, m.Reason, verified = worse.Release, worseReason, max(verified, worse.Release)
+		m.Offered, verified = worse.Release, max(verified, worse.Release)
+		why = reasons.New(reasons.DoesWorse)
 	}
 	if newer != nil {
-		m.Offered, m.Reason = newer.Version, ""
+		m.Offered, why = newer.Version, nil
 		if newer.err != nil {
-			m.Reason = publicReason(newer.err)
+			why = publicReason(newer.err)
 		}
 	}
 	if m.VerifiedOnly {
 		m.Version = max(m.Version, verified)
 	}
 	if m.Offered <= m.Version {
-		m.Offered, m.Reason = 0, ""
+		m.Offered, why = 0, nil
 	}
 	if m.Offered == 0 && !m.VerifiedOnly {
-		m.Reason = f.offers.fallback(name)
+		why = reasons.Plain(f.offers.fallback(name))
 	}
+	m.Reason, m.Cause = reasonpb.Encode(why)
 	return m
 }

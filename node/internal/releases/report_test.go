@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/fedtest"
 	choirv1 "choir.example/proto/choir/v1"
@@ -24,7 +25,9 @@ func TestReportHidesProtectedRows(t *testing.T) {
 		want    *choirv1.ModelReport
 	}{
 		{0, 0, &choirv1.ModelReport{Model: "toy", Version: 2}},
-		{200, 0, &choirv1.ModelReport{Model: "toy", Version: 1, Offered: 2, Reason: worseReason}},
+		{200, 0, &choirv1.ModelReport{Model: "toy", Version: 1, Offered: 2,
+			Reason: reasons.New(reasons.DoesWorse).Sentence(),
+			Cause:  &choirv1.Reason{Code: string(reasons.DoesWorse)}}},
 		{0, 8, hidden}, {200, 8, hidden},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/power"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/refusal"
 )
 
@@ -79,7 +80,7 @@ func (s *Schedule) Rests() string {
 }
 
 // ErrPaused declines work that a pause has ended.
-var ErrPaused = refusal.New("it is paused", "it rests")
+var ErrPaused = refusal.New("it is paused", reasons.Resting)
 
 func (s *Schedule) currentMode() Mode {
 	s.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	outside "choir.example/internal/job/trainer"
 	"choir.example/internal/job/trainermetrics"
 	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
 	choirv1 "choir.example/proto/choir/v1"
@@ -62,7 +63,7 @@ type byChoir struct{ model *model.Model }
 func (byChoir) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
 	if schema == nil {
 		return refusal.New(fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
-			"it has no tensors")
+			reasons.NoTensors)
 	}
 	return nil
 }
@@ -109,7 +110,7 @@ func (byTrainer) check(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	}
 	if schema == nil && !w.Programs.ownData {
 		return refusal.New(fmt.Sprintf("job %s has no schema, so the trainer would read data of its "+
-			"own, and trainer.tables_only is set", job.Name), "its trainer reads only the node's tables")
+			"own, and trainer.tables_only is set", job.Name), reasons.TablesOnly)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/reasons"
 	"choir.example/internal/rpc"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
@@ -43,7 +44,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 	}
 	if s.Schema == nil && w.Tensors != nil && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
 		if _, absent := w.Tensors(t.Job.Name, t.Key.GetRound()); absent != "" {
-			return s, refusal.New(absent, absent)
+			return s, &refusal.Error{Text: absent, Public: reasons.Plain(absent)}
 		}
 		return s, nil
 	}
@@ -90,11 +91,11 @@ func (w *Trainer) countRows(schema *schemas.Schema, part store.Part) (int, error
 
 // errNoExamples says that the node has no training examples.
 var errNoExamples = refusal.New("the node has no training examples; import some",
-	"it has no training examples")
+	reasons.NoExamples)
 
 // unreadable says that the node cannot read its own rows.
 func unreadable(err error) error {
-	return refusal.New(err.Error()+"; choir node status says what to do", "its data are damaged")
+	return refusal.New(err.Error()+"; choir node status says what to do", reasons.DataDamaged)
 }
 
 // refusalOf turns an error about the node's rows or memory into a refusal.
@@ -107,11 +108,11 @@ func refusalOf(err error) error {
 	case errors.Is(err, examples.ErrNone):
 		return errNoExamples
 	case errors.As(err, &short):
-		public := "the job does not fit into its memory"
+		sizes := ""
 		if short.Figures != "" {
-			public += ": " + short.Figures
+			sizes = ": " + short.Figures
 		}
-		return refusal.New(short.Error(), public)
+		return refusal.New(short.Error(), reasons.JobTooLarge, sizes)
 	case errors.As(err, &read):
 		return unreadable(read)
 	}
@@ -122,8 +123,7 @@ func refusalOf(err error) error {
 func (w *Trainer) table(schema *schemas.Schema) (*store.Store, error) {
 	table, err := w.Tables.For(schema)
 	if errors.Is(err, store.ErrNoTable) {
-		return nil, refusal.New(err.Error(),
-			store.Shorten("it has no table "+schema.Name, refusal.MaxReason))
+		return nil, refusal.New(err.Error(), reasons.NoTable, schema.Name).Shortened()
 	} else if err != nil {
 		return nil, unreadable(err)
 	}
@@ -140,7 +140,7 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 			return err
 		case len(all) == 0:
 			return refusal.New(fmt.Sprintf("job %s is for schema %s, but this node has no data", job.Name,
-				schema.Name), "it has no data")
+				schema.Name), reasons.NoData)
 		default:
 			table = all[0]
 		}
@@ -159,7 +159,7 @@ func (w *Trainer) otherSchema(job *Spec, want *schemas.Schema, how string) error
 	if job.Declared.Masks.On {
 		how = askTheOwner
 	}
-	return refusal.New(text, store.Shorten("its data are of another schema: "+how, refusal.MaxReason))
+	return refusal.New(text, reasons.OtherSchema, how).Shortened()
 }
 
 // CheckFile refuses a model's file that does not fit into the node's memory. The job does not tell

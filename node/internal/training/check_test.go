@@ -32,7 +32,7 @@ func TestRefusalHidesProtectedSchema(t *testing.T) {
 		protect(w, job)
 		err := w.checkData(readSpec(job), nodetest.Schema(t))
 		nodetest.WantError(t, err, "to 47")
-		if got := err.(*refusal.Error).Public; got != "its data are of another schema: "+
+		if got := err.(*refusal.Error).Public.String(); got != "its data are of another schema: "+
 			"choir node status on its machine names the difference" {
 			t.Errorf("%s: %s", name, got)
 		}

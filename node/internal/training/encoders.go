@@ -7,7 +7,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/platform/memory"
-	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/encodercache"
 	"choir.example/node/internal/refusal"
@@ -42,7 +42,8 @@ func (w *Trainer) checkEncoders(job *Spec) error {
 			if total > 0 {
 				text += fmt.Sprintf("; it has %s of %s", memory.Size(done), memory.Size(total))
 			}
-			return &refusal.Error{Text: text, Public: protocol.FetchesEncoder, Preparing: true}
+			return &refusal.Error{Text: text, Public: reasons.New(reasons.FetchesEncoder),
+				Preparing: true}
 		} else if err != nil {
 			return err
 		}

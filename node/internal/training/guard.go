@@ -6,6 +6,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
@@ -56,12 +57,11 @@ func (plain) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	if err == nil && int64(most) < job.MinimumExamples {
 		return refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but round_rows in "+
 			"this node's configuration is %d", job.Name, job.MinimumExamples, most),
-			fmt.Sprintf("it trains on fewer than %d examples", job.MinimumExamples))
+			reasons.RoundRowsTooLow, job.MinimumExamples)
 	}
 	if err == nil && w.toldRows(job, schema, min(n, most)) < job.MinimumExamples {
 		err = refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
-			job.Name, job.MinimumExamples, n),
-			fmt.Sprintf("it has fewer than %d training examples", job.MinimumExamples))
+			job.Name, job.MinimumExamples, n), reasons.TooFewExamples, job.MinimumExamples)
 		return w.blameHashes(job, schema, err)
 	}
 	if err == nil && n < leastOwners && vectors.Needed(schema) {

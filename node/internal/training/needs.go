@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/footprint"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node/internal/refusal"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -79,6 +80,8 @@ func (w *Trainer) WhyUnfit(of Needs) *choirv1.Unfit {
 	if !unfit {
 		return nil
 	}
-	return &choirv1.Unfit{Job: of.job.Name, Reason: why.Public, Spent: spent != nil, Terms: of.terms,
+	m := &choirv1.Unfit{Job: of.job.Name, Spent: spent != nil, Terms: of.terms,
 		Preparing: why.Preparing}
+	m.Reason, m.Cause = reasonpb.Encode(why.Public)
+	return m
 }

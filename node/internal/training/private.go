@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/mechanism"
 	"choir.example/internal/job/protect"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/budget"
 	"choir.example/node/internal/examples"
@@ -100,9 +101,9 @@ func unusable(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, store.ErrUnstableSplit):
-		return refusal.New(err.Error(), "one of its imports cannot be used in a private job")
+		return refusal.New(err.Error(), reasons.UnstableSplit)
 	case errors.Is(err, examples.ErrNoKey):
-		return refusal.New(err.Error(), "its table has no key, which a job with a window needs")
+		return refusal.New(err.Error(), reasons.NoKey)
 	}
 	return unreadable(err)
 }

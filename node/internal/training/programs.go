@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
 )
@@ -113,7 +114,7 @@ func (p Programs) describeUser() string {
 
 // ErrNoTrainer refuses an external model.
 var ErrNoTrainer = refusal.New(
-	"the model is external, and the node's configuration names no trainer", "it has no trainer")
+	"the model is external, and the node's configuration names no trainer", reasons.NoTrainer)
 
 // session hands an external model to a program, with the node's personal tensors.
 func (w *Trainer) session(

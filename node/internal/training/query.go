@@ -7,8 +7,10 @@ import (
 	"fmt"
 
 	"choir.example/fedavg"
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/job/query"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/examples"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/store"
@@ -28,24 +30,21 @@ func (w *Trainer) AllowFigures(allowed bool) { w.figuresAllowed.Store(allowed) }
 // AdmitQuery refuses a query unless this node may answer. It passes other jobs. No reason depends
 // on rows.
 func (w *Trainer) AdmitQuery(job *Spec) error {
-	why := ""
 	switch {
 	case !job.Declared.Query:
 		return nil
 	case !w.Consent.Exact:
-		why = "its owner has not set queries: exact in node.yaml"
+		return refusal.Public(reasons.QueriesOff)
 	case w.Consent.NoReports:
-		why = "its owner has set report: false, which stops queries too"
+		return refusal.Public(reasons.ReportsOff)
 	case w.HidesRows():
-		why = "it protects its rows by masks or noise, which exact answers would undo"
+		return refusal.Public(reasons.RowsProtected)
 	case !w.figuresAllowed.Load():
-		why = "an officer has set a cap or requires masks, which exact answers would undo"
+		return refusal.Public(reasons.OfficerForbids)
 	case job.Declared.Guarded():
-		why = "the query asks for masks or noise, and this node answers only exactly"
-	default:
-		return w.Policy.Allows(job.JobSpec, fedavg.Privacy{})
+		return refusal.Public(reasons.QueryNotExact)
 	}
-	return refusal.New(why, why)
+	return w.Policy.Allows(job.JobSpec, fedavg.Privacy{})
 }
 
 // checkQuery is Check for a query.
@@ -74,6 +73,17 @@ func (w *Trainer) answer(ctx context.Context, s *ParsedJob) (u *fedavg.Update, e
 	return u, err
 }
 
+// unanswerable returns the refusal for a query that does not fit a table.
+func unanswerable(table *schemas.Schema, err error) *refusal.Error {
+	if e, ok := errors.AsType[*query.UnknownError](err); ok {
+		return refusal.New(e.Error(), reasons.NoColumn, table.Name, fmt.Sprintf("%.60q", e.Word))
+	}
+	if e, ok := errors.AsType[*query.ColumnError](err); ok {
+		return refusal.New(e.Error(), reasons.UnsuitableColumn, e.Column, e.Problem)
+	}
+	return &refusal.Error{Text: err.Error(), Public: reasons.Plain("its " + err.Error())}
+}
+
 func (w *Trainer) answerOnce(
 	ctx context.Context, plan *query.Plan, table *store.Store,
 ) (*fedavg.Update, error) {
@@ -81,7 +91,7 @@ func (w *Trainer) answerOnce(
 	defer rows.Close()
 	tally, err := plan.Tally(rows.Schema())
 	if err != nil {
-		return nil, refusal.New(err.Error(), store.Shorten("its "+err.Error(), refusal.MaxReason))
+		return nil, unanswerable(rows.Schema(), err).Shortened()
 	}
 	var block store.Batch
 	for i := range rows.Blocks() {

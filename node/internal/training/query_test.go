@@ -99,7 +99,7 @@ func TestWhoAnswersNoQuery(t *testing.T) {
 			_, err := b.work(t.Context(), task)
 			nodetest.WantError(t, err, c.want)
 			if why, ok := errors.AsType[*refusal.Error](err); ok {
-				reasons = append(reasons, why.Public)
+				reasons = append(reasons, why.Public.String())
 			}
 		}
 		if len(reasons) != 2 || reasons[0] != reasons[1] {

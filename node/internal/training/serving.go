@@ -1,13 +1,14 @@
 package training
 
 import (
-	outside "choir.example/internal/job/trainer"
 	"context"
 	"errors"
 	"log/slog"
 	"runtime"
 	"time"
 
+	outside "choir.example/internal/job/trainer"
+	"choir.example/internal/reasons"
 	"choir.example/model"
 	"choir.example/node/internal/refusal"
 )
@@ -29,7 +30,7 @@ func (w *Trainer) Runnable(
 	}
 	if err := probe(s); err != nil {
 		s.Close()
-		return nil, refusal.Because(err, "its trainer does not run the release")
+		return nil, refusal.Because(err, reasons.TrainerRejects)
 	}
 	name, served, external := m.Name, *m, *m.External
 	served.Params, served.External = nil, &external

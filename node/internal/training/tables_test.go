@@ -41,7 +41,8 @@ func TestAJobFindsItsTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := b.work(t.Context(), other(statistics()))
-	if why, ok := errors.AsType[*refusal.Error](err); !ok || why.Public != "it has no table other" ||
+	if why, ok := errors.AsType[*refusal.Error](err); !ok ||
+		why.Public.String() != "it has no table other" ||
 		!strings.Contains(why.Text, "third, toy") {
 		t.Errorf("without the table: %#v", err)
 	}

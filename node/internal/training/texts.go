@@ -9,7 +9,7 @@ import (
 
 	"choir.example/fedavg"
 	"choir.example/internal/data/schemas"
-	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/node/internal/embedding"
 	"choir.example/node/internal/examples"
@@ -56,7 +56,7 @@ func (w *Trainer) hidesBacklog(job *Spec) bool {
 }
 
 func stillEncoding(job *Spec, rows int) error {
-	return &refusal.Error{Public: protocol.EncodesTexts, Preparing: true,
+	return &refusal.Error{Public: reasons.New(reasons.EncodesTexts), Preparing: true,
 		Text: fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part when it has "+
 			"encoded them", job.Name, rows)}
 }
@@ -83,9 +83,7 @@ const leastOwners = 10
 func tooFewOwners(job *Spec, n int) error {
 	return refusal.New(fmt.Sprintf("job %s has an encoder and no privacy, so a round needs training "+
 		"rows of %d owners, or as many rows without one, but this node has %d; import more",
-		job.Name, leastOwners, n),
-		fmt.Sprintf("it has fewer than %d owners or rows, which a job with an encoder needs",
-			leastOwners))
+		job.Name, leastOwners, n), reasons.TooFewOwners, leastOwners)
 }
 
 // blameHashes adds the cure to a refusal for too few rows, if the job's encoder leaves out rows
@@ -102,11 +100,11 @@ func (w *Trainer) blameHashes(job *Spec, schema *schemas.Schema, tooFew error) e
 	if n, _ := table.HashedRows(); n == 0 {
 		return tooFew
 	}
-	const cure = "; rows with only hashes of their texts do not count, so import their files again"
+	hashed := reasons.New(reasons.HashedRows)
 	told := *why
-	told.Text += cure
+	told.Text += "; " + hashed.String()
 	if !w.hidesBacklog(job) {
-		told.Public += cure
+		told.Public = reasons.Join(told.Public, hashed)
 	}
 	return &told
 }

@@ -39,7 +39,8 @@ func newTextTrainer(
 
 func wantPublic(t *testing.T, err error, public string) {
 	t.Helper()
-	if why, ok := errors.AsType[*refusal.Error](err); !ok || !strings.Contains(why.Public, public) {
+	if why, ok := errors.AsType[*refusal.Error](err); !ok ||
+		!strings.Contains(why.Public.String(), public) {
 		t.Errorf("got %v, want a refusal that says %q", err, public)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"choir.example/internal/reasons"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/internal/refusal"
 	"choir.example/privacy/audit"
@@ -103,7 +104,7 @@ func (w *Witness) Loss() *refusal.Error {
 	}
 	return refusal.New(fmt.Sprintf("%v, so the node would not notice a fork of the audit log, and "+
 		"takes no tasks or releases; tell the privacy officer, then stop the node, remove %s, and "+
-		"start it", w.lost, w.file.Paths()), "it has lost its heads of the audit log")
+		"start it", w.lost, w.file.Paths()), reasons.LostHeads)
 }
 
 // Records returns the size of the newest head, 0 if there is none.

@@ -7,18 +7,12 @@ import (
 	"time"
 
 	"choir.example/internal/job/trainer"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
 	"choir.example/node/store"
 	choirv1 "choir.example/proto/choir/v1"
-)
-
-// The public reasons for a trainer's failure, without and with its last lines. A reason outlasts
-// the lines, and the node cannot tell whether a coordinator keeps them, so neither promises them.
-const (
-	trainerReason = "its trainer failed; its log and choir node status on its machine say why"
-	sharedReason  = "its trainer failed; its log says why, and choir job show gives operators its " +
-		"last lines if a coordinator has them"
 )
 
 // maxShared is how many shared errors the node's status lists.
@@ -50,8 +44,8 @@ func (w *Worker) describeTrainerFailure(d *choirv1.Decline, job *training.Spec, 
 	if !ok || job.IsPrivate() || job.Declared.Masks.On || w.Trainer.HidesRows() {
 		return
 	}
-	if d.Reason == DefaultReason {
-		d.Reason = trainerReason
+	if reasonpb.Of(d).Is(reasons.TaskFailed) {
+		setReason(d, reasons.New(reasons.TrainerFailed))
 	}
 	if w.LastLines.Share {
 		for _, line := range failure.LastLines() {
@@ -67,14 +61,14 @@ func (l *LastLines) release(declined []*choirv1.Decline, now time.Time) {
 		switch {
 		case len(d.TrainerLines) == 0:
 		case l.Allowed():
-			if d.Reason == trainerReason {
-				d.Reason = sharedReason
+			if reasonpb.Of(d).Is(reasons.TrainerFailed) {
+				setReason(d, reasons.New(reasons.TrainerFailedShared))
 			}
 			l.note(SharedError{d.Key.GetJob(), d.Key.GetRound(), d.Key.GetAttempt(), now.UTC(),
 				d.TrainerLines})
 		default:
-			if d.Reason == sharedReason {
-				d.Reason = trainerReason
+			if reasonpb.Of(d).Is(reasons.TrainerFailedShared) {
+				setReason(d, reasons.New(reasons.TrainerFailed))
 			}
 			d.TrainerLines = nil
 		}

@@ -9,9 +9,16 @@ import (
 	"testing/synctest"
 
 	"choir.example/internal/job/trainer"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/training"
 	choirv1 "choir.example/proto/choir/v1"
+)
+
+var (
+	defaultReason = reasons.New(reasons.TaskFailed).Sentence()
+	trainerReason = reasons.New(reasons.TrainerFailed).Sentence()
+	sharedReason  = reasons.New(reasons.TrainerFailedShared).Sentence()
 )
 
 func TestWhenLastLinesLeave(t *testing.T) {
@@ -30,10 +37,10 @@ func TestWhenLastLinesLeave(t *testing.T) {
 		{"default", false, true, "", failure, trainerReason, nil},
 		{"shared", true, true, "", failure, sharedReason, lines},
 		{"no figures", true, false, "", failure, trainerReason, nil},
-		{"masked", true, true, "masks", failure, DefaultReason, nil},
-		{"private", true, true, "noise", failure, DefaultReason, nil},
-		{"protected node", true, true, "policy", failure, DefaultReason, nil},
-		{"other error", true, true, "", errors.New("row 7"), DefaultReason, nil},
+		{"masked", true, true, "masks", failure, defaultReason, nil},
+		{"private", true, true, "noise", failure, defaultReason, nil},
+		{"protected node", true, true, "policy", failure, defaultReason, nil},
+		{"other error", true, true, "", errors.New("row 7"), defaultReason, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newTestFederation(t, "test")

@@ -9,6 +9,7 @@ import (
 	"choir.example/fedavg"
 	"choir.example/internal/job/updatecodec"
 	"choir.example/internal/platform/memory"
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/refusal"
 	"choir.example/node/internal/training"
@@ -46,7 +47,8 @@ func (w *Worker) Do(
 	case err != nil && ctx.Err() != nil && len(disk.Files()) > 0:
 		w.interrupted = w.Progress.Of(t.Key)
 	case err != nil && ctx.Err() != nil:
-		w.queueDecline(&choirv1.Decline{Key: t.Key, Reason: StoppedReason})
+		// Its update may be in the spool. The node sends that if the attempt outlasts the restart.
+		w.queueDecline(declineFor(t.Key, refusal.Public(reasons.Stopped)))
 	case err == nil:
 		disk.KeepOnly()
 		if w.Observe.Done != nil && !t.Spec.Declared.Query {
@@ -172,7 +174,7 @@ func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) 
 // beforeWork is called before a task reads rows.
 func (w *Worker) beforeWork(ctx context.Context, t training.Task) error {
 	if why := w.Schedule.Rests(); why != "" {
-		return refusal.New(why, "it rests")
+		return refusal.New(why, reasons.Resting)
 	}
 	if err := w.awaitStrategyState(ctx, t.Task); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"choir.example/internal/reasons"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/internal/outbox"
 	"choir.example/node/internal/refusal"
@@ -23,7 +24,7 @@ func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 	wants := func(what, want string) {
 		t.Helper()
 		w.Decline(t.Context(), toyTask(p),
-			refusal.New("no examples", "no examples"))
+			refusal.New("no examples", reasons.NoExamples))
 		got := ""
 		if _, told := w.checkUnfitJobs(); len(told) > 0 {
 			got = told[0].Reason

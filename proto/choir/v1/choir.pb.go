@@ -2022,6 +2022,7 @@ type NodeReport struct {
 	Mended     bool                   `protobuf:"varint,21,opt,name=mended,proto3" json:"mended,omitempty"`                         // it has mended a damaged file in the last 30 days
 	// at most 16, of jobs that are neither masked nor private; none if the node's rows are protected
 	OddColumns    []*OddColumn `protobuf:"bytes,80,rep,name=odd_columns,json=oddColumns,proto3" json:"odd_columns,omitempty"`
+	TroubleCause  *Reason      `protobuf:"bytes,180,opt,name=trouble_cause,json=troubleCause,proto3" json:"trouble_cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2112,6 +2113,13 @@ func (x *NodeReport) GetOddColumns() []*OddColumn {
 	return nil
 }
 
+func (x *NodeReport) GetTroubleCause() *Reason {
+	if x != nil {
+		return x.TroubleCause
+	}
+	return nil
+}
+
 // ModelReport says which release of a model a node serves.
 type ModelReport struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2126,6 +2134,7 @@ type ModelReport struct {
 	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	// releases that it knows as recalled from before the last restore; coordinators read the last 64
 	Recalled      []uint64 `protobuf:"varint,55,rep,packed,name=recalled,proto3" json:"recalled,omitempty"`
+	Cause         *Reason  `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2198,6 +2207,13 @@ func (x *ModelReport) GetReason() string {
 func (x *ModelReport) GetRecalled() []uint64 {
 	if x != nil {
 		return x.Recalled
+	}
+	return nil
+}
+
+func (x *ModelReport) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
 	}
 	return nil
 }
@@ -2315,6 +2331,69 @@ func (x *Serving) GetLoss() int64 {
 	return 0
 }
 
+// A message as a code with arguments, from protocol 5 on. A field "cause" says the same as the text
+// field beside it, and reveals no more. Programs branch on the code. They show the text if they do
+// not know the code, and decode it if the cause is absent.
+type Reason struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Code          string                 `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"` // empty for plain text
+	Args          []*Reason              `protobuf:"bytes,2,rep,name=args,proto3" json:"args,omitempty"` // plain texts, or the reasons that caused this one
+	Text          string                 `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"` // only in an argument: its plain text, or the sentence that came with it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reason) Reset() {
+	*x = Reason{}
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reason) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reason) ProtoMessage() {}
+
+func (x *Reason) ProtoReflect() protoreflect.Message {
+	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reason.ProtoReflect.Descriptor instead.
+func (*Reason) Descriptor() ([]byte, []int) {
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *Reason) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *Reason) GetArgs() []*Reason {
+	if x != nil {
+		return x.Args
+	}
+	return nil
+}
+
+func (x *Reason) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type Unfit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -2322,13 +2401,14 @@ type Unfit struct {
 	Spent         bool                   `protobuf:"varint,3,opt,name=spent,proto3" json:"spent,omitempty"`         // the node began this private job, and its owner's epsilon allows no further round
 	Terms         []byte                 `protobuf:"bytes,4,opt,name=terms,proto3" json:"terms,omitempty"`          // as in the task that it declined. Once the job has others, it is invited again.
 	Preparing     bool                   `protobuf:"varint,5,opt,name=preparing,proto3" json:"preparing,omitempty"` // it fetches the job's encoder or encodes its texts, and then takes part
+	Cause         *Reason                `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Unfit) Reset() {
 	*x = Unfit{}
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2420,7 @@ func (x *Unfit) String() string {
 func (*Unfit) ProtoMessage() {}
 
 func (x *Unfit) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[31]
+	mi := &file_choir_v1_choir_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2433,7 @@ func (x *Unfit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfit.ProtoReflect.Descriptor instead.
 func (*Unfit) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{31}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Unfit) GetJob() string {
@@ -2391,6 +2471,13 @@ func (x *Unfit) GetPreparing() bool {
 	return false
 }
 
+func (x *Unfit) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type Decline struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Key    *RoundKey              `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2401,13 +2488,14 @@ type Decline struct {
 	// what a failed trainer wrote last, if the node's owner shares that. It may hold rows, so a
 	// coordinator keeps it only in memory.
 	TrainerLines  []string `protobuf:"bytes,170,rep,name=trainer_lines,json=trainerLines,proto3" json:"trainer_lines,omitempty"`
+	Cause         *Reason  `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Decline) Reset() {
 	*x = Decline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2507,7 @@ func (x *Decline) String() string {
 func (*Decline) ProtoMessage() {}
 
 func (x *Decline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[32]
+	mi := &file_choir_v1_choir_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2520,7 @@ func (x *Decline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decline.ProtoReflect.Descriptor instead.
 func (*Decline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{32}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Decline) GetKey() *RoundKey {
@@ -2470,6 +2558,13 @@ func (x *Decline) GetTrainerLines() []string {
 	return nil
 }
 
+func (x *Decline) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 // TrainerFailure is the latest Decline with trainer_lines of one node in a job.
 type TrainerFailure struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2483,7 +2578,7 @@ type TrainerFailure struct {
 
 func (x *TrainerFailure) Reset() {
 	*x = TrainerFailure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2495,7 +2590,7 @@ func (x *TrainerFailure) String() string {
 func (*TrainerFailure) ProtoMessage() {}
 
 func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[33]
+	mi := &file_choir_v1_choir_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2508,7 +2603,7 @@ func (x *TrainerFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrainerFailure.ProtoReflect.Descriptor instead.
 func (*TrainerFailure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{33}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TrainerFailure) GetNode() string {
@@ -2575,7 +2670,7 @@ type PollReply struct {
 
 func (x *PollReply) Reset() {
 	*x = PollReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2682,7 @@ func (x *PollReply) String() string {
 func (*PollReply) ProtoMessage() {}
 
 func (x *PollReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[34]
+	mi := &file_choir_v1_choir_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2600,7 +2695,7 @@ func (x *PollReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollReply.ProtoReflect.Descriptor instead.
 func (*PollReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{34}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PollReply) GetTask() *Task {
@@ -2754,7 +2849,7 @@ type Enclosure struct {
 
 func (x *Enclosure) Reset() {
 	*x = Enclosure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2861,7 @@ func (x *Enclosure) String() string {
 func (*Enclosure) ProtoMessage() {}
 
 func (x *Enclosure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[35]
+	mi := &file_choir_v1_choir_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2874,7 @@ func (x *Enclosure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enclosure.ProtoReflect.Descriptor instead.
 func (*Enclosure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{35}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Enclosure) GetBase() []byte {
@@ -2807,7 +2902,7 @@ type ProveHeadRequest struct {
 
 func (x *ProveHeadRequest) Reset() {
 	*x = ProveHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2819,7 +2914,7 @@ func (x *ProveHeadRequest) String() string {
 func (*ProveHeadRequest) ProtoMessage() {}
 
 func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[36]
+	mi := &file_choir_v1_choir_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2832,7 +2927,7 @@ func (x *ProveHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadRequest.ProtoReflect.Descriptor instead.
 func (*ProveHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{36}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProveHeadRequest) GetSizes() []uint64 {
@@ -2869,7 +2964,7 @@ type ProveHeadReply struct {
 
 func (x *ProveHeadReply) Reset() {
 	*x = ProveHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +2976,7 @@ func (x *ProveHeadReply) String() string {
 func (*ProveHeadReply) ProtoMessage() {}
 
 func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[37]
+	mi := &file_choir_v1_choir_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +2989,7 @@ func (x *ProveHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveHeadReply.ProtoReflect.Descriptor instead.
 func (*ProveHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{37}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ProveHeadReply) GetHead() []byte {
@@ -2937,7 +3032,7 @@ type LogPrefix struct {
 
 func (x *LogPrefix) Reset() {
 	*x = LogPrefix{}
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2949,7 +3044,7 @@ func (x *LogPrefix) String() string {
 func (*LogPrefix) ProtoMessage() {}
 
 func (x *LogPrefix) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[38]
+	mi := &file_choir_v1_choir_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2962,7 +3057,7 @@ func (x *LogPrefix) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPrefix.ProtoReflect.Descriptor instead.
 func (*LogPrefix) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{38}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LogPrefix) GetSize() uint64 {
@@ -2998,7 +3093,7 @@ type RoundEnd struct {
 
 func (x *RoundEnd) Reset() {
 	*x = RoundEnd{}
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3105,7 @@ func (x *RoundEnd) String() string {
 func (*RoundEnd) ProtoMessage() {}
 
 func (x *RoundEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[39]
+	mi := &file_choir_v1_choir_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3118,7 @@ func (x *RoundEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundEnd.ProtoReflect.Descriptor instead.
 func (*RoundEnd) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{39}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RoundEnd) GetKey() *RoundKey {
@@ -3050,7 +3145,7 @@ type UploadAddress struct {
 
 func (x *UploadAddress) Reset() {
 	*x = UploadAddress{}
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3062,7 +3157,7 @@ func (x *UploadAddress) String() string {
 func (*UploadAddress) ProtoMessage() {}
 
 func (x *UploadAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[40]
+	mi := &file_choir_v1_choir_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3075,7 +3170,7 @@ func (x *UploadAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadAddress.ProtoReflect.Descriptor instead.
 func (*UploadAddress) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{40}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UploadAddress) GetName() string {
@@ -3102,7 +3197,7 @@ type ReleaseRef struct {
 
 func (x *ReleaseRef) Reset() {
 	*x = ReleaseRef{}
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3114,7 +3209,7 @@ func (x *ReleaseRef) String() string {
 func (*ReleaseRef) ProtoMessage() {}
 
 func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[41]
+	mi := &file_choir_v1_choir_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3127,7 +3222,7 @@ func (x *ReleaseRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRef.ProtoReflect.Descriptor instead.
 func (*ReleaseRef) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{41}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReleaseRef) GetModel() string {
@@ -3192,7 +3287,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3204,7 +3299,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[42]
+	mi := &file_choir_v1_choir_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3217,7 +3312,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{42}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Task) GetKey() *RoundKey {
@@ -3424,7 +3519,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3531,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[43]
+	mi := &file_choir_v1_choir_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3544,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{43}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExchangeRequest) GetKey() *RoundKey {
@@ -3510,7 +3605,7 @@ type ExchangeReply struct {
 
 func (x *ExchangeReply) Reset() {
 	*x = ExchangeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3522,7 +3617,7 @@ func (x *ExchangeReply) String() string {
 func (*ExchangeReply) ProtoMessage() {}
 
 func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[44]
+	mi := &file_choir_v1_choir_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3535,7 +3630,7 @@ func (x *ExchangeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeReply.ProtoReflect.Descriptor instead.
 func (*ExchangeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{44}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExchangeReply) GetStep() Step {
@@ -3590,7 +3685,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3602,7 +3697,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[45]
+	mi := &file_choir_v1_choir_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3615,7 +3710,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{45}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RelayRequest) GetNode() string {
@@ -3640,7 +3735,7 @@ type RelayReply struct {
 
 func (x *RelayReply) Reset() {
 	*x = RelayReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3652,7 +3747,7 @@ func (x *RelayReply) String() string {
 func (*RelayReply) ProtoMessage() {}
 
 func (x *RelayReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[46]
+	mi := &file_choir_v1_choir_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3665,7 +3760,7 @@ func (x *RelayReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayReply.ProtoReflect.Descriptor instead.
 func (*RelayReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{46}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
 }
 
 // JobSpec says what to train and how. A field must not be zero unless its comment says what zero
@@ -3768,7 +3863,7 @@ type JobSpec struct {
 
 func (x *JobSpec) Reset() {
 	*x = JobSpec{}
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3780,7 +3875,7 @@ func (x *JobSpec) String() string {
 func (*JobSpec) ProtoMessage() {}
 
 func (x *JobSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[47]
+	mi := &file_choir_v1_choir_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3793,7 +3888,7 @@ func (x *JobSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobSpec.ProtoReflect.Descriptor instead.
 func (*JobSpec) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{47}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *JobSpec) GetName() string {
@@ -4228,7 +4323,7 @@ type Examples struct {
 
 func (x *Examples) Reset() {
 	*x = Examples{}
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4240,7 +4335,7 @@ func (x *Examples) String() string {
 func (*Examples) ProtoMessage() {}
 
 func (x *Examples) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[48]
+	mi := &file_choir_v1_choir_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4253,7 +4348,7 @@ func (x *Examples) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Examples.ProtoReflect.Descriptor instead.
 func (*Examples) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{48}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Examples) GetInput() []uint32 {
@@ -4288,7 +4383,7 @@ type LabelMatch struct {
 
 func (x *LabelMatch) Reset() {
 	*x = LabelMatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4395,7 @@ func (x *LabelMatch) String() string {
 func (*LabelMatch) ProtoMessage() {}
 
 func (x *LabelMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[49]
+	mi := &file_choir_v1_choir_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4408,7 @@ func (x *LabelMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelMatch.ProtoReflect.Descriptor instead.
 func (*LabelMatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{49}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LabelMatch) GetLabel() string {
@@ -4343,7 +4438,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4450,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[50]
+	mi := &file_choir_v1_choir_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4463,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{50}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UploadRequest) GetBody() isUploadRequest_Body {
@@ -4426,7 +4521,7 @@ type UploadHeader struct {
 
 func (x *UploadHeader) Reset() {
 	*x = UploadHeader{}
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4438,7 +4533,7 @@ func (x *UploadHeader) String() string {
 func (*UploadHeader) ProtoMessage() {}
 
 func (x *UploadHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[51]
+	mi := &file_choir_v1_choir_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4451,7 +4546,7 @@ func (x *UploadHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadHeader.ProtoReflect.Descriptor instead.
 func (*UploadHeader) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{51}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UploadHeader) GetKey() *RoundKey {
@@ -4511,7 +4606,7 @@ type UploadReply struct {
 
 func (x *UploadReply) Reset() {
 	*x = UploadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4523,7 +4618,7 @@ func (x *UploadReply) String() string {
 func (*UploadReply) ProtoMessage() {}
 
 func (x *UploadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[52]
+	mi := &file_choir_v1_choir_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4536,7 +4631,7 @@ func (x *UploadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadReply.ProtoReflect.Descriptor instead.
 func (*UploadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{52}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UploadReply) GetBody() isUploadReply_Body {
@@ -4620,7 +4715,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4632,7 +4727,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[53]
+	mi := &file_choir_v1_choir_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4645,7 +4740,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{53}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *OutcomeRequest) GetKey() *RoundKey {
@@ -4677,7 +4772,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4784,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[54]
+	mi := &file_choir_v1_choir_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4797,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{54}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Outcome) GetBody() isOutcome_Body {
@@ -4773,7 +4868,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4785,7 +4880,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[55]
+	mi := &file_choir_v1_choir_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4798,7 +4893,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{55}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Receipt) GetBody() []byte {
@@ -4834,7 +4929,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4846,7 +4941,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[56]
+	mi := &file_choir_v1_choir_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4859,7 +4954,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{56}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Refusal) GetBody() []byte {
@@ -4898,7 +4993,7 @@ type BlobRequest struct {
 
 func (x *BlobRequest) Reset() {
 	*x = BlobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4910,7 +5005,7 @@ func (x *BlobRequest) String() string {
 func (*BlobRequest) ProtoMessage() {}
 
 func (x *BlobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[57]
+	mi := &file_choir_v1_choir_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4923,7 +5018,7 @@ func (x *BlobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobRequest.ProtoReflect.Descriptor instead.
 func (*BlobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{57}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BlobRequest) GetId() []byte {
@@ -4966,7 +5061,7 @@ type BlobChunk struct {
 
 func (x *BlobChunk) Reset() {
 	*x = BlobChunk{}
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5073,7 @@ func (x *BlobChunk) String() string {
 func (*BlobChunk) ProtoMessage() {}
 
 func (x *BlobChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[58]
+	mi := &file_choir_v1_choir_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4991,7 +5086,7 @@ func (x *BlobChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlobChunk.ProtoReflect.Descriptor instead.
 func (*BlobChunk) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{58}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BlobChunk) GetData() []byte {
@@ -5030,7 +5125,7 @@ type PutBlobReply struct {
 
 func (x *PutBlobReply) Reset() {
 	*x = PutBlobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5042,7 +5137,7 @@ func (x *PutBlobReply) String() string {
 func (*PutBlobReply) ProtoMessage() {}
 
 func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[59]
+	mi := &file_choir_v1_choir_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5150,7 @@ func (x *PutBlobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBlobReply.ProtoReflect.Descriptor instead.
 func (*PutBlobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{59}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
 }
 
 type ReleaseRequest struct {
@@ -5072,7 +5167,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5084,7 +5179,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[60]
+	mi := &file_choir_v1_choir_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5097,7 +5192,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{60}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReleaseRequest) GetModel() string {
@@ -5170,7 +5265,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5277,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[61]
+	mi := &file_choir_v1_choir_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5290,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{61}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Release) GetHead() *ProveHeadReply {
@@ -5360,7 +5455,7 @@ type Canary struct {
 
 func (x *Canary) Reset() {
 	*x = Canary{}
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5372,7 +5467,7 @@ func (x *Canary) String() string {
 func (*Canary) ProtoMessage() {}
 
 func (x *Canary) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[62]
+	mi := &file_choir_v1_choir_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5385,7 +5480,7 @@ func (x *Canary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Canary.ProtoReflect.Descriptor instead.
 func (*Canary) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{62}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Canary) GetPercent() uint32 {
@@ -5441,7 +5536,7 @@ type ServingSum struct {
 
 func (x *ServingSum) Reset() {
 	*x = ServingSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5548,7 @@ func (x *ServingSum) String() string {
 func (*ServingSum) ProtoMessage() {}
 
 func (x *ServingSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[63]
+	mi := &file_choir_v1_choir_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5561,7 @@ func (x *ServingSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServingSum.ProtoReflect.Descriptor instead.
 func (*ServingSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{63}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ServingSum) GetNodes() uint32 {
@@ -5534,7 +5629,7 @@ type Variant struct {
 
 func (x *Variant) Reset() {
 	*x = Variant{}
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5546,7 +5641,7 @@ func (x *Variant) String() string {
 func (*Variant) ProtoMessage() {}
 
 func (x *Variant) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[64]
+	mi := &file_choir_v1_choir_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5559,7 +5654,7 @@ func (x *Variant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Variant.ProtoReflect.Descriptor instead.
 func (*Variant) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{64}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Variant) GetName() string {
@@ -5641,7 +5736,7 @@ type EvaluationSum struct {
 
 func (x *EvaluationSum) Reset() {
 	*x = EvaluationSum{}
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5653,7 +5748,7 @@ func (x *EvaluationSum) String() string {
 func (*EvaluationSum) ProtoMessage() {}
 
 func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[65]
+	mi := &file_choir_v1_choir_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5666,7 +5761,7 @@ func (x *EvaluationSum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvaluationSum.ProtoReflect.Descriptor instead.
 func (*EvaluationSum) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{65}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *EvaluationSum) GetNodes() uint64 {
@@ -5773,7 +5868,7 @@ type Figure struct {
 
 func (x *Figure) Reset() {
 	*x = Figure{}
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5880,7 @@ func (x *Figure) String() string {
 func (*Figure) ProtoMessage() {}
 
 func (x *Figure) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[66]
+	mi := &file_choir_v1_choir_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5893,7 @@ func (x *Figure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Figure.ProtoReflect.Descriptor instead.
 func (*Figure) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{66}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Figure) GetKey() string {
@@ -5843,7 +5938,7 @@ type Measurement struct {
 
 func (x *Measurement) Reset() {
 	*x = Measurement{}
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5855,7 +5950,7 @@ func (x *Measurement) String() string {
 func (*Measurement) ProtoMessage() {}
 
 func (x *Measurement) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[67]
+	mi := &file_choir_v1_choir_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5868,7 +5963,7 @@ func (x *Measurement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Measurement.ProtoReflect.Descriptor instead.
 func (*Measurement) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{67}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Measurement) GetTimeMs() int64 {
@@ -5921,7 +6016,7 @@ type TrafficReading struct {
 
 func (x *TrafficReading) Reset() {
 	*x = TrafficReading{}
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5933,7 +6028,7 @@ func (x *TrafficReading) String() string {
 func (*TrafficReading) ProtoMessage() {}
 
 func (x *TrafficReading) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[68]
+	mi := &file_choir_v1_choir_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5946,7 +6041,7 @@ func (x *TrafficReading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficReading.ProtoReflect.Descriptor instead.
 func (*TrafficReading) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{68}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TrafficReading) GetCoordinator() string {
@@ -5996,7 +6091,7 @@ type StepTime struct {
 
 func (x *StepTime) Reset() {
 	*x = StepTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6008,7 +6103,7 @@ func (x *StepTime) String() string {
 func (*StepTime) ProtoMessage() {}
 
 func (x *StepTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[69]
+	mi := &file_choir_v1_choir_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6021,7 +6116,7 @@ func (x *StepTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepTime.ProtoReflect.Descriptor instead.
 func (*StepTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{69}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StepTime) GetStep() Step {
@@ -6051,7 +6146,7 @@ type Straggler struct {
 
 func (x *Straggler) Reset() {
 	*x = Straggler{}
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6063,7 +6158,7 @@ func (x *Straggler) String() string {
 func (*Straggler) ProtoMessage() {}
 
 func (x *Straggler) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[70]
+	mi := &file_choir_v1_choir_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6076,7 +6171,7 @@ func (x *Straggler) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Straggler.ProtoReflect.Descriptor instead.
 func (*Straggler) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{70}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Straggler) GetNode() string {
@@ -6121,7 +6216,7 @@ type RoundTime struct {
 
 func (x *RoundTime) Reset() {
 	*x = RoundTime{}
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6133,7 +6228,7 @@ func (x *RoundTime) String() string {
 func (*RoundTime) ProtoMessage() {}
 
 func (x *RoundTime) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[71]
+	mi := &file_choir_v1_choir_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6146,7 +6241,7 @@ func (x *RoundTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundTime.ProtoReflect.Descriptor instead.
 func (*RoundTime) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{71}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RoundTime) GetOpenedMs() int64 {
@@ -6200,7 +6295,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6212,7 +6307,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[72]
+	mi := &file_choir_v1_choir_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6225,7 +6320,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{72}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Usage) GetStartedMs() int64 {
@@ -6290,7 +6385,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6302,7 +6397,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[73]
+	mi := &file_choir_v1_choir_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6315,7 +6410,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{73}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CreateTokenRequest) GetLifetimeMs() uint64 {
@@ -6364,7 +6459,7 @@ type CreateTokenReply struct {
 
 func (x *CreateTokenReply) Reset() {
 	*x = CreateTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6376,7 +6471,7 @@ func (x *CreateTokenReply) String() string {
 func (*CreateTokenReply) ProtoMessage() {}
 
 func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[74]
+	mi := &file_choir_v1_choir_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6389,7 +6484,7 @@ func (x *CreateTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenReply.ProtoReflect.Descriptor instead.
 func (*CreateTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{74}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *CreateTokenReply) GetToken() string {
@@ -6425,7 +6520,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6437,7 +6532,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[75]
+	mi := &file_choir_v1_choir_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6450,7 +6545,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{75}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -6477,7 +6572,7 @@ type ListTokensReply struct {
 
 func (x *ListTokensReply) Reset() {
 	*x = ListTokensReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6489,7 +6584,7 @@ func (x *ListTokensReply) String() string {
 func (*ListTokensReply) ProtoMessage() {}
 
 func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[76]
+	mi := &file_choir_v1_choir_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6502,7 +6597,7 @@ func (x *ListTokensReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensReply.ProtoReflect.Descriptor instead.
 func (*ListTokensReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{76}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListTokensReply) GetTokens() []*TokenStatus {
@@ -6536,7 +6631,7 @@ type TokenStatus struct {
 
 func (x *TokenStatus) Reset() {
 	*x = TokenStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6548,7 +6643,7 @@ func (x *TokenStatus) String() string {
 func (*TokenStatus) ProtoMessage() {}
 
 func (x *TokenStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[77]
+	mi := &file_choir_v1_choir_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6561,7 +6656,7 @@ func (x *TokenStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenStatus.ProtoReflect.Descriptor instead.
 func (*TokenStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{77}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TokenStatus) GetId() string {
@@ -6636,7 +6731,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6648,7 +6743,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[78]
+	mi := &file_choir_v1_choir_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6661,7 +6756,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{78}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -6679,7 +6774,7 @@ type RevokeTokenReply struct {
 
 func (x *RevokeTokenReply) Reset() {
 	*x = RevokeTokenReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +6786,7 @@ func (x *RevokeTokenReply) String() string {
 func (*RevokeTokenReply) ProtoMessage() {}
 
 func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[79]
+	mi := &file_choir_v1_choir_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +6799,7 @@ func (x *RevokeTokenReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenReply.ProtoReflect.Descriptor instead.
 func (*RevokeTokenReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{79}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
 }
 
 type ListNodesRequest struct {
@@ -6717,7 +6812,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6729,7 +6824,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[80]
+	mi := &file_choir_v1_choir_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6742,7 +6837,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{80}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListNodesRequest) GetPageSize() uint32 {
@@ -6769,7 +6864,7 @@ type ListNodesReply struct {
 
 func (x *ListNodesReply) Reset() {
 	*x = ListNodesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6781,7 +6876,7 @@ func (x *ListNodesReply) String() string {
 func (*ListNodesReply) ProtoMessage() {}
 
 func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[81]
+	mi := &file_choir_v1_choir_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6794,7 +6889,7 @@ func (x *ListNodesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesReply.ProtoReflect.Descriptor instead.
 func (*ListNodesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{81}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ListNodesReply) GetNodes() []*NodeStatus {
@@ -6842,7 +6937,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6854,7 +6949,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[82]
+	mi := &file_choir_v1_choir_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6867,7 +6962,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{82}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -7022,7 +7117,7 @@ type SpentPeriod struct {
 
 func (x *SpentPeriod) Reset() {
 	*x = SpentPeriod{}
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7129,7 @@ func (x *SpentPeriod) String() string {
 func (*SpentPeriod) ProtoMessage() {}
 
 func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[83]
+	mi := &file_choir_v1_choir_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7142,7 @@ func (x *SpentPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpentPeriod.ProtoReflect.Descriptor instead.
 func (*SpentPeriod) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{83}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SpentPeriod) GetFromDay() int32 {
@@ -7082,14 +7177,15 @@ type Uptake struct {
 	State        string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`                                    // current, behind, blocked, withdrawn, unused or unknown
 	// why it is blocked; why it is unused, if it has a prediction server; why it is current with a
 	// smaller variant
-	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason        string  `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause         *Reason `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Uptake) Reset() {
 	*x = Uptake{}
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7197,7 @@ func (x *Uptake) String() string {
 func (*Uptake) ProtoMessage() {}
 
 func (x *Uptake) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[84]
+	mi := &file_choir_v1_choir_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7210,7 @@ func (x *Uptake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Uptake.ProtoReflect.Descriptor instead.
 func (*Uptake) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{84}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Uptake) GetModel() string {
@@ -7166,6 +7262,13 @@ func (x *Uptake) GetReason() string {
 	return ""
 }
 
+func (x *Uptake) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 // UptakeGroup counts nodes that are equally far.
 type UptakeGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7179,7 +7282,7 @@ type UptakeGroup struct {
 
 func (x *UptakeGroup) Reset() {
 	*x = UptakeGroup{}
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7191,7 +7294,7 @@ func (x *UptakeGroup) String() string {
 func (*UptakeGroup) ProtoMessage() {}
 
 func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[85]
+	mi := &file_choir_v1_choir_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7204,7 +7307,7 @@ func (x *UptakeGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UptakeGroup.ProtoReflect.Descriptor instead.
 func (*UptakeGroup) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{85}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *UptakeGroup) GetUptake() *Uptake {
@@ -7239,13 +7342,14 @@ type JobDecline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause         *Reason                `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobDecline) Reset() {
 	*x = JobDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7257,7 +7361,7 @@ func (x *JobDecline) String() string {
 func (*JobDecline) ProtoMessage() {}
 
 func (x *JobDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[86]
+	mi := &file_choir_v1_choir_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7374,7 @@ func (x *JobDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobDecline.ProtoReflect.Descriptor instead.
 func (*JobDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{86}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *JobDecline) GetJob() string {
@@ -7287,6 +7391,13 @@ func (x *JobDecline) GetReason() string {
 	return ""
 }
 
+func (x *JobDecline) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type RevokeNodeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -7296,7 +7407,7 @@ type RevokeNodeRequest struct {
 
 func (x *RevokeNodeRequest) Reset() {
 	*x = RevokeNodeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7308,7 +7419,7 @@ func (x *RevokeNodeRequest) String() string {
 func (*RevokeNodeRequest) ProtoMessage() {}
 
 func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[87]
+	mi := &file_choir_v1_choir_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7321,7 +7432,7 @@ func (x *RevokeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{87}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RevokeNodeRequest) GetName() string {
@@ -7339,7 +7450,7 @@ type RevokeNodeReply struct {
 
 func (x *RevokeNodeReply) Reset() {
 	*x = RevokeNodeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +7462,7 @@ func (x *RevokeNodeReply) String() string {
 func (*RevokeNodeReply) ProtoMessage() {}
 
 func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[88]
+	mi := &file_choir_v1_choir_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +7475,7 @@ func (x *RevokeNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNodeReply.ProtoReflect.Descriptor instead.
 func (*RevokeNodeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{88}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
 }
 
 type RevokePersonRequest struct {
@@ -7377,7 +7488,7 @@ type RevokePersonRequest struct {
 
 func (x *RevokePersonRequest) Reset() {
 	*x = RevokePersonRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7389,7 +7500,7 @@ func (x *RevokePersonRequest) String() string {
 func (*RevokePersonRequest) ProtoMessage() {}
 
 func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[89]
+	mi := &file_choir_v1_choir_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7402,7 +7513,7 @@ func (x *RevokePersonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonRequest.ProtoReflect.Descriptor instead.
 func (*RevokePersonRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{89}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *RevokePersonRequest) GetFingerprint() string {
@@ -7427,7 +7538,7 @@ type RevokePersonReply struct {
 
 func (x *RevokePersonReply) Reset() {
 	*x = RevokePersonReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7439,7 +7550,7 @@ func (x *RevokePersonReply) String() string {
 func (*RevokePersonReply) ProtoMessage() {}
 
 func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[90]
+	mi := &file_choir_v1_choir_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7452,7 +7563,7 @@ func (x *RevokePersonReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePersonReply.ProtoReflect.Descriptor instead.
 func (*RevokePersonReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{90}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
 }
 
 type ListJoinsRequest struct {
@@ -7463,7 +7574,7 @@ type ListJoinsRequest struct {
 
 func (x *ListJoinsRequest) Reset() {
 	*x = ListJoinsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7475,7 +7586,7 @@ func (x *ListJoinsRequest) String() string {
 func (*ListJoinsRequest) ProtoMessage() {}
 
 func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[91]
+	mi := &file_choir_v1_choir_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7488,7 +7599,7 @@ func (x *ListJoinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsRequest.ProtoReflect.Descriptor instead.
 func (*ListJoinsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{91}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
 }
 
 type ListJoinsReply struct {
@@ -7500,7 +7611,7 @@ type ListJoinsReply struct {
 
 func (x *ListJoinsReply) Reset() {
 	*x = ListJoinsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7512,7 +7623,7 @@ func (x *ListJoinsReply) String() string {
 func (*ListJoinsReply) ProtoMessage() {}
 
 func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[92]
+	mi := &file_choir_v1_choir_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7525,7 +7636,7 @@ func (x *ListJoinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJoinsReply.ProtoReflect.Descriptor instead.
 func (*ListJoinsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{92}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListJoinsReply) GetJoins() []*JoinStatus {
@@ -7548,7 +7659,7 @@ type JoinStatus struct {
 
 func (x *JoinStatus) Reset() {
 	*x = JoinStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7560,7 +7671,7 @@ func (x *JoinStatus) String() string {
 func (*JoinStatus) ProtoMessage() {}
 
 func (x *JoinStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[93]
+	mi := &file_choir_v1_choir_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7573,7 +7684,7 @@ func (x *JoinStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinStatus.ProtoReflect.Descriptor instead.
 func (*JoinStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{93}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *JoinStatus) GetName() string {
@@ -7622,7 +7733,7 @@ type ApproveCoordinatorRequest struct {
 
 func (x *ApproveCoordinatorRequest) Reset() {
 	*x = ApproveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7634,7 +7745,7 @@ func (x *ApproveCoordinatorRequest) String() string {
 func (*ApproveCoordinatorRequest) ProtoMessage() {}
 
 func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[94]
+	mi := &file_choir_v1_choir_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7647,7 +7758,7 @@ func (x *ApproveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{94}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ApproveCoordinatorRequest) GetName() string {
@@ -7679,7 +7790,7 @@ type ApproveCoordinatorReply struct {
 
 func (x *ApproveCoordinatorReply) Reset() {
 	*x = ApproveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7691,7 +7802,7 @@ func (x *ApproveCoordinatorReply) String() string {
 func (*ApproveCoordinatorReply) ProtoMessage() {}
 
 func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[95]
+	mi := &file_choir_v1_choir_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7704,7 +7815,7 @@ func (x *ApproveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{95}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
 }
 
 type RemoveCoordinatorRequest struct {
@@ -7716,7 +7827,7 @@ type RemoveCoordinatorRequest struct {
 
 func (x *RemoveCoordinatorRequest) Reset() {
 	*x = RemoveCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +7839,7 @@ func (x *RemoveCoordinatorRequest) String() string {
 func (*RemoveCoordinatorRequest) ProtoMessage() {}
 
 func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[96]
+	mi := &file_choir_v1_choir_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +7852,7 @@ func (x *RemoveCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{96}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *RemoveCoordinatorRequest) GetName() string {
@@ -7759,7 +7870,7 @@ type RemoveCoordinatorReply struct {
 
 func (x *RemoveCoordinatorReply) Reset() {
 	*x = RemoveCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7771,7 +7882,7 @@ func (x *RemoveCoordinatorReply) String() string {
 func (*RemoveCoordinatorReply) ProtoMessage() {}
 
 func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[97]
+	mi := &file_choir_v1_choir_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7784,7 +7895,7 @@ func (x *RemoveCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{97}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
 }
 
 type ListCertificatesRequest struct {
@@ -7795,7 +7906,7 @@ type ListCertificatesRequest struct {
 
 func (x *ListCertificatesRequest) Reset() {
 	*x = ListCertificatesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7807,7 +7918,7 @@ func (x *ListCertificatesRequest) String() string {
 func (*ListCertificatesRequest) ProtoMessage() {}
 
 func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[98]
+	mi := &file_choir_v1_choir_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7820,7 +7931,7 @@ func (x *ListCertificatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesRequest.ProtoReflect.Descriptor instead.
 func (*ListCertificatesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{98}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
 }
 
 type ListCertificatesReply struct {
@@ -7837,7 +7948,7 @@ type ListCertificatesReply struct {
 
 func (x *ListCertificatesReply) Reset() {
 	*x = ListCertificatesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7849,7 +7960,7 @@ func (x *ListCertificatesReply) String() string {
 func (*ListCertificatesReply) ProtoMessage() {}
 
 func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[99]
+	mi := &file_choir_v1_choir_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7862,7 +7973,7 @@ func (x *ListCertificatesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCertificatesReply.ProtoReflect.Descriptor instead.
 func (*ListCertificatesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{99}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListCertificatesReply) GetRoots() []*RootStatus {
@@ -7905,7 +8016,7 @@ type RootStatus struct {
 
 func (x *RootStatus) Reset() {
 	*x = RootStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7917,7 +8028,7 @@ func (x *RootStatus) String() string {
 func (*RootStatus) ProtoMessage() {}
 
 func (x *RootStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[100]
+	mi := &file_choir_v1_choir_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7930,7 +8041,7 @@ func (x *RootStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RootStatus.ProtoReflect.Descriptor instead.
 func (*RootStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{100}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *RootStatus) GetCertificate() []byte {
@@ -7965,7 +8076,7 @@ type OfficerStatus struct {
 
 func (x *OfficerStatus) Reset() {
 	*x = OfficerStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7977,7 +8088,7 @@ func (x *OfficerStatus) String() string {
 func (*OfficerStatus) ProtoMessage() {}
 
 func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[101]
+	mi := &file_choir_v1_choir_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7990,7 +8101,7 @@ func (x *OfficerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfficerStatus.ProtoReflect.Descriptor instead.
 func (*OfficerStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{101}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *OfficerStatus) GetKey() []byte {
@@ -8027,7 +8138,7 @@ type RotateRootRequest struct {
 
 func (x *RotateRootRequest) Reset() {
 	*x = RotateRootRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8039,7 +8150,7 @@ func (x *RotateRootRequest) String() string {
 func (*RotateRootRequest) ProtoMessage() {}
 
 func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[102]
+	mi := &file_choir_v1_choir_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8052,7 +8163,7 @@ func (x *RotateRootRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootRequest.ProtoReflect.Descriptor instead.
 func (*RotateRootRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{102}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RotateRootRequest) GetOld() []byte {
@@ -8098,7 +8209,7 @@ type RotateRootReply struct {
 
 func (x *RotateRootReply) Reset() {
 	*x = RotateRootReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8110,7 +8221,7 @@ func (x *RotateRootReply) String() string {
 func (*RotateRootReply) ProtoMessage() {}
 
 func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[103]
+	mi := &file_choir_v1_choir_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8123,7 +8234,7 @@ func (x *RotateRootReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRootReply.ProtoReflect.Descriptor instead.
 func (*RotateRootReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{103}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
 }
 
 type RenewCoordinatorRequest struct {
@@ -8135,7 +8246,7 @@ type RenewCoordinatorRequest struct {
 
 func (x *RenewCoordinatorRequest) Reset() {
 	*x = RenewCoordinatorRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8147,7 +8258,7 @@ func (x *RenewCoordinatorRequest) String() string {
 func (*RenewCoordinatorRequest) ProtoMessage() {}
 
 func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[104]
+	mi := &file_choir_v1_choir_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8160,7 +8271,7 @@ func (x *RenewCoordinatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorRequest.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{104}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *RenewCoordinatorRequest) GetCoordinator() *CertifiedCoordinator {
@@ -8178,7 +8289,7 @@ type RenewCoordinatorReply struct {
 
 func (x *RenewCoordinatorReply) Reset() {
 	*x = RenewCoordinatorReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8190,7 +8301,7 @@ func (x *RenewCoordinatorReply) String() string {
 func (*RenewCoordinatorReply) ProtoMessage() {}
 
 func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[105]
+	mi := &file_choir_v1_choir_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8203,7 +8314,7 @@ func (x *RenewCoordinatorReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinatorReply.ProtoReflect.Descriptor instead.
 func (*RenewCoordinatorReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{105}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
 }
 
 type AdmitOfficerRequest struct {
@@ -8218,7 +8329,7 @@ type AdmitOfficerRequest struct {
 
 func (x *AdmitOfficerRequest) Reset() {
 	*x = AdmitOfficerRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8230,7 +8341,7 @@ func (x *AdmitOfficerRequest) String() string {
 func (*AdmitOfficerRequest) ProtoMessage() {}
 
 func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[106]
+	mi := &file_choir_v1_choir_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8243,7 +8354,7 @@ func (x *AdmitOfficerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerRequest.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{106}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *AdmitOfficerRequest) GetKey() []byte {
@@ -8282,7 +8393,7 @@ type AdmitOfficerReply struct {
 
 func (x *AdmitOfficerReply) Reset() {
 	*x = AdmitOfficerReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8294,7 +8405,7 @@ func (x *AdmitOfficerReply) String() string {
 func (*AdmitOfficerReply) ProtoMessage() {}
 
 func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[107]
+	mi := &file_choir_v1_choir_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8307,7 +8418,7 @@ func (x *AdmitOfficerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficerReply.ProtoReflect.Descriptor instead.
 func (*AdmitOfficerReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{107}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
 }
 
 type ListJobsRequest struct {
@@ -8320,7 +8431,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8332,7 +8443,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[108]
+	mi := &file_choir_v1_choir_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8345,7 +8456,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{108}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ListJobsRequest) GetPageSize() uint32 {
@@ -8372,7 +8483,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8384,7 +8495,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[109]
+	mi := &file_choir_v1_choir_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8397,7 +8508,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{109}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListJobsReply) GetJobs() []*JobStatus {
@@ -8427,7 +8538,7 @@ type ControlJobRequest struct {
 
 func (x *ControlJobRequest) Reset() {
 	*x = ControlJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8439,7 +8550,7 @@ func (x *ControlJobRequest) String() string {
 func (*ControlJobRequest) ProtoMessage() {}
 
 func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[110]
+	mi := &file_choir_v1_choir_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8452,7 +8563,7 @@ func (x *ControlJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobRequest.ProtoReflect.Descriptor instead.
 func (*ControlJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{110}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ControlJobRequest) GetName() string {
@@ -8501,7 +8612,7 @@ type ControlJobReply struct {
 
 func (x *ControlJobReply) Reset() {
 	*x = ControlJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +8624,7 @@ func (x *ControlJobReply) String() string {
 func (*ControlJobReply) ProtoMessage() {}
 
 func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[111]
+	mi := &file_choir_v1_choir_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +8637,7 @@ func (x *ControlJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJobReply.ProtoReflect.Descriptor instead.
 func (*ControlJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{111}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ControlJobReply) GetRounds() uint64 {
@@ -8559,7 +8670,7 @@ type DeleteJobRequest struct {
 
 func (x *DeleteJobRequest) Reset() {
 	*x = DeleteJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8571,7 +8682,7 @@ func (x *DeleteJobRequest) String() string {
 func (*DeleteJobRequest) ProtoMessage() {}
 
 func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[112]
+	mi := &file_choir_v1_choir_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8584,7 +8695,7 @@ func (x *DeleteJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobRequest.ProtoReflect.Descriptor instead.
 func (*DeleteJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{112}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *DeleteJobRequest) GetName() string {
@@ -8602,7 +8713,7 @@ type DeleteJobReply struct {
 
 func (x *DeleteJobReply) Reset() {
 	*x = DeleteJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8614,7 +8725,7 @@ func (x *DeleteJobReply) String() string {
 func (*DeleteJobReply) ProtoMessage() {}
 
 func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[113]
+	mi := &file_choir_v1_choir_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8627,7 +8738,7 @@ func (x *DeleteJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJobReply.ProtoReflect.Descriptor instead.
 func (*DeleteJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{113}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
 }
 
 type DeleteReleaseRequest struct {
@@ -8640,7 +8751,7 @@ type DeleteReleaseRequest struct {
 
 func (x *DeleteReleaseRequest) Reset() {
 	*x = DeleteReleaseRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8652,7 +8763,7 @@ func (x *DeleteReleaseRequest) String() string {
 func (*DeleteReleaseRequest) ProtoMessage() {}
 
 func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[114]
+	mi := &file_choir_v1_choir_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8665,7 +8776,7 @@ func (x *DeleteReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{114}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *DeleteReleaseRequest) GetModel() string {
@@ -8690,7 +8801,7 @@ type DeleteReleaseReply struct {
 
 func (x *DeleteReleaseReply) Reset() {
 	*x = DeleteReleaseReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8702,7 +8813,7 @@ func (x *DeleteReleaseReply) String() string {
 func (*DeleteReleaseReply) ProtoMessage() {}
 
 func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[115]
+	mi := &file_choir_v1_choir_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8715,7 +8826,7 @@ func (x *DeleteReleaseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReleaseReply.ProtoReflect.Descriptor instead.
 func (*DeleteReleaseReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{115}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
 }
 
 type PushRequest struct {
@@ -8733,7 +8844,7 @@ type PushRequest struct {
 
 func (x *PushRequest) Reset() {
 	*x = PushRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8745,7 +8856,7 @@ func (x *PushRequest) String() string {
 func (*PushRequest) ProtoMessage() {}
 
 func (x *PushRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[116]
+	mi := &file_choir_v1_choir_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8758,7 +8869,7 @@ func (x *PushRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushRequest.ProtoReflect.Descriptor instead.
 func (*PushRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{116}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *PushRequest) GetBody() isPushRequest_Body {
@@ -8843,7 +8954,7 @@ type PromoteRequest struct {
 
 func (x *PromoteRequest) Reset() {
 	*x = PromoteRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8855,7 +8966,7 @@ func (x *PromoteRequest) String() string {
 func (*PromoteRequest) ProtoMessage() {}
 
 func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[117]
+	mi := &file_choir_v1_choir_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8868,7 +8979,7 @@ func (x *PromoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRequest.ProtoReflect.Descriptor instead.
 func (*PromoteRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{117}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *PromoteRequest) GetModel() string {
@@ -8896,7 +9007,7 @@ type RollBackRequest struct {
 
 func (x *RollBackRequest) Reset() {
 	*x = RollBackRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8908,7 +9019,7 @@ func (x *RollBackRequest) String() string {
 func (*RollBackRequest) ProtoMessage() {}
 
 func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[118]
+	mi := &file_choir_v1_choir_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8921,7 +9032,7 @@ func (x *RollBackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBackRequest.ProtoReflect.Descriptor instead.
 func (*RollBackRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{118}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *RollBackRequest) GetModel() string {
@@ -8955,7 +9066,7 @@ type ListReleasesRequest struct {
 
 func (x *ListReleasesRequest) Reset() {
 	*x = ListReleasesRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8967,7 +9078,7 @@ func (x *ListReleasesRequest) String() string {
 func (*ListReleasesRequest) ProtoMessage() {}
 
 func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[119]
+	mi := &file_choir_v1_choir_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8980,7 +9091,7 @@ func (x *ListReleasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesRequest.ProtoReflect.Descriptor instead.
 func (*ListReleasesRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{119}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListReleasesRequest) GetPageSize() uint32 {
@@ -9007,7 +9118,7 @@ type ListReleasesReply struct {
 
 func (x *ListReleasesReply) Reset() {
 	*x = ListReleasesReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9019,7 +9130,7 @@ func (x *ListReleasesReply) String() string {
 func (*ListReleasesReply) ProtoMessage() {}
 
 func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[120]
+	mi := &file_choir_v1_choir_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9032,7 +9143,7 @@ func (x *ListReleasesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReleasesReply.ProtoReflect.Descriptor instead.
 func (*ListReleasesReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{120}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListReleasesReply) GetReleases() []*Release {
@@ -9068,7 +9179,7 @@ type SubmitJobRequest struct {
 
 func (x *SubmitJobRequest) Reset() {
 	*x = SubmitJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9080,7 +9191,7 @@ func (x *SubmitJobRequest) String() string {
 func (*SubmitJobRequest) ProtoMessage() {}
 
 func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[121]
+	mi := &file_choir_v1_choir_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9093,7 +9204,7 @@ func (x *SubmitJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobRequest.ProtoReflect.Descriptor instead.
 func (*SubmitJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{121}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *SubmitJobRequest) GetSpec() *JobSpec {
@@ -9157,7 +9268,7 @@ type SubmitJobReply struct {
 
 func (x *SubmitJobReply) Reset() {
 	*x = SubmitJobReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9169,7 +9280,7 @@ func (x *SubmitJobReply) String() string {
 func (*SubmitJobReply) ProtoMessage() {}
 
 func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[122]
+	mi := &file_choir_v1_choir_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9182,7 +9293,7 @@ func (x *SubmitJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJobReply.ProtoReflect.Descriptor instead.
 func (*SubmitJobReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{122}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SubmitJobReply) GetName() string {
@@ -9221,7 +9332,7 @@ type JobUpdate struct {
 
 func (x *JobUpdate) Reset() {
 	*x = JobUpdate{}
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9233,7 +9344,7 @@ func (x *JobUpdate) String() string {
 func (*JobUpdate) ProtoMessage() {}
 
 func (x *JobUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[123]
+	mi := &file_choir_v1_choir_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9246,7 +9357,7 @@ func (x *JobUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobUpdate.ProtoReflect.Descriptor instead.
 func (*JobUpdate) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{123}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *JobUpdate) GetChanges() []*JobChange {
@@ -9301,7 +9412,7 @@ type JobChange struct {
 
 func (x *JobChange) Reset() {
 	*x = JobChange{}
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9313,7 +9424,7 @@ func (x *JobChange) String() string {
 func (*JobChange) ProtoMessage() {}
 
 func (x *JobChange) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[124]
+	mi := &file_choir_v1_choir_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9326,7 +9437,7 @@ func (x *JobChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobChange.ProtoReflect.Descriptor instead.
 func (*JobChange) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{124}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *JobChange) GetKey() string {
@@ -9356,7 +9467,7 @@ type GetJobRequest struct {
 
 func (x *GetJobRequest) Reset() {
 	*x = GetJobRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9368,7 +9479,7 @@ func (x *GetJobRequest) String() string {
 func (*GetJobRequest) ProtoMessage() {}
 
 func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[125]
+	mi := &file_choir_v1_choir_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9381,7 +9492,7 @@ func (x *GetJobRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJobRequest.ProtoReflect.Descriptor instead.
 func (*GetJobRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{125}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GetJobRequest) GetName() string {
@@ -9459,13 +9570,14 @@ type JobStatus struct {
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"` // only GetJob sets them, and only for operators
 	Usage           *Usage            `protobuf:"bytes,140,opt,name=usage,proto3" json:"usage,omitempty"`                                            // of its present or last run; absent if that was not measured
 	TotalUsage      *Usage            `protobuf:"bytes,141,opt,name=total_usage,json=totalUsage,proto3" json:"total_usage,omitempty"`                // of all measured runs; absent unless there are several
+	Cause           *Reason           `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *JobStatus) Reset() {
 	*x = JobStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9477,7 +9589,7 @@ func (x *JobStatus) String() string {
 func (*JobStatus) ProtoMessage() {}
 
 func (x *JobStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[126]
+	mi := &file_choir_v1_choir_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9490,7 +9602,7 @@ func (x *JobStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStatus.ProtoReflect.Descriptor instead.
 func (*JobStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{126}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *JobStatus) GetName() string {
@@ -9766,6 +9878,13 @@ func (x *JobStatus) GetTotalUsage() *Usage {
 	return nil
 }
 
+func (x *JobStatus) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type SlowNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -9778,7 +9897,7 @@ type SlowNode struct {
 
 func (x *SlowNode) Reset() {
 	*x = SlowNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9790,7 +9909,7 @@ func (x *SlowNode) String() string {
 func (*SlowNode) ProtoMessage() {}
 
 func (x *SlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[127]
+	mi := &file_choir_v1_choir_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9803,7 +9922,7 @@ func (x *SlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowNode.ProtoReflect.Descriptor instead.
 func (*SlowNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{127}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *SlowNode) GetNode() string {
@@ -9863,7 +9982,7 @@ type RoundStatus struct {
 
 func (x *RoundStatus) Reset() {
 	*x = RoundStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9875,7 +9994,7 @@ func (x *RoundStatus) String() string {
 func (*RoundStatus) ProtoMessage() {}
 
 func (x *RoundStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[128]
+	mi := &file_choir_v1_choir_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9888,7 +10007,7 @@ func (x *RoundStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoundStatus.ProtoReflect.Descriptor instead.
 func (*RoundStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{128}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *RoundStatus) GetRound() uint64 {
@@ -10031,7 +10150,7 @@ type MaskingStatus struct {
 
 func (x *MaskingStatus) Reset() {
 	*x = MaskingStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10043,7 +10162,7 @@ func (x *MaskingStatus) String() string {
 func (*MaskingStatus) ProtoMessage() {}
 
 func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[129]
+	mi := &file_choir_v1_choir_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10056,7 +10175,7 @@ func (x *MaskingStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingStatus.ProtoReflect.Descriptor instead.
 func (*MaskingStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{129}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *MaskingStatus) GetStep() Step {
@@ -10111,7 +10230,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10123,7 +10242,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[130]
+	mi := &file_choir_v1_choir_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10136,7 +10255,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{130}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *GroupStatus) GetThreshold() uint32 {
@@ -10213,7 +10332,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10225,7 +10344,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[131]
+	mi := &file_choir_v1_choir_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10238,7 +10357,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{131}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *StatusRequest) GetUnconfirmed() bool {
@@ -10287,7 +10406,7 @@ type StatusReply struct {
 
 func (x *StatusReply) Reset() {
 	*x = StatusReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10299,7 +10418,7 @@ func (x *StatusReply) String() string {
 func (*StatusReply) ProtoMessage() {}
 
 func (x *StatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[132]
+	mi := &file_choir_v1_choir_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10312,7 +10431,7 @@ func (x *StatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusReply.ProtoReflect.Descriptor instead.
 func (*StatusReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{132}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *StatusReply) GetCluster() string {
@@ -10432,7 +10551,7 @@ type ReplicaStatus struct {
 
 func (x *ReplicaStatus) Reset() {
 	*x = ReplicaStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10444,7 +10563,7 @@ func (x *ReplicaStatus) String() string {
 func (*ReplicaStatus) ProtoMessage() {}
 
 func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[133]
+	mi := &file_choir_v1_choir_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10457,7 +10576,7 @@ func (x *ReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaStatus.ProtoReflect.Descriptor instead.
 func (*ReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{133}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ReplicaStatus) GetName() string {
@@ -10538,7 +10657,7 @@ type BundleRequest struct {
 
 func (x *BundleRequest) Reset() {
 	*x = BundleRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10550,7 +10669,7 @@ func (x *BundleRequest) String() string {
 func (*BundleRequest) ProtoMessage() {}
 
 func (x *BundleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[134]
+	mi := &file_choir_v1_choir_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10563,7 +10682,7 @@ func (x *BundleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BundleRequest.ProtoReflect.Descriptor instead.
 func (*BundleRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{134}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
 }
 
 type PolicyRequest struct {
@@ -10574,7 +10693,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10586,7 +10705,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[135]
+	mi := &file_choir_v1_choir_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10599,7 +10718,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{135}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
 }
 
 type Policy struct {
@@ -10617,7 +10736,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10629,7 +10748,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[136]
+	mi := &file_choir_v1_choir_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10642,7 +10761,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{136}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *Policy) GetOfficerRequired() bool {
@@ -10703,7 +10822,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10715,7 +10834,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[137]
+	mi := &file_choir_v1_choir_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10728,7 +10847,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{137}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DecideRequest) GetRecord() []byte {
@@ -10746,7 +10865,7 @@ type DecideReply struct {
 
 func (x *DecideReply) Reset() {
 	*x = DecideReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10758,7 +10877,7 @@ func (x *DecideReply) String() string {
 func (*DecideReply) ProtoMessage() {}
 
 func (x *DecideReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[138]
+	mi := &file_choir_v1_choir_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10771,7 +10890,7 @@ func (x *DecideReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideReply.ProtoReflect.Descriptor instead.
 func (*DecideReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{138}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
 }
 
 type ProposeRequest struct {
@@ -10783,7 +10902,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10795,7 +10914,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[139]
+	mi := &file_choir_v1_choir_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10808,7 +10927,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{139}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ProposeRequest) GetCommand() []byte {
@@ -10830,7 +10949,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10842,7 +10961,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[140]
+	mi := &file_choir_v1_choir_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10855,7 +10974,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{140}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ProposeReply) GetIndex() uint64 {
@@ -10903,7 +11022,7 @@ type PresenceRequest struct {
 
 func (x *PresenceRequest) Reset() {
 	*x = PresenceRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10915,7 +11034,7 @@ func (x *PresenceRequest) String() string {
 func (*PresenceRequest) ProtoMessage() {}
 
 func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[141]
+	mi := &file_choir_v1_choir_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10928,7 +11047,7 @@ func (x *PresenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRequest.ProtoReflect.Descriptor instead.
 func (*PresenceRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{141}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *PresenceRequest) GetDeclined() *RoundKey {
@@ -11010,7 +11129,7 @@ type MaskingReport struct {
 
 func (x *MaskingReport) Reset() {
 	*x = MaskingReport{}
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11022,7 +11141,7 @@ func (x *MaskingReport) String() string {
 func (*MaskingReport) ProtoMessage() {}
 
 func (x *MaskingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[142]
+	mi := &file_choir_v1_choir_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11035,7 +11154,7 @@ func (x *MaskingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaskingReport.ProtoReflect.Descriptor instead.
 func (*MaskingReport) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{142}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *MaskingReport) GetTerm() uint64 {
@@ -11110,13 +11229,14 @@ type PresenceReply struct {
 	Conditions      []*NodeCondition  `protobuf:"bytes,120,rep,name=conditions,proto3" json:"conditions,omitempty"` // in the order of the request, about 1 MiB at most
 	TrainerFailures []*TrainerFailure `protobuf:"bytes,170,rep,name=trainer_failures,json=trainerFailures,proto3" json:"trainer_failures,omitempty"`
 	Traffic         *TrafficReading   `protobuf:"bytes,140,opt,name=traffic,proto3" json:"traffic,omitempty"` // of the requested job
+	TroubleCause    *Reason           `protobuf:"bytes,180,opt,name=trouble_cause,json=troubleCause,proto3" json:"trouble_cause,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PresenceReply) Reset() {
 	*x = PresenceReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11128,7 +11248,7 @@ func (x *PresenceReply) String() string {
 func (*PresenceReply) ProtoMessage() {}
 
 func (x *PresenceReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[143]
+	mi := &file_choir_v1_choir_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11141,7 +11261,7 @@ func (x *PresenceReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceReply.ProtoReflect.Descriptor instead.
 func (*PresenceReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{143}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *PresenceReply) GetNodes() []string {
@@ -11277,6 +11397,13 @@ func (x *PresenceReply) GetTraffic() *TrafficReading {
 	return nil
 }
 
+func (x *PresenceReply) GetTroubleCause() *Reason {
+	if x != nil {
+		return x.TroubleCause
+	}
+	return nil
+}
+
 type NodeServing struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -11288,7 +11415,7 @@ type NodeServing struct {
 
 func (x *NodeServing) Reset() {
 	*x = NodeServing{}
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11300,7 +11427,7 @@ func (x *NodeServing) String() string {
 func (*NodeServing) ProtoMessage() {}
 
 func (x *NodeServing) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[144]
+	mi := &file_choir_v1_choir_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11313,7 +11440,7 @@ func (x *NodeServing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeServing.ProtoReflect.Descriptor instead.
 func (*NodeServing) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{144}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *NodeServing) GetNode() string {
@@ -11356,15 +11483,16 @@ type Sighting struct {
 	ReportAgoMs          uint64                 `protobuf:"varint,12,opt,name=report_ago_ms,json=reportAgoMs,proto3" json:"report_ago_ms,omitempty"` // time since the poll that brought or confirmed both
 	Resting              bool                   `protobuf:"varint,75,opt,name=resting,proto3" json:"resting,omitempty"`                              // as in NodeStatus
 	// The next two come with reports.
-	ConditionDigest uint64 `protobuf:"fixed64,120,opt,name=condition_digest,json=conditionDigest,proto3" json:"condition_digest,omitempty"` // of the node's condition; 0: it tells none
-	ConditionAgoMs  uint64 `protobuf:"varint,121,opt,name=condition_ago_ms,json=conditionAgoMs,proto3" json:"condition_ago_ms,omitempty"`   // time since the poll that brought or confirmed that; 0: no poll
+	ConditionDigest uint64  `protobuf:"fixed64,120,opt,name=condition_digest,json=conditionDigest,proto3" json:"condition_digest,omitempty"` // of the node's condition; 0: it tells none
+	ConditionAgoMs  uint64  `protobuf:"varint,121,opt,name=condition_ago_ms,json=conditionAgoMs,proto3" json:"condition_ago_ms,omitempty"`   // time since the poll that brought or confirmed that; 0: no poll
+	UnfitCause      *Reason `protobuf:"bytes,180,opt,name=unfit_cause,json=unfitCause,proto3" json:"unfit_cause,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Sighting) Reset() {
 	*x = Sighting{}
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11376,7 +11504,7 @@ func (x *Sighting) String() string {
 func (*Sighting) ProtoMessage() {}
 
 func (x *Sighting) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[145]
+	mi := &file_choir_v1_choir_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11389,7 +11517,7 @@ func (x *Sighting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sighting.ProtoReflect.Descriptor instead.
 func (*Sighting) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{145}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *Sighting) GetNode() string {
@@ -11511,17 +11639,25 @@ func (x *Sighting) GetConditionAgoMs() uint64 {
 	return 0
 }
 
+func (x *Sighting) GetUnfitCause() *Reason {
+	if x != nil {
+		return x.UnfitCause
+	}
+	return nil
+}
+
 type NodeDecline struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Cause         *Reason                `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeDecline) Reset() {
 	*x = NodeDecline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11533,7 +11669,7 @@ func (x *NodeDecline) String() string {
 func (*NodeDecline) ProtoMessage() {}
 
 func (x *NodeDecline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[146]
+	mi := &file_choir_v1_choir_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11546,7 +11682,7 @@ func (x *NodeDecline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDecline.ProtoReflect.Descriptor instead.
 func (*NodeDecline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{146}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *NodeDecline) GetNode() string {
@@ -11563,6 +11699,13 @@ func (x *NodeDecline) GetReason() string {
 	return ""
 }
 
+func (x *NodeDecline) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type SignHeadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Size          uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
@@ -11573,7 +11716,7 @@ type SignHeadRequest struct {
 
 func (x *SignHeadRequest) Reset() {
 	*x = SignHeadRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11585,7 +11728,7 @@ func (x *SignHeadRequest) String() string {
 func (*SignHeadRequest) ProtoMessage() {}
 
 func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[147]
+	mi := &file_choir_v1_choir_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11598,7 +11741,7 @@ func (x *SignHeadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadRequest.ProtoReflect.Descriptor instead.
 func (*SignHeadRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{147}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SignHeadRequest) GetSize() uint64 {
@@ -11625,7 +11768,7 @@ type SignHeadReply struct {
 
 func (x *SignHeadReply) Reset() {
 	*x = SignHeadReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11637,7 +11780,7 @@ func (x *SignHeadReply) String() string {
 func (*SignHeadReply) ProtoMessage() {}
 
 func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[148]
+	mi := &file_choir_v1_choir_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11650,7 +11793,7 @@ func (x *SignHeadReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignHeadReply.ProtoReflect.Descriptor instead.
 func (*SignHeadReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{148}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *SignHeadReply) GetSignature() *Signature {
@@ -11675,7 +11818,7 @@ type CommittedRequest struct {
 
 func (x *CommittedRequest) Reset() {
 	*x = CommittedRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11687,7 +11830,7 @@ func (x *CommittedRequest) String() string {
 func (*CommittedRequest) ProtoMessage() {}
 
 func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[149]
+	mi := &file_choir_v1_choir_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11700,7 +11843,7 @@ func (x *CommittedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedRequest.ProtoReflect.Descriptor instead.
 func (*CommittedRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{149}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
 }
 
 type CommittedReply struct {
@@ -11712,7 +11855,7 @@ type CommittedReply struct {
 
 func (x *CommittedReply) Reset() {
 	*x = CommittedReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11724,7 +11867,7 @@ func (x *CommittedReply) String() string {
 func (*CommittedReply) ProtoMessage() {}
 
 func (x *CommittedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[150]
+	mi := &file_choir_v1_choir_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11737,7 +11880,7 @@ func (x *CommittedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommittedReply.ProtoReflect.Descriptor instead.
 func (*CommittedReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{150}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *CommittedReply) GetIndex() uint64 {
@@ -11803,7 +11946,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11815,7 +11958,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[151]
+	mi := &file_choir_v1_choir_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11828,7 +11971,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{151}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Command) GetVersion() uint32 {
@@ -12495,7 +12638,7 @@ type Weights struct {
 
 func (x *Weights) Reset() {
 	*x = Weights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12507,7 +12650,7 @@ func (x *Weights) String() string {
 func (*Weights) ProtoMessage() {}
 
 func (x *Weights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[152]
+	mi := &file_choir_v1_choir_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12520,7 +12663,7 @@ func (x *Weights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weights.ProtoReflect.Descriptor instead.
 func (*Weights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{152}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *Weights) GetFiles() []*FileWeights {
@@ -12540,7 +12683,7 @@ type FileWeights struct {
 
 func (x *FileWeights) Reset() {
 	*x = FileWeights{}
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12552,7 +12695,7 @@ func (x *FileWeights) String() string {
 func (*FileWeights) ProtoMessage() {}
 
 func (x *FileWeights) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[153]
+	mi := &file_choir_v1_choir_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12565,7 +12708,7 @@ func (x *FileWeights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileWeights.ProtoReflect.Descriptor instead.
 func (*FileWeights) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{153}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *FileWeights) GetBlob() []byte {
@@ -12596,7 +12739,7 @@ type Act struct {
 
 func (x *Act) Reset() {
 	*x = Act{}
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12608,7 +12751,7 @@ func (x *Act) String() string {
 func (*Act) ProtoMessage() {}
 
 func (x *Act) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[154]
+	mi := &file_choir_v1_choir_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12621,7 +12764,7 @@ func (x *Act) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Act.ProtoReflect.Descriptor instead.
 func (*Act) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{154}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *Act) GetName() string {
@@ -12669,7 +12812,7 @@ type RestoreCluster struct {
 
 func (x *RestoreCluster) Reset() {
 	*x = RestoreCluster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12681,7 +12824,7 @@ func (x *RestoreCluster) String() string {
 func (*RestoreCluster) ProtoMessage() {}
 
 func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[155]
+	mi := &file_choir_v1_choir_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12694,7 +12837,7 @@ func (x *RestoreCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreCluster.ProtoReflect.Descriptor instead.
 func (*RestoreCluster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{155}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *RestoreCluster) GetRecord() []byte {
@@ -12717,7 +12860,7 @@ type Genesis struct {
 
 func (x *Genesis) Reset() {
 	*x = Genesis{}
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12729,7 +12872,7 @@ func (x *Genesis) String() string {
 func (*Genesis) ProtoMessage() {}
 
 func (x *Genesis) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[156]
+	mi := &file_choir_v1_choir_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12742,7 +12885,7 @@ func (x *Genesis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Genesis.ProtoReflect.Descriptor instead.
 func (*Genesis) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{156}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *Genesis) GetCluster() string {
@@ -12791,7 +12934,7 @@ type CoordinatorEntry struct {
 
 func (x *CoordinatorEntry) Reset() {
 	*x = CoordinatorEntry{}
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12803,7 +12946,7 @@ func (x *CoordinatorEntry) String() string {
 func (*CoordinatorEntry) ProtoMessage() {}
 
 func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[157]
+	mi := &file_choir_v1_choir_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12816,7 +12959,7 @@ func (x *CoordinatorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CoordinatorEntry.ProtoReflect.Descriptor instead.
 func (*CoordinatorEntry) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{157}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *CoordinatorEntry) GetName() string {
@@ -12849,7 +12992,7 @@ type AnnounceEpoch struct {
 
 func (x *AnnounceEpoch) Reset() {
 	*x = AnnounceEpoch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12861,7 +13004,7 @@ func (x *AnnounceEpoch) String() string {
 func (*AnnounceEpoch) ProtoMessage() {}
 
 func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[158]
+	mi := &file_choir_v1_choir_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12874,7 +13017,7 @@ func (x *AnnounceEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceEpoch.ProtoReflect.Descriptor instead.
 func (*AnnounceEpoch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{158}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *AnnounceEpoch) GetKey() *EpochKey {
@@ -12898,7 +13041,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12910,7 +13053,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[159]
+	mi := &file_choir_v1_choir_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12923,7 +13066,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{159}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CreateToken) GetId() string {
@@ -12981,7 +13124,7 @@ type Enrol struct {
 
 func (x *Enrol) Reset() {
 	*x = Enrol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12993,7 +13136,7 @@ func (x *Enrol) String() string {
 func (*Enrol) ProtoMessage() {}
 
 func (x *Enrol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[160]
+	mi := &file_choir_v1_choir_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13006,7 +13149,7 @@ func (x *Enrol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enrol.ProtoReflect.Descriptor instead.
 func (*Enrol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{160}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *Enrol) GetTokenId() string {
@@ -13062,7 +13205,7 @@ type SubmitJob struct {
 
 func (x *SubmitJob) Reset() {
 	*x = SubmitJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13074,7 +13217,7 @@ func (x *SubmitJob) String() string {
 func (*SubmitJob) ProtoMessage() {}
 
 func (x *SubmitJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[161]
+	mi := &file_choir_v1_choir_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13087,7 +13230,7 @@ func (x *SubmitJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubmitJob.ProtoReflect.Descriptor instead.
 func (*SubmitJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{161}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SubmitJob) GetSpec() *JobSpec {
@@ -13174,7 +13317,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13186,7 +13329,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[162]
+	mi := &file_choir_v1_choir_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13199,7 +13342,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{162}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *Reads) GetTable() string {
@@ -13249,7 +13392,7 @@ type Prices struct {
 
 func (x *Prices) Reset() {
 	*x = Prices{}
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13261,7 +13404,7 @@ func (x *Prices) String() string {
 func (*Prices) ProtoMessage() {}
 
 func (x *Prices) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[163]
+	mi := &file_choir_v1_choir_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13274,7 +13417,7 @@ func (x *Prices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prices.ProtoReflect.Descriptor instead.
 func (*Prices) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{163}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *Prices) GetEntry() []int64 {
@@ -13322,7 +13465,7 @@ type OpenRound struct {
 
 func (x *OpenRound) Reset() {
 	*x = OpenRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13334,7 +13477,7 @@ func (x *OpenRound) String() string {
 func (*OpenRound) ProtoMessage() {}
 
 func (x *OpenRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[164]
+	mi := &file_choir_v1_choir_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13347,7 +13490,7 @@ func (x *OpenRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenRound.ProtoReflect.Descriptor instead.
 func (*OpenRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{164}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *OpenRound) GetKey() *RoundKey {
@@ -13464,7 +13607,7 @@ type FixGroups struct {
 
 func (x *FixGroups) Reset() {
 	*x = FixGroups{}
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13476,7 +13619,7 @@ func (x *FixGroups) String() string {
 func (*FixGroups) ProtoMessage() {}
 
 func (x *FixGroups) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[165]
+	mi := &file_choir_v1_choir_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13489,7 +13632,7 @@ func (x *FixGroups) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixGroups.ProtoReflect.Descriptor instead.
 func (*FixGroups) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{165}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *FixGroups) GetKey() *RoundKey {
@@ -13545,7 +13688,7 @@ type Share struct {
 
 func (x *Share) Reset() {
 	*x = Share{}
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13557,7 +13700,7 @@ func (x *Share) String() string {
 func (*Share) ProtoMessage() {}
 
 func (x *Share) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[166]
+	mi := &file_choir_v1_choir_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13570,7 +13713,7 @@ func (x *Share) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Share.ProtoReflect.Descriptor instead.
 func (*Share) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{166}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *Share) GetNode() string {
@@ -13600,7 +13743,7 @@ type GroupTerms struct {
 
 func (x *GroupTerms) Reset() {
 	*x = GroupTerms{}
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13612,7 +13755,7 @@ func (x *GroupTerms) String() string {
 func (*GroupTerms) ProtoMessage() {}
 
 func (x *GroupTerms) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[167]
+	mi := &file_choir_v1_choir_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13625,7 +13768,7 @@ func (x *GroupTerms) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTerms.ProtoReflect.Descriptor instead.
 func (*GroupTerms) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{167}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *GroupTerms) GetThreshold() uint32 {
@@ -13676,7 +13819,7 @@ type SetEvaluation struct {
 
 func (x *SetEvaluation) Reset() {
 	*x = SetEvaluation{}
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13688,7 +13831,7 @@ func (x *SetEvaluation) String() string {
 func (*SetEvaluation) ProtoMessage() {}
 
 func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[168]
+	mi := &file_choir_v1_choir_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13701,7 +13844,7 @@ func (x *SetEvaluation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEvaluation.ProtoReflect.Descriptor instead.
 func (*SetEvaluation) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{168}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *SetEvaluation) GetGroup() uint32 {
@@ -13746,7 +13889,7 @@ type FixSharers struct {
 
 func (x *FixSharers) Reset() {
 	*x = FixSharers{}
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13758,7 +13901,7 @@ func (x *FixSharers) String() string {
 func (*FixSharers) ProtoMessage() {}
 
 func (x *FixSharers) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[169]
+	mi := &file_choir_v1_choir_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13771,7 +13914,7 @@ func (x *FixSharers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FixSharers.ProtoReflect.Descriptor instead.
 func (*FixSharers) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{169}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *FixSharers) GetKey() *RoundKey {
@@ -13817,7 +13960,7 @@ type AcceptBatch struct {
 
 func (x *AcceptBatch) Reset() {
 	*x = AcceptBatch{}
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13829,7 +13972,7 @@ func (x *AcceptBatch) String() string {
 func (*AcceptBatch) ProtoMessage() {}
 
 func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[170]
+	mi := &file_choir_v1_choir_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13842,7 +13985,7 @@ func (x *AcceptBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptBatch.ProtoReflect.Descriptor instead.
 func (*AcceptBatch) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{170}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AcceptBatch) GetKey() *RoundKey {
@@ -13905,7 +14048,7 @@ type Accepted struct {
 
 func (x *Accepted) Reset() {
 	*x = Accepted{}
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13917,7 +14060,7 @@ func (x *Accepted) String() string {
 func (*Accepted) ProtoMessage() {}
 
 func (x *Accepted) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[171]
+	mi := &file_choir_v1_choir_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13930,7 +14073,7 @@ func (x *Accepted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accepted.ProtoReflect.Descriptor instead.
 func (*Accepted) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{171}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *Accepted) GetNode() string {
@@ -13966,7 +14109,7 @@ type CutRound struct {
 
 func (x *CutRound) Reset() {
 	*x = CutRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13978,7 +14121,7 @@ func (x *CutRound) String() string {
 func (*CutRound) ProtoMessage() {}
 
 func (x *CutRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[172]
+	mi := &file_choir_v1_choir_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13991,7 +14134,7 @@ func (x *CutRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutRound.ProtoReflect.Descriptor instead.
 func (*CutRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{172}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *CutRound) GetKey() *RoundKey {
@@ -14035,7 +14178,7 @@ type Charge struct {
 
 func (x *Charge) Reset() {
 	*x = Charge{}
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14047,7 +14190,7 @@ func (x *Charge) String() string {
 func (*Charge) ProtoMessage() {}
 
 func (x *Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[173]
+	mi := &file_choir_v1_choir_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14060,7 +14203,7 @@ func (x *Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Charge.ProtoReflect.Descriptor instead.
 func (*Charge) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{173}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Charge) GetKey() *RoundKey {
@@ -14125,7 +14268,7 @@ type CloseRound struct {
 
 func (x *CloseRound) Reset() {
 	*x = CloseRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14137,7 +14280,7 @@ func (x *CloseRound) String() string {
 func (*CloseRound) ProtoMessage() {}
 
 func (x *CloseRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[174]
+	mi := &file_choir_v1_choir_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14150,7 +14293,7 @@ func (x *CloseRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRound.ProtoReflect.Descriptor instead.
 func (*CloseRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{174}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *CloseRound) GetKey() *RoundKey {
@@ -14264,7 +14407,7 @@ type Shadow struct {
 
 func (x *Shadow) Reset() {
 	*x = Shadow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14276,7 +14419,7 @@ func (x *Shadow) String() string {
 func (*Shadow) ProtoMessage() {}
 
 func (x *Shadow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[175]
+	mi := &file_choir_v1_choir_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14289,7 +14432,7 @@ func (x *Shadow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shadow.ProtoReflect.Descriptor instead.
 func (*Shadow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{175}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *Shadow) GetBlob() []byte {
@@ -14329,17 +14472,18 @@ type AbandonRound struct {
 	Spent bool `protobuf:"varint,4,opt,name=spent,proto3" json:"spent,omitempty"`
 	// members of fixed groups were missing, or nodes prepare for the job's encoder, so the attempt does
 	// not count toward max_attempts
-	Waits         bool  `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
-	Skip          bool  `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"`                    // nodes unmasked this round before a restore, so the job goes on with the next
-	Wrapped       bool  `protobuf:"varint,7,opt,name=wrapped,proto3" json:"wrapped,omitempty"`              // a group's sum outgrew its ring
-	TimeMs        int64 `protobuf:"varint,80,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock, from which a recurring job rests if its run fails
+	Waits         bool    `protobuf:"varint,5,opt,name=waits,proto3" json:"waits,omitempty"`
+	Skip          bool    `protobuf:"varint,6,opt,name=skip,proto3" json:"skip,omitempty"`                    // nodes unmasked this round before a restore, so the job goes on with the next
+	Wrapped       bool    `protobuf:"varint,7,opt,name=wrapped,proto3" json:"wrapped,omitempty"`              // a group's sum outgrew its ring
+	TimeMs        int64   `protobuf:"varint,80,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the leader's clock, from which a recurring job rests if its run fails
+	Cause         *Reason `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AbandonRound) Reset() {
 	*x = AbandonRound{}
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14351,7 +14495,7 @@ func (x *AbandonRound) String() string {
 func (*AbandonRound) ProtoMessage() {}
 
 func (x *AbandonRound) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[176]
+	mi := &file_choir_v1_choir_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14364,7 +14508,7 @@ func (x *AbandonRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRound.ProtoReflect.Descriptor instead.
 func (*AbandonRound) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{176}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *AbandonRound) GetKey() *RoundKey {
@@ -14423,6 +14567,13 @@ func (x *AbandonRound) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *AbandonRound) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 type PublishRelease struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -14442,7 +14593,7 @@ type PublishRelease struct {
 
 func (x *PublishRelease) Reset() {
 	*x = PublishRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14454,7 +14605,7 @@ func (x *PublishRelease) String() string {
 func (*PublishRelease) ProtoMessage() {}
 
 func (x *PublishRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[177]
+	mi := &file_choir_v1_choir_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14467,7 +14618,7 @@ func (x *PublishRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PublishRelease.ProtoReflect.Descriptor instead.
 func (*PublishRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{177}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *PublishRelease) GetJob() string {
@@ -14546,7 +14697,7 @@ type RecordIncident struct {
 
 func (x *RecordIncident) Reset() {
 	*x = RecordIncident{}
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14558,7 +14709,7 @@ func (x *RecordIncident) String() string {
 func (*RecordIncident) ProtoMessage() {}
 
 func (x *RecordIncident) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[178]
+	mi := &file_choir_v1_choir_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14571,7 +14722,7 @@ func (x *RecordIncident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordIncident.ProtoReflect.Descriptor instead.
 func (*RecordIncident) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{178}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RecordIncident) GetKey() *RoundKey {
@@ -14618,7 +14769,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14630,7 +14781,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[179]
+	mi := &file_choir_v1_choir_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14643,7 +14794,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{179}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -14662,7 +14813,7 @@ type RevokeNode struct {
 
 func (x *RevokeNode) Reset() {
 	*x = RevokeNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14674,7 +14825,7 @@ func (x *RevokeNode) String() string {
 func (*RevokeNode) ProtoMessage() {}
 
 func (x *RevokeNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[180]
+	mi := &file_choir_v1_choir_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14687,7 +14838,7 @@ func (x *RevokeNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeNode.ProtoReflect.Descriptor instead.
 func (*RevokeNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{180}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RevokeNode) GetName() string {
@@ -14707,7 +14858,7 @@ type WithdrawNode struct {
 
 func (x *WithdrawNode) Reset() {
 	*x = WithdrawNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14719,7 +14870,7 @@ func (x *WithdrawNode) String() string {
 func (*WithdrawNode) ProtoMessage() {}
 
 func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[181]
+	mi := &file_choir_v1_choir_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14732,7 +14883,7 @@ func (x *WithdrawNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawNode.ProtoReflect.Descriptor instead.
 func (*WithdrawNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{181}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *WithdrawNode) GetRecord() []byte {
@@ -14758,7 +14909,7 @@ type WithdrawRequest struct {
 
 func (x *WithdrawRequest) Reset() {
 	*x = WithdrawRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14770,7 +14921,7 @@ func (x *WithdrawRequest) String() string {
 func (*WithdrawRequest) ProtoMessage() {}
 
 func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[182]
+	mi := &file_choir_v1_choir_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14783,7 +14934,7 @@ func (x *WithdrawRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{182}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *WithdrawRequest) GetRecord() []byte {
@@ -14802,7 +14953,7 @@ type WithdrawReply struct {
 
 func (x *WithdrawReply) Reset() {
 	*x = WithdrawReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14814,7 +14965,7 @@ func (x *WithdrawReply) String() string {
 func (*WithdrawReply) ProtoMessage() {}
 
 func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[183]
+	mi := &file_choir_v1_choir_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14827,7 +14978,7 @@ func (x *WithdrawReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawReply.ProtoReflect.Descriptor instead.
 func (*WithdrawReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{183}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *WithdrawReply) GetProof() []byte {
@@ -14847,7 +14998,7 @@ type RevokePerson struct {
 
 func (x *RevokePerson) Reset() {
 	*x = RevokePerson{}
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14859,7 +15010,7 @@ func (x *RevokePerson) String() string {
 func (*RevokePerson) ProtoMessage() {}
 
 func (x *RevokePerson) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[184]
+	mi := &file_choir_v1_choir_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14872,7 +15023,7 @@ func (x *RevokePerson) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokePerson.ProtoReflect.Descriptor instead.
 func (*RevokePerson) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{184}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RevokePerson) GetFingerprint() []byte {
@@ -14904,7 +15055,7 @@ type RequestJoin struct {
 
 func (x *RequestJoin) Reset() {
 	*x = RequestJoin{}
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14916,7 +15067,7 @@ func (x *RequestJoin) String() string {
 func (*RequestJoin) ProtoMessage() {}
 
 func (x *RequestJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[185]
+	mi := &file_choir_v1_choir_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14929,7 +15080,7 @@ func (x *RequestJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestJoin.ProtoReflect.Descriptor instead.
 func (*RequestJoin) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{185}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *RequestJoin) GetTokenId() string {
@@ -14993,7 +15144,7 @@ type ApproveCoordinator struct {
 
 func (x *ApproveCoordinator) Reset() {
 	*x = ApproveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15005,7 +15156,7 @@ func (x *ApproveCoordinator) String() string {
 func (*ApproveCoordinator) ProtoMessage() {}
 
 func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[186]
+	mi := &file_choir_v1_choir_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15018,7 +15169,7 @@ func (x *ApproveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveCoordinator.ProtoReflect.Descriptor instead.
 func (*ApproveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{186}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *ApproveCoordinator) GetName() string {
@@ -15059,7 +15210,7 @@ type RemoveCoordinator struct {
 
 func (x *RemoveCoordinator) Reset() {
 	*x = RemoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15071,7 +15222,7 @@ func (x *RemoveCoordinator) String() string {
 func (*RemoveCoordinator) ProtoMessage() {}
 
 func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[187]
+	mi := &file_choir_v1_choir_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15084,7 +15235,7 @@ func (x *RemoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveCoordinator.ProtoReflect.Descriptor instead.
 func (*RemoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{187}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *RemoveCoordinator) GetName() string {
@@ -15113,7 +15264,7 @@ type SignRoster struct {
 
 func (x *SignRoster) Reset() {
 	*x = SignRoster{}
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15125,7 +15276,7 @@ func (x *SignRoster) String() string {
 func (*SignRoster) ProtoMessage() {}
 
 func (x *SignRoster) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[188]
+	mi := &file_choir_v1_choir_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15138,7 +15289,7 @@ func (x *SignRoster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignRoster.ProtoReflect.Descriptor instead.
 func (*SignRoster) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{188}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *SignRoster) GetVersion() uint64 {
@@ -15180,7 +15331,7 @@ type ControlJob struct {
 
 func (x *ControlJob) Reset() {
 	*x = ControlJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15192,7 +15343,7 @@ func (x *ControlJob) String() string {
 func (*ControlJob) ProtoMessage() {}
 
 func (x *ControlJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[189]
+	mi := &file_choir_v1_choir_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15205,7 +15356,7 @@ func (x *ControlJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlJob.ProtoReflect.Descriptor instead.
 func (*ControlJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{189}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ControlJob) GetJob() string {
@@ -15278,13 +15429,14 @@ type EndJob struct {
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	Term          uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	TimeMs        int64                  `protobuf:"varint,80,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // as in AbandonRound
+	Cause         *Reason                `protobuf:"bytes,180,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *EndJob) Reset() {
 	*x = EndJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15296,7 +15448,7 @@ func (x *EndJob) String() string {
 func (*EndJob) ProtoMessage() {}
 
 func (x *EndJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[190]
+	mi := &file_choir_v1_choir_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15309,7 +15461,7 @@ func (x *EndJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJob.ProtoReflect.Descriptor instead.
 func (*EndJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{190}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *EndJob) GetJob() string {
@@ -15347,6 +15499,13 @@ func (x *EndJob) GetTimeMs() int64 {
 	return 0
 }
 
+func (x *EndJob) GetCause() *Reason {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
 // RotateRoot replaces the root and gives all coordinators certificates from the new one.
 type RotateRoot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -15366,7 +15525,7 @@ type RotateRoot struct {
 
 func (x *RotateRoot) Reset() {
 	*x = RotateRoot{}
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15378,7 +15537,7 @@ func (x *RotateRoot) String() string {
 func (*RotateRoot) ProtoMessage() {}
 
 func (x *RotateRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[191]
+	mi := &file_choir_v1_choir_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15391,7 +15550,7 @@ func (x *RotateRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRoot.ProtoReflect.Descriptor instead.
 func (*RotateRoot) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{191}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *RotateRoot) GetOld() []byte {
@@ -15448,7 +15607,7 @@ type CertifiedCoordinator struct {
 
 func (x *CertifiedCoordinator) Reset() {
 	*x = CertifiedCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15460,7 +15619,7 @@ func (x *CertifiedCoordinator) String() string {
 func (*CertifiedCoordinator) ProtoMessage() {}
 
 func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[192]
+	mi := &file_choir_v1_choir_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15473,7 +15632,7 @@ func (x *CertifiedCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifiedCoordinator.ProtoReflect.Descriptor instead.
 func (*CertifiedCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{192}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *CertifiedCoordinator) GetName() string {
@@ -15508,7 +15667,7 @@ type RenewCoordinator struct {
 
 func (x *RenewCoordinator) Reset() {
 	*x = RenewCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15520,7 +15679,7 @@ func (x *RenewCoordinator) String() string {
 func (*RenewCoordinator) ProtoMessage() {}
 
 func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[193]
+	mi := &file_choir_v1_choir_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15533,7 +15692,7 @@ func (x *RenewCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewCoordinator.ProtoReflect.Descriptor instead.
 func (*RenewCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{193}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *RenewCoordinator) GetCoordinator() *CertifiedCoordinator {
@@ -15562,7 +15721,7 @@ type MoveCoordinator struct {
 
 func (x *MoveCoordinator) Reset() {
 	*x = MoveCoordinator{}
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15574,7 +15733,7 @@ func (x *MoveCoordinator) String() string {
 func (*MoveCoordinator) ProtoMessage() {}
 
 func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[194]
+	mi := &file_choir_v1_choir_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15587,7 +15746,7 @@ func (x *MoveCoordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCoordinator.ProtoReflect.Descriptor instead.
 func (*MoveCoordinator) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{194}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *MoveCoordinator) GetName() string {
@@ -15624,7 +15783,7 @@ type AdmitOfficer struct {
 
 func (x *AdmitOfficer) Reset() {
 	*x = AdmitOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15636,7 +15795,7 @@ func (x *AdmitOfficer) String() string {
 func (*AdmitOfficer) ProtoMessage() {}
 
 func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[195]
+	mi := &file_choir_v1_choir_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15649,7 +15808,7 @@ func (x *AdmitOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitOfficer.ProtoReflect.Descriptor instead.
 func (*AdmitOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{195}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *AdmitOfficer) GetKey() []byte {
@@ -15691,7 +15850,7 @@ type DeleteJob struct {
 
 func (x *DeleteJob) Reset() {
 	*x = DeleteJob{}
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15703,7 +15862,7 @@ func (x *DeleteJob) String() string {
 func (*DeleteJob) ProtoMessage() {}
 
 func (x *DeleteJob) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[196]
+	mi := &file_choir_v1_choir_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15716,7 +15875,7 @@ func (x *DeleteJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJob.ProtoReflect.Descriptor instead.
 func (*DeleteJob) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{196}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *DeleteJob) GetJob() string {
@@ -15745,7 +15904,7 @@ type DeleteRelease struct {
 
 func (x *DeleteRelease) Reset() {
 	*x = DeleteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15757,7 +15916,7 @@ func (x *DeleteRelease) String() string {
 func (*DeleteRelease) ProtoMessage() {}
 
 func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[197]
+	mi := &file_choir_v1_choir_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15770,7 +15929,7 @@ func (x *DeleteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRelease.ProtoReflect.Descriptor instead.
 func (*DeleteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{197}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *DeleteRelease) GetModel() string {
@@ -15807,7 +15966,7 @@ type RollBack struct {
 
 func (x *RollBack) Reset() {
 	*x = RollBack{}
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15819,7 +15978,7 @@ func (x *RollBack) String() string {
 func (*RollBack) ProtoMessage() {}
 
 func (x *RollBack) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[198]
+	mi := &file_choir_v1_choir_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15832,7 +15991,7 @@ func (x *RollBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollBack.ProtoReflect.Descriptor instead.
 func (*RollBack) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{198}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *RollBack) GetModel() string {
@@ -15876,7 +16035,7 @@ type PromoteRelease struct {
 
 func (x *PromoteRelease) Reset() {
 	*x = PromoteRelease{}
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15888,7 +16047,7 @@ func (x *PromoteRelease) String() string {
 func (*PromoteRelease) ProtoMessage() {}
 
 func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[199]
+	mi := &file_choir_v1_choir_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15901,7 +16060,7 @@ func (x *PromoteRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteRelease.ProtoReflect.Descriptor instead.
 func (*PromoteRelease) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{199}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *PromoteRelease) GetModel() string {
@@ -15943,7 +16102,7 @@ type Decide struct {
 
 func (x *Decide) Reset() {
 	*x = Decide{}
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15955,7 +16114,7 @@ func (x *Decide) String() string {
 func (*Decide) ProtoMessage() {}
 
 func (x *Decide) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[200]
+	mi := &file_choir_v1_choir_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15968,7 +16127,7 @@ func (x *Decide) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decide.ProtoReflect.Descriptor instead.
 func (*Decide) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{200}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *Decide) GetRecord() []byte {
@@ -15995,7 +16154,7 @@ type RequireOfficer struct {
 
 func (x *RequireOfficer) Reset() {
 	*x = RequireOfficer{}
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16007,7 +16166,7 @@ func (x *RequireOfficer) String() string {
 func (*RequireOfficer) ProtoMessage() {}
 
 func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[201]
+	mi := &file_choir_v1_choir_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16020,7 +16179,7 @@ func (x *RequireOfficer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequireOfficer.ProtoReflect.Descriptor instead.
 func (*RequireOfficer) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{201}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *RequireOfficer) GetCoordinator() string {
@@ -16043,7 +16202,7 @@ type AdoptProtocol struct {
 
 func (x *AdoptProtocol) Reset() {
 	*x = AdoptProtocol{}
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16055,7 +16214,7 @@ func (x *AdoptProtocol) String() string {
 func (*AdoptProtocol) ProtoMessage() {}
 
 func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[202]
+	mi := &file_choir_v1_choir_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16068,7 +16227,7 @@ func (x *AdoptProtocol) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptProtocol.ProtoReflect.Descriptor instead.
 func (*AdoptProtocol) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{202}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *AdoptProtocol) GetVersion() uint32 {
@@ -16098,7 +16257,7 @@ type GiveOrder struct {
 
 func (x *GiveOrder) Reset() {
 	*x = GiveOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16110,7 +16269,7 @@ func (x *GiveOrder) String() string {
 func (*GiveOrder) ProtoMessage() {}
 
 func (x *GiveOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[203]
+	mi := &file_choir_v1_choir_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16123,7 +16282,7 @@ func (x *GiveOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrder.ProtoReflect.Descriptor instead.
 func (*GiveOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{203}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GiveOrder) GetRecord() []byte {
@@ -16158,7 +16317,7 @@ type ConfirmOrders struct {
 
 func (x *ConfirmOrders) Reset() {
 	*x = ConfirmOrders{}
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16170,7 +16329,7 @@ func (x *ConfirmOrders) String() string {
 func (*ConfirmOrders) ProtoMessage() {}
 
 func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[204]
+	mi := &file_choir_v1_choir_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16183,7 +16342,7 @@ func (x *ConfirmOrders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmOrders.ProtoReflect.Descriptor instead.
 func (*ConfirmOrders) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{204}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *ConfirmOrders) GetRecord() []byte {
@@ -16210,7 +16369,7 @@ type GiveOrderRequest struct {
 
 func (x *GiveOrderRequest) Reset() {
 	*x = GiveOrderRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16222,7 +16381,7 @@ func (x *GiveOrderRequest) String() string {
 func (*GiveOrderRequest) ProtoMessage() {}
 
 func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[205]
+	mi := &file_choir_v1_choir_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16235,7 +16394,7 @@ func (x *GiveOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderRequest.ProtoReflect.Descriptor instead.
 func (*GiveOrderRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{205}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *GiveOrderRequest) GetRecord() []byte {
@@ -16260,7 +16419,7 @@ type GiveOrderReply struct {
 
 func (x *GiveOrderReply) Reset() {
 	*x = GiveOrderReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16272,7 +16431,7 @@ func (x *GiveOrderReply) String() string {
 func (*GiveOrderReply) ProtoMessage() {}
 
 func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[206]
+	mi := &file_choir_v1_choir_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16285,7 +16444,7 @@ func (x *GiveOrderReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveOrderReply.ProtoReflect.Descriptor instead.
 func (*GiveOrderReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{206}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
 }
 
 type ListOrdersRequest struct {
@@ -16298,7 +16457,7 @@ type ListOrdersRequest struct {
 
 func (x *ListOrdersRequest) Reset() {
 	*x = ListOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16310,7 +16469,7 @@ func (x *ListOrdersRequest) String() string {
 func (*ListOrdersRequest) ProtoMessage() {}
 
 func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[207]
+	mi := &file_choir_v1_choir_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16323,7 +16482,7 @@ func (x *ListOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersRequest.ProtoReflect.Descriptor instead.
 func (*ListOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{207}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ListOrdersRequest) GetAction() string {
@@ -16350,7 +16509,7 @@ type ListOrdersReply struct {
 
 func (x *ListOrdersReply) Reset() {
 	*x = ListOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16362,7 +16521,7 @@ func (x *ListOrdersReply) String() string {
 func (*ListOrdersReply) ProtoMessage() {}
 
 func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[208]
+	mi := &file_choir_v1_choir_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16375,7 +16534,7 @@ func (x *ListOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOrdersReply.ProtoReflect.Descriptor instead.
 func (*ListOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{208}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ListOrdersReply) GetNext() uint64 {
@@ -16404,7 +16563,7 @@ type OrderStatus struct {
 
 func (x *OrderStatus) Reset() {
 	*x = OrderStatus{}
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16416,7 +16575,7 @@ func (x *OrderStatus) String() string {
 func (*OrderStatus) ProtoMessage() {}
 
 func (x *OrderStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[209]
+	mi := &file_choir_v1_choir_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16429,7 +16588,7 @@ func (x *OrderStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderStatus.ProtoReflect.Descriptor instead.
 func (*OrderStatus) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{209}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *OrderStatus) GetRecord() []byte {
@@ -16472,7 +16631,7 @@ type OutstandingNode struct {
 
 func (x *OutstandingNode) Reset() {
 	*x = OutstandingNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16484,7 +16643,7 @@ func (x *OutstandingNode) String() string {
 func (*OutstandingNode) ProtoMessage() {}
 
 func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[210]
+	mi := &file_choir_v1_choir_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16497,7 +16656,7 @@ func (x *OutstandingNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutstandingNode.ProtoReflect.Descriptor instead.
 func (*OutstandingNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{210}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *OutstandingNode) GetName() string {
@@ -16541,7 +16700,7 @@ type OrderNews struct {
 
 func (x *OrderNews) Reset() {
 	*x = OrderNews{}
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16553,7 +16712,7 @@ func (x *OrderNews) String() string {
 func (*OrderNews) ProtoMessage() {}
 
 func (x *OrderNews) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[211]
+	mi := &file_choir_v1_choir_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16566,7 +16725,7 @@ func (x *OrderNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNews.ProtoReflect.Descriptor instead.
 func (*OrderNews) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{211}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *OrderNews) GetCount() uint64 {
@@ -16608,7 +16767,7 @@ type SyncOrdersRequest struct {
 
 func (x *SyncOrdersRequest) Reset() {
 	*x = SyncOrdersRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16620,7 +16779,7 @@ func (x *SyncOrdersRequest) String() string {
 func (*SyncOrdersRequest) ProtoMessage() {}
 
 func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[212]
+	mi := &file_choir_v1_choir_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16633,7 +16792,7 @@ func (x *SyncOrdersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersRequest.ProtoReflect.Descriptor instead.
 func (*SyncOrdersRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{212}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *SyncOrdersRequest) GetKnown() []uint64 {
@@ -16667,7 +16826,7 @@ type SyncOrdersReply struct {
 
 func (x *SyncOrdersReply) Reset() {
 	*x = SyncOrdersReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16679,7 +16838,7 @@ func (x *SyncOrdersReply) String() string {
 func (*SyncOrdersReply) ProtoMessage() {}
 
 func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[213]
+	mi := &file_choir_v1_choir_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16692,7 +16851,7 @@ func (x *SyncOrdersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncOrdersReply.ProtoReflect.Descriptor instead.
 func (*SyncOrdersReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{213}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *SyncOrdersReply) GetOrders() []*ProvenOrder {
@@ -16719,7 +16878,7 @@ type ProvenOrder struct {
 
 func (x *ProvenOrder) Reset() {
 	*x = ProvenOrder{}
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16731,7 +16890,7 @@ func (x *ProvenOrder) String() string {
 func (*ProvenOrder) ProtoMessage() {}
 
 func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[214]
+	mi := &file_choir_v1_choir_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16744,7 +16903,7 @@ func (x *ProvenOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProvenOrder.ProtoReflect.Descriptor instead.
 func (*ProvenOrder) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{214}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *ProvenOrder) GetProof() []byte {
@@ -16770,7 +16929,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16782,7 +16941,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[215]
+	mi := &file_choir_v1_choir_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16795,7 +16954,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{215}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *BackupRequest) GetUnconfirmed() bool {
@@ -16816,7 +16975,7 @@ type RestorationRequest struct {
 
 func (x *RestorationRequest) Reset() {
 	*x = RestorationRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16828,7 +16987,7 @@ func (x *RestorationRequest) String() string {
 func (*RestorationRequest) ProtoMessage() {}
 
 func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[216]
+	mi := &file_choir_v1_choir_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16841,7 +17000,7 @@ func (x *RestorationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationRequest.ProtoReflect.Descriptor instead.
 func (*RestorationRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{216}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *RestorationRequest) GetLater() uint64 {
@@ -16861,7 +17020,7 @@ type RestorationReply struct {
 
 func (x *RestorationReply) Reset() {
 	*x = RestorationReply{}
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16873,7 +17032,7 @@ func (x *RestorationReply) String() string {
 func (*RestorationReply) ProtoMessage() {}
 
 func (x *RestorationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[217]
+	mi := &file_choir_v1_choir_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16886,7 +17045,7 @@ func (x *RestorationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestorationReply.ProtoReflect.Descriptor instead.
 func (*RestorationReply) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{217}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *RestorationReply) GetRecord() []byte {
@@ -16909,7 +17068,7 @@ type Baseline struct {
 
 func (x *Baseline) Reset() {
 	*x = Baseline{}
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16921,7 +17080,7 @@ func (x *Baseline) String() string {
 func (*Baseline) ProtoMessage() {}
 
 func (x *Baseline) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[218]
+	mi := &file_choir_v1_choir_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16934,7 +17093,7 @@ func (x *Baseline) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Baseline.ProtoReflect.Descriptor instead.
 func (*Baseline) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{218}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *Baseline) GetVersion() uint64 {
@@ -16977,7 +17136,7 @@ type RowWindow struct {
 
 func (x *RowWindow) Reset() {
 	*x = RowWindow{}
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16989,7 +17148,7 @@ func (x *RowWindow) String() string {
 func (*RowWindow) ProtoMessage() {}
 
 func (x *RowWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[219]
+	mi := &file_choir_v1_choir_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17002,7 +17161,7 @@ func (x *RowWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowWindow.ProtoReflect.Descriptor instead.
 func (*RowWindow) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{219}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *RowWindow) GetAtMs() int64 {
@@ -17034,7 +17193,7 @@ type RunPlan struct {
 
 func (x *RunPlan) Reset() {
 	*x = RunPlan{}
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17046,7 +17205,7 @@ func (x *RunPlan) String() string {
 func (*RunPlan) ProtoMessage() {}
 
 func (x *RunPlan) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[220]
+	mi := &file_choir_v1_choir_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17059,7 +17218,7 @@ func (x *RunPlan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunPlan.ProtoReflect.Descriptor instead.
 func (*RunPlan) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{220}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *RunPlan) GetTrain() *RowWindow {
@@ -17124,7 +17283,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17136,7 +17295,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[221]
+	mi := &file_choir_v1_choir_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17149,7 +17308,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{221}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *Review) GetRows() []int64 {
@@ -17228,7 +17387,7 @@ type ModelReview struct {
 
 func (x *ModelReview) Reset() {
 	*x = ModelReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17240,7 +17399,7 @@ func (x *ModelReview) String() string {
 func (*ModelReview) ProtoMessage() {}
 
 func (x *ModelReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[222]
+	mi := &file_choir_v1_choir_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17253,7 +17412,7 @@ func (x *ModelReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelReview.ProtoReflect.Descriptor instead.
 func (*ModelReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{222}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ModelReview) GetAges() []*Moments {
@@ -17303,7 +17462,7 @@ type Moments struct {
 
 func (x *Moments) Reset() {
 	*x = Moments{}
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17315,7 +17474,7 @@ func (x *Moments) String() string {
 func (*Moments) ProtoMessage() {}
 
 func (x *Moments) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[223]
+	mi := &file_choir_v1_choir_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17328,7 +17487,7 @@ func (x *Moments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moments.ProtoReflect.Descriptor instead.
 func (*Moments) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{223}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *Moments) GetCount() int64 {
@@ -17364,7 +17523,7 @@ type ColumnReview struct {
 
 func (x *ColumnReview) Reset() {
 	*x = ColumnReview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17376,7 +17535,7 @@ func (x *ColumnReview) String() string {
 func (*ColumnReview) ProtoMessage() {}
 
 func (x *ColumnReview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[224]
+	mi := &file_choir_v1_choir_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17389,7 +17548,7 @@ func (x *ColumnReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColumnReview.ProtoReflect.Descriptor instead.
 func (*ColumnReview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{224}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ColumnReview) GetName() string {
@@ -17433,7 +17592,7 @@ type OddColumn struct {
 
 func (x *OddColumn) Reset() {
 	*x = OddColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17445,7 +17604,7 @@ func (x *OddColumn) String() string {
 func (*OddColumn) ProtoMessage() {}
 
 func (x *OddColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[225]
+	mi := &file_choir_v1_choir_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17458,7 +17617,7 @@ func (x *OddColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddColumn.ProtoReflect.Descriptor instead.
 func (*OddColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{225}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *OddColumn) GetJob() string {
@@ -17499,7 +17658,7 @@ type OddNode struct {
 
 func (x *OddNode) Reset() {
 	*x = OddNode{}
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17511,7 +17670,7 @@ func (x *OddNode) String() string {
 func (*OddNode) ProtoMessage() {}
 
 func (x *OddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[226]
+	mi := &file_choir_v1_choir_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17524,7 +17683,7 @@ func (x *OddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OddNode.ProtoReflect.Descriptor instead.
 func (*OddNode) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{226}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *OddNode) GetNode() string {
@@ -17558,7 +17717,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17570,7 +17729,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[227]
+	mi := &file_choir_v1_choir_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17583,7 +17742,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{227}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *Condition) GetWithheld() string {
@@ -17640,7 +17799,7 @@ type NodeCondition struct {
 
 func (x *NodeCondition) Reset() {
 	*x = NodeCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17652,7 +17811,7 @@ func (x *NodeCondition) String() string {
 func (*NodeCondition) ProtoMessage() {}
 
 func (x *NodeCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[228]
+	mi := &file_choir_v1_choir_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17665,7 +17824,7 @@ func (x *NodeCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeCondition.ProtoReflect.Descriptor instead.
 func (*NodeCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{228}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *NodeCondition) GetNode() string {
@@ -17706,7 +17865,7 @@ type TableCondition struct {
 
 func (x *TableCondition) Reset() {
 	*x = TableCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17718,7 +17877,7 @@ func (x *TableCondition) String() string {
 func (*TableCondition) ProtoMessage() {}
 
 func (x *TableCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[229]
+	mi := &file_choir_v1_choir_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17731,7 +17890,7 @@ func (x *TableCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableCondition.ProtoReflect.Descriptor instead.
 func (*TableCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{229}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *TableCondition) GetTable() string {
@@ -17802,7 +17961,7 @@ type ModelCondition struct {
 
 func (x *ModelCondition) Reset() {
 	*x = ModelCondition{}
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17814,7 +17973,7 @@ func (x *ModelCondition) String() string {
 func (*ModelCondition) ProtoMessage() {}
 
 func (x *ModelCondition) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[230]
+	mi := &file_choir_v1_choir_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17827,7 +17986,7 @@ func (x *ModelCondition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelCondition.ProtoReflect.Descriptor instead.
 func (*ModelCondition) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{230}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ModelCondition) GetModel() string {
@@ -17901,7 +18060,7 @@ type DriftedColumn struct {
 
 func (x *DriftedColumn) Reset() {
 	*x = DriftedColumn{}
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17913,7 +18072,7 @@ func (x *DriftedColumn) String() string {
 func (*DriftedColumn) ProtoMessage() {}
 
 func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[231]
+	mi := &file_choir_v1_choir_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17926,7 +18085,7 @@ func (x *DriftedColumn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftedColumn.ProtoReflect.Descriptor instead.
 func (*DriftedColumn) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{231}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *DriftedColumn) GetColumn() string {
@@ -17972,7 +18131,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17984,7 +18143,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[232]
+	mi := &file_choir_v1_choir_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17997,7 +18156,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{232}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
 }
 
 type Overview struct {
@@ -18016,7 +18175,7 @@ type Overview struct {
 
 func (x *Overview) Reset() {
 	*x = Overview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18028,7 +18187,7 @@ func (x *Overview) String() string {
 func (*Overview) ProtoMessage() {}
 
 func (x *Overview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[233]
+	mi := &file_choir_v1_choir_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18041,7 +18200,7 @@ func (x *Overview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Overview.ProtoReflect.Descriptor instead.
 func (*Overview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{233}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *Overview) GetCluster() string {
@@ -18127,7 +18286,7 @@ type ModelOverview struct {
 
 func (x *ModelOverview) Reset() {
 	*x = ModelOverview{}
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18139,7 +18298,7 @@ func (x *ModelOverview) String() string {
 func (*ModelOverview) ProtoMessage() {}
 
 func (x *ModelOverview) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[234]
+	mi := &file_choir_v1_choir_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18152,7 +18311,7 @@ func (x *ModelOverview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModelOverview.ProtoReflect.Descriptor instead.
 func (*ModelOverview) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{234}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *ModelOverview) GetModel() string {
@@ -18293,7 +18452,7 @@ type LivePoint struct {
 
 func (x *LivePoint) Reset() {
 	*x = LivePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18305,7 +18464,7 @@ func (x *LivePoint) String() string {
 func (*LivePoint) ProtoMessage() {}
 
 func (x *LivePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[235]
+	mi := &file_choir_v1_choir_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18318,7 +18477,7 @@ func (x *LivePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LivePoint.ProtoReflect.Descriptor instead.
 func (*LivePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{235}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *LivePoint) GetDay() uint32 {
@@ -18360,7 +18519,7 @@ type ReleasePoint struct {
 
 func (x *ReleasePoint) Reset() {
 	*x = ReleasePoint{}
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18372,7 +18531,7 @@ func (x *ReleasePoint) String() string {
 func (*ReleasePoint) ProtoMessage() {}
 
 func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[236]
+	mi := &file_choir_v1_choir_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18385,7 +18544,7 @@ func (x *ReleasePoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleasePoint.ProtoReflect.Descriptor instead.
 func (*ReleasePoint) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{236}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *ReleasePoint) GetVersion() uint64 {
@@ -18426,7 +18585,7 @@ type Concern struct {
 
 func (x *Concern) Reset() {
 	*x = Concern{}
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18438,7 +18597,7 @@ func (x *Concern) String() string {
 func (*Concern) ProtoMessage() {}
 
 func (x *Concern) ProtoReflect() protoreflect.Message {
-	mi := &file_choir_v1_choir_proto_msgTypes[237]
+	mi := &file_choir_v1_choir_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18451,7 +18610,7 @@ func (x *Concern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concern.ProtoReflect.Descriptor instead.
 func (*Concern) Descriptor() ([]byte, []int) {
-	return file_choir_v1_choir_proto_rawDescGZIP(), []int{237}
+	return file_choir_v1_choir_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *Concern) GetKind() string {
@@ -18652,7 +18811,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12%\n" +
 	"\x05stage\x18\x02 \x01(\x0e2\x0f.choir.v1.StageR\x05stage\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\x04R\x04done\x12\x14\n" +
-	"\x05total\x18\x04 \x01(\x04R\x05total\"\x92\x02\n" +
+	"\x05total\x18\x04 \x01(\x04R\x05total\"\xca\x02\n" +
 	"\n" +
 	"NodeReport\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1a\n" +
@@ -18664,14 +18823,16 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x06damage\x18\x14 \x01(\tR\x06damage\x12\x16\n" +
 	"\x06mended\x18\x15 \x01(\bR\x06mended\x124\n" +
 	"\vodd_columns\x18P \x03(\v2\x13.choir.v1.OddColumnR\n" +
-	"oddColumns\"\xb0\x01\n" +
+	"oddColumns\x126\n" +
+	"\rtrouble_cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\ftroubleCause\"\xd9\x01\n" +
 	"\vModelReport\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
 	"\rverified_only\x18\x03 \x01(\bR\fverifiedOnly\x12\x18\n" +
 	"\aoffered\x18\x04 \x01(\x04R\aoffered\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1a\n" +
-	"\brecalled\x187 \x03(\x04R\brecalled\"\xe9\x01\n" +
+	"\brecalled\x187 \x03(\x04R\brecalled\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\xe9\x01\n" +
 	"\aServing\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x16\n" +
 	"\x06canary\x18\x02 \x01(\x04R\x06canary\x12\x18\n" +
@@ -18681,19 +18842,25 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\alatency\x18\x06 \x03(\x03R\alatency\x12\x1a\n" +
 	"\bexamples\x18\a \x01(\x03R\bexamples\x12\x18\n" +
 	"\acorrect\x18\b \x01(\x03R\acorrect\x12\x12\n" +
-	"\x04loss\x18\t \x01(\x03R\x04loss\"{\n" +
+	"\x04loss\x18\t \x01(\x03R\x04loss\"V\n" +
+	"\x06Reason\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12$\n" +
+	"\x04args\x18\x02 \x03(\v2\x10.choir.v1.ReasonR\x04args\x12\x12\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\xa4\x01\n" +
 	"\x05Unfit\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05spent\x18\x03 \x01(\bR\x05spent\x12\x14\n" +
 	"\x05terms\x18\x04 \x01(\fR\x05terms\x12\x1c\n" +
-	"\tpreparing\x18\x05 \x01(\bR\tpreparing\"\x9a\x01\n" +
+	"\tpreparing\x18\x05 \x01(\bR\tpreparing\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\xc3\x01\n" +
 	"\aDecline\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\bR\x04used\x12\x17\n" +
 	"\abad_box\x18\x04 \x01(\rR\x06badBox\x12$\n" +
-	"\rtrainer_lines\x18\xaa\x01 \x03(\tR\ftrainerLines\"k\n" +
+	"\rtrainer_lines\x18\xaa\x01 \x03(\tR\ftrainerLines\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"k\n" +
 	"\x0eTrainerFailure\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x12\x19\n" +
@@ -19124,7 +19291,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\vSpentPeriod\x12\x19\n" +
 	"\bfrom_day\x18\x01 \x01(\x05R\afromDay\x12\x15\n" +
 	"\x06to_day\x18\x02 \x01(\x05R\x05toDay\x12\x18\n" +
-	"\aepsilon\x18\x03 \x01(\x01R\aepsilon\"\xbd\x01\n" +
+	"\aepsilon\x18\x03 \x01(\x01R\aepsilon\"\xe6\x01\n" +
 	"\x06Uptake\x12\x14\n" +
 	"\x05model\x18\x01 \x01(\tR\x05model\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12#\n" +
@@ -19134,16 +19301,18 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"unreported\x12\x10\n" +
 	"\x03due\x18\x05 \x01(\x04R\x03due\x12\x14\n" +
 	"\x05state\x18\x06 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"w\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"w\n" +
 	"\vUptakeGroup\x12(\n" +
 	"\x06uptake\x18\x01 \x01(\v2\x10.choir.v1.UptakeR\x06uptake\x12\x14\n" +
 	"\x05nodes\x18\x02 \x01(\rR\x05nodes\x12\x12\n" +
 	"\x04away\x18\x03 \x01(\rR\x04away\x12\x14\n" +
-	"\x05names\x18\x04 \x03(\tR\x05names\"6\n" +
+	"\x05names\x18\x04 \x03(\tR\x05names\"_\n" +
 	"\n" +
 	"JobDecline\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"'\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"'\n" +
 	"\x11RevokeNodeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x11\n" +
 	"\x0fRevokeNodeReply\"Y\n" +
@@ -19277,8 +19446,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\bR\achanges\"\xf6\n" +
-	"\n" +
+	"\achanges\x18\x04 \x01(\bR\achanges\"\x9f\v\n" +
 	"\tJobStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -19327,7 +19495,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x12&\n" +
 	"\x05usage\x18\x8c\x01 \x01(\v2\x0f.choir.v1.UsageR\x05usage\x121\n" +
 	"\vtotal_usage\x18\x8d\x01 \x01(\v2\x0f.choir.v1.UsageR\n" +
-	"totalUsage\"\x81\x01\n" +
+	"totalUsage\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\x81\x01\n" +
 	"\bSlowNode\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\bprogress\x18\x02 \x01(\v2\x12.choir.v1.ProgressR\bprogress\x12\x1d\n" +
@@ -19454,7 +19623,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\astep_ms\x18\x04 \x01(\x04R\x06stepMs\x12\x18\n" +
 	"\amissing\x18\x05 \x03(\tR\amissing\x120\n" +
 	"\bleft_out\x18\x06 \x03(\v2\x15.choir.v1.NodeDeclineR\aleftOut\x12 \n" +
-	"\vevaluations\x18\a \x01(\tR\vevaluations\"\xda\x05\n" +
+	"\vevaluations\x18\a \x01(\tR\vevaluations\"\x92\x06\n" +
 	"\rPresenceReply\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\aapplied\x18\x02 \x01(\x04R\aapplied\x12\x16\n" +
@@ -19478,11 +19647,12 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"conditions\x18x \x03(\v2\x17.choir.v1.NodeConditionR\n" +
 	"conditions\x12D\n" +
 	"\x10trainer_failures\x18\xaa\x01 \x03(\v2\x18.choir.v1.TrainerFailureR\x0ftrainerFailures\x123\n" +
-	"\atraffic\x18\x8c\x01 \x01(\v2\x18.choir.v1.TrafficReadingR\atraffic\"e\n" +
+	"\atraffic\x18\x8c\x01 \x01(\v2\x18.choir.v1.TrafficReadingR\atraffic\x126\n" +
+	"\rtrouble_cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\ftroubleCause\"e\n" +
 	"\vNodeServing\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12+\n" +
-	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xb0\x04\n" +
+	"\aserving\x18\x03 \x01(\v2\x11.choir.v1.ServingR\aserving\"\xe4\x04\n" +
 	"\bSighting\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x15\n" +
 	"\x06ago_ms\x18\x02 \x01(\x04R\x05agoMs\x12\x1a\n" +
@@ -19503,10 +19673,13 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\rreport_ago_ms\x18\f \x01(\x04R\vreportAgoMs\x12\x18\n" +
 	"\aresting\x18K \x01(\bR\aresting\x12)\n" +
 	"\x10condition_digest\x18x \x01(\x06R\x0fconditionDigest\x12(\n" +
-	"\x10condition_ago_ms\x18y \x01(\x04R\x0econditionAgoMs\"9\n" +
+	"\x10condition_ago_ms\x18y \x01(\x04R\x0econditionAgoMs\x122\n" +
+	"\vunfit_cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\n" +
+	"unfitCause\"b\n" +
 	"\vNodeDecline\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"9\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"9\n" +
 	"\x0fSignHeadRequest\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\"X\n" +
@@ -19738,7 +19911,7 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\n" +
 	"difference\x18\x03 \x01(\fR\n" +
 	"difference\x12)\n" +
-	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xd3\x01\n" +
+	"\x10difference_bytes\x18\x04 \x01(\x04R\x0fdifferenceBytes\"\xfc\x01\n" +
 	"\fAbandonRound\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.choir.v1.RoundKeyR\x03key\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
@@ -19747,7 +19920,8 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\x05waits\x18\x05 \x01(\bR\x05waits\x12\x12\n" +
 	"\x04skip\x18\x06 \x01(\bR\x04skip\x12\x18\n" +
 	"\awrapped\x18\a \x01(\bR\awrapped\x12\x17\n" +
-	"\atime_ms\x18P \x01(\x03R\x06timeMs\"\xaf\x02\n" +
+	"\atime_ms\x18P \x01(\x03R\x06timeMs\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\xaf\x02\n" +
 	"\x0ePublishRelease\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05round\x18\x02 \x01(\x04R\x05round\x122\n" +
@@ -19818,13 +19992,14 @@ const file_choir_v1_choir_proto_rawDesc = "" +
 	"\atime_ms\x18\x14 \x01(\x03R\x06timeMs\x12\x12\n" +
 	"\x04term\x18\x15 \x01(\x04R\x04term\x12.\n" +
 	"\bbaseline\x18\x16 \x01(\v2\x12.choir.v1.BaselineR\bbaseline\x12%\n" +
-	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\"u\n" +
+	"\x04plan\x18P \x01(\v2\x11.choir.v1.RunPlanR\x04plan\"\x9e\x01\n" +
 	"\x06EndJob\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x17\n" +
-	"\atime_ms\x18P \x01(\x03R\x06timeMs\"\xbd\x01\n" +
+	"\atime_ms\x18P \x01(\x03R\x06timeMs\x12'\n" +
+	"\x05cause\x18\xb4\x01 \x01(\v2\x10.choir.v1.ReasonR\x05cause\"\xbd\x01\n" +
 	"\n" +
 	"RotateRoot\x12\x10\n" +
 	"\x03old\x18\x01 \x01(\fR\x03old\x12\x12\n" +
@@ -20193,7 +20368,7 @@ func file_choir_v1_choir_proto_rawDescGZIP() []byte {
 }
 
 var file_choir_v1_choir_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 243)
+var file_choir_v1_choir_proto_msgTypes = make([]protoimpl.MessageInfo, 244)
 var file_choir_v1_choir_proto_goTypes = []any{
 	(RoundKind)(0),                    // 0: choir.v1.RoundKind
 	(Stage)(0),                        // 1: choir.v1.Stage
@@ -20229,582 +20404,596 @@ var file_choir_v1_choir_proto_goTypes = []any{
 	(*NodeReport)(nil),                // 31: choir.v1.NodeReport
 	(*ModelReport)(nil),               // 32: choir.v1.ModelReport
 	(*Serving)(nil),                   // 33: choir.v1.Serving
-	(*Unfit)(nil),                     // 34: choir.v1.Unfit
-	(*Decline)(nil),                   // 35: choir.v1.Decline
-	(*TrainerFailure)(nil),            // 36: choir.v1.TrainerFailure
-	(*PollReply)(nil),                 // 37: choir.v1.PollReply
-	(*Enclosure)(nil),                 // 38: choir.v1.Enclosure
-	(*ProveHeadRequest)(nil),          // 39: choir.v1.ProveHeadRequest
-	(*ProveHeadReply)(nil),            // 40: choir.v1.ProveHeadReply
-	(*LogPrefix)(nil),                 // 41: choir.v1.LogPrefix
-	(*RoundEnd)(nil),                  // 42: choir.v1.RoundEnd
-	(*UploadAddress)(nil),             // 43: choir.v1.UploadAddress
-	(*ReleaseRef)(nil),                // 44: choir.v1.ReleaseRef
-	(*Task)(nil),                      // 45: choir.v1.Task
-	(*ExchangeRequest)(nil),           // 46: choir.v1.ExchangeRequest
-	(*ExchangeReply)(nil),             // 47: choir.v1.ExchangeReply
-	(*RelayRequest)(nil),              // 48: choir.v1.RelayRequest
-	(*RelayReply)(nil),                // 49: choir.v1.RelayReply
-	(*JobSpec)(nil),                   // 50: choir.v1.JobSpec
-	(*Examples)(nil),                  // 51: choir.v1.Examples
-	(*LabelMatch)(nil),                // 52: choir.v1.LabelMatch
-	(*UploadRequest)(nil),             // 53: choir.v1.UploadRequest
-	(*UploadHeader)(nil),              // 54: choir.v1.UploadHeader
-	(*UploadReply)(nil),               // 55: choir.v1.UploadReply
-	(*OutcomeRequest)(nil),            // 56: choir.v1.OutcomeRequest
-	(*Outcome)(nil),                   // 57: choir.v1.Outcome
-	(*Receipt)(nil),                   // 58: choir.v1.Receipt
-	(*Refusal)(nil),                   // 59: choir.v1.Refusal
-	(*BlobRequest)(nil),               // 60: choir.v1.BlobRequest
-	(*BlobChunk)(nil),                 // 61: choir.v1.BlobChunk
-	(*PutBlobReply)(nil),              // 62: choir.v1.PutBlobReply
-	(*ReleaseRequest)(nil),            // 63: choir.v1.ReleaseRequest
-	(*Release)(nil),                   // 64: choir.v1.Release
-	(*Canary)(nil),                    // 65: choir.v1.Canary
-	(*ServingSum)(nil),                // 66: choir.v1.ServingSum
-	(*Variant)(nil),                   // 67: choir.v1.Variant
-	(*EvaluationSum)(nil),             // 68: choir.v1.EvaluationSum
-	(*Figure)(nil),                    // 69: choir.v1.Figure
-	(*Measurement)(nil),               // 70: choir.v1.Measurement
-	(*TrafficReading)(nil),            // 71: choir.v1.TrafficReading
-	(*StepTime)(nil),                  // 72: choir.v1.StepTime
-	(*Straggler)(nil),                 // 73: choir.v1.Straggler
-	(*RoundTime)(nil),                 // 74: choir.v1.RoundTime
-	(*Usage)(nil),                     // 75: choir.v1.Usage
-	(*CreateTokenRequest)(nil),        // 76: choir.v1.CreateTokenRequest
-	(*CreateTokenReply)(nil),          // 77: choir.v1.CreateTokenReply
-	(*ListTokensRequest)(nil),         // 78: choir.v1.ListTokensRequest
-	(*ListTokensReply)(nil),           // 79: choir.v1.ListTokensReply
-	(*TokenStatus)(nil),               // 80: choir.v1.TokenStatus
-	(*RevokeTokenRequest)(nil),        // 81: choir.v1.RevokeTokenRequest
-	(*RevokeTokenReply)(nil),          // 82: choir.v1.RevokeTokenReply
-	(*ListNodesRequest)(nil),          // 83: choir.v1.ListNodesRequest
-	(*ListNodesReply)(nil),            // 84: choir.v1.ListNodesReply
-	(*NodeStatus)(nil),                // 85: choir.v1.NodeStatus
-	(*SpentPeriod)(nil),               // 86: choir.v1.SpentPeriod
-	(*Uptake)(nil),                    // 87: choir.v1.Uptake
-	(*UptakeGroup)(nil),               // 88: choir.v1.UptakeGroup
-	(*JobDecline)(nil),                // 89: choir.v1.JobDecline
-	(*RevokeNodeRequest)(nil),         // 90: choir.v1.RevokeNodeRequest
-	(*RevokeNodeReply)(nil),           // 91: choir.v1.RevokeNodeReply
-	(*RevokePersonRequest)(nil),       // 92: choir.v1.RevokePersonRequest
-	(*RevokePersonReply)(nil),         // 93: choir.v1.RevokePersonReply
-	(*ListJoinsRequest)(nil),          // 94: choir.v1.ListJoinsRequest
-	(*ListJoinsReply)(nil),            // 95: choir.v1.ListJoinsReply
-	(*JoinStatus)(nil),                // 96: choir.v1.JoinStatus
-	(*ApproveCoordinatorRequest)(nil), // 97: choir.v1.ApproveCoordinatorRequest
-	(*ApproveCoordinatorReply)(nil),   // 98: choir.v1.ApproveCoordinatorReply
-	(*RemoveCoordinatorRequest)(nil),  // 99: choir.v1.RemoveCoordinatorRequest
-	(*RemoveCoordinatorReply)(nil),    // 100: choir.v1.RemoveCoordinatorReply
-	(*ListCertificatesRequest)(nil),   // 101: choir.v1.ListCertificatesRequest
-	(*ListCertificatesReply)(nil),     // 102: choir.v1.ListCertificatesReply
-	(*RootStatus)(nil),                // 103: choir.v1.RootStatus
-	(*OfficerStatus)(nil),             // 104: choir.v1.OfficerStatus
-	(*RotateRootRequest)(nil),         // 105: choir.v1.RotateRootRequest
-	(*RotateRootReply)(nil),           // 106: choir.v1.RotateRootReply
-	(*RenewCoordinatorRequest)(nil),   // 107: choir.v1.RenewCoordinatorRequest
-	(*RenewCoordinatorReply)(nil),     // 108: choir.v1.RenewCoordinatorReply
-	(*AdmitOfficerRequest)(nil),       // 109: choir.v1.AdmitOfficerRequest
-	(*AdmitOfficerReply)(nil),         // 110: choir.v1.AdmitOfficerReply
-	(*ListJobsRequest)(nil),           // 111: choir.v1.ListJobsRequest
-	(*ListJobsReply)(nil),             // 112: choir.v1.ListJobsReply
-	(*ControlJobRequest)(nil),         // 113: choir.v1.ControlJobRequest
-	(*ControlJobReply)(nil),           // 114: choir.v1.ControlJobReply
-	(*DeleteJobRequest)(nil),          // 115: choir.v1.DeleteJobRequest
-	(*DeleteJobReply)(nil),            // 116: choir.v1.DeleteJobReply
-	(*DeleteReleaseRequest)(nil),      // 117: choir.v1.DeleteReleaseRequest
-	(*DeleteReleaseReply)(nil),        // 118: choir.v1.DeleteReleaseReply
-	(*PushRequest)(nil),               // 119: choir.v1.PushRequest
-	(*PromoteRequest)(nil),            // 120: choir.v1.PromoteRequest
-	(*RollBackRequest)(nil),           // 121: choir.v1.RollBackRequest
-	(*ListReleasesRequest)(nil),       // 122: choir.v1.ListReleasesRequest
-	(*ListReleasesReply)(nil),         // 123: choir.v1.ListReleasesReply
-	(*SubmitJobRequest)(nil),          // 124: choir.v1.SubmitJobRequest
-	(*SubmitJobReply)(nil),            // 125: choir.v1.SubmitJobReply
-	(*JobUpdate)(nil),                 // 126: choir.v1.JobUpdate
-	(*JobChange)(nil),                 // 127: choir.v1.JobChange
-	(*GetJobRequest)(nil),             // 128: choir.v1.GetJobRequest
-	(*JobStatus)(nil),                 // 129: choir.v1.JobStatus
-	(*SlowNode)(nil),                  // 130: choir.v1.SlowNode
-	(*RoundStatus)(nil),               // 131: choir.v1.RoundStatus
-	(*MaskingStatus)(nil),             // 132: choir.v1.MaskingStatus
-	(*GroupStatus)(nil),               // 133: choir.v1.GroupStatus
-	(*StatusRequest)(nil),             // 134: choir.v1.StatusRequest
-	(*StatusReply)(nil),               // 135: choir.v1.StatusReply
-	(*ReplicaStatus)(nil),             // 136: choir.v1.ReplicaStatus
-	(*BundleRequest)(nil),             // 137: choir.v1.BundleRequest
-	(*PolicyRequest)(nil),             // 138: choir.v1.PolicyRequest
-	(*Policy)(nil),                    // 139: choir.v1.Policy
-	(*DecideRequest)(nil),             // 140: choir.v1.DecideRequest
-	(*DecideReply)(nil),               // 141: choir.v1.DecideReply
-	(*ProposeRequest)(nil),            // 142: choir.v1.ProposeRequest
-	(*ProposeReply)(nil),              // 143: choir.v1.ProposeReply
-	(*PresenceRequest)(nil),           // 144: choir.v1.PresenceRequest
-	(*MaskingReport)(nil),             // 145: choir.v1.MaskingReport
-	(*PresenceReply)(nil),             // 146: choir.v1.PresenceReply
-	(*NodeServing)(nil),               // 147: choir.v1.NodeServing
-	(*Sighting)(nil),                  // 148: choir.v1.Sighting
-	(*NodeDecline)(nil),               // 149: choir.v1.NodeDecline
-	(*SignHeadRequest)(nil),           // 150: choir.v1.SignHeadRequest
-	(*SignHeadReply)(nil),             // 151: choir.v1.SignHeadReply
-	(*CommittedRequest)(nil),          // 152: choir.v1.CommittedRequest
-	(*CommittedReply)(nil),            // 153: choir.v1.CommittedReply
-	(*Command)(nil),                   // 154: choir.v1.Command
-	(*Weights)(nil),                   // 155: choir.v1.Weights
-	(*FileWeights)(nil),               // 156: choir.v1.FileWeights
-	(*Act)(nil),                       // 157: choir.v1.Act
-	(*RestoreCluster)(nil),            // 158: choir.v1.RestoreCluster
-	(*Genesis)(nil),                   // 159: choir.v1.Genesis
-	(*CoordinatorEntry)(nil),          // 160: choir.v1.CoordinatorEntry
-	(*AnnounceEpoch)(nil),             // 161: choir.v1.AnnounceEpoch
-	(*CreateToken)(nil),               // 162: choir.v1.CreateToken
-	(*Enrol)(nil),                     // 163: choir.v1.Enrol
-	(*SubmitJob)(nil),                 // 164: choir.v1.SubmitJob
-	(*Reads)(nil),                     // 165: choir.v1.Reads
-	(*Prices)(nil),                    // 166: choir.v1.Prices
-	(*OpenRound)(nil),                 // 167: choir.v1.OpenRound
-	(*FixGroups)(nil),                 // 168: choir.v1.FixGroups
-	(*Share)(nil),                     // 169: choir.v1.Share
-	(*GroupTerms)(nil),                // 170: choir.v1.GroupTerms
-	(*SetEvaluation)(nil),             // 171: choir.v1.SetEvaluation
-	(*FixSharers)(nil),                // 172: choir.v1.FixSharers
-	(*AcceptBatch)(nil),               // 173: choir.v1.AcceptBatch
-	(*Accepted)(nil),                  // 174: choir.v1.Accepted
-	(*CutRound)(nil),                  // 175: choir.v1.CutRound
-	(*Charge)(nil),                    // 176: choir.v1.Charge
-	(*CloseRound)(nil),                // 177: choir.v1.CloseRound
-	(*Shadow)(nil),                    // 178: choir.v1.Shadow
-	(*AbandonRound)(nil),              // 179: choir.v1.AbandonRound
-	(*PublishRelease)(nil),            // 180: choir.v1.PublishRelease
-	(*RecordIncident)(nil),            // 181: choir.v1.RecordIncident
-	(*RevokeToken)(nil),               // 182: choir.v1.RevokeToken
-	(*RevokeNode)(nil),                // 183: choir.v1.RevokeNode
-	(*WithdrawNode)(nil),              // 184: choir.v1.WithdrawNode
-	(*WithdrawRequest)(nil),           // 185: choir.v1.WithdrawRequest
-	(*WithdrawReply)(nil),             // 186: choir.v1.WithdrawReply
-	(*RevokePerson)(nil),              // 187: choir.v1.RevokePerson
-	(*RequestJoin)(nil),               // 188: choir.v1.RequestJoin
-	(*ApproveCoordinator)(nil),        // 189: choir.v1.ApproveCoordinator
-	(*RemoveCoordinator)(nil),         // 190: choir.v1.RemoveCoordinator
-	(*SignRoster)(nil),                // 191: choir.v1.SignRoster
-	(*ControlJob)(nil),                // 192: choir.v1.ControlJob
-	(*EndJob)(nil),                    // 193: choir.v1.EndJob
-	(*RotateRoot)(nil),                // 194: choir.v1.RotateRoot
-	(*CertifiedCoordinator)(nil),      // 195: choir.v1.CertifiedCoordinator
-	(*RenewCoordinator)(nil),          // 196: choir.v1.RenewCoordinator
-	(*MoveCoordinator)(nil),           // 197: choir.v1.MoveCoordinator
-	(*AdmitOfficer)(nil),              // 198: choir.v1.AdmitOfficer
-	(*DeleteJob)(nil),                 // 199: choir.v1.DeleteJob
-	(*DeleteRelease)(nil),             // 200: choir.v1.DeleteRelease
-	(*RollBack)(nil),                  // 201: choir.v1.RollBack
-	(*PromoteRelease)(nil),            // 202: choir.v1.PromoteRelease
-	(*Decide)(nil),                    // 203: choir.v1.Decide
-	(*RequireOfficer)(nil),            // 204: choir.v1.RequireOfficer
-	(*AdoptProtocol)(nil),             // 205: choir.v1.AdoptProtocol
-	(*GiveOrder)(nil),                 // 206: choir.v1.GiveOrder
-	(*ConfirmOrders)(nil),             // 207: choir.v1.ConfirmOrders
-	(*GiveOrderRequest)(nil),          // 208: choir.v1.GiveOrderRequest
-	(*GiveOrderReply)(nil),            // 209: choir.v1.GiveOrderReply
-	(*ListOrdersRequest)(nil),         // 210: choir.v1.ListOrdersRequest
-	(*ListOrdersReply)(nil),           // 211: choir.v1.ListOrdersReply
-	(*OrderStatus)(nil),               // 212: choir.v1.OrderStatus
-	(*OutstandingNode)(nil),           // 213: choir.v1.OutstandingNode
-	(*OrderNews)(nil),                 // 214: choir.v1.OrderNews
-	(*SyncOrdersRequest)(nil),         // 215: choir.v1.SyncOrdersRequest
-	(*SyncOrdersReply)(nil),           // 216: choir.v1.SyncOrdersReply
-	(*ProvenOrder)(nil),               // 217: choir.v1.ProvenOrder
-	(*BackupRequest)(nil),             // 218: choir.v1.BackupRequest
-	(*RestorationRequest)(nil),        // 219: choir.v1.RestorationRequest
-	(*RestorationReply)(nil),          // 220: choir.v1.RestorationReply
-	(*Baseline)(nil),                  // 221: choir.v1.Baseline
-	(*RowWindow)(nil),                 // 222: choir.v1.RowWindow
-	(*RunPlan)(nil),                   // 223: choir.v1.RunPlan
-	(*Review)(nil),                    // 224: choir.v1.Review
-	(*ModelReview)(nil),               // 225: choir.v1.ModelReview
-	(*Moments)(nil),                   // 226: choir.v1.Moments
-	(*ColumnReview)(nil),              // 227: choir.v1.ColumnReview
-	(*OddColumn)(nil),                 // 228: choir.v1.OddColumn
-	(*OddNode)(nil),                   // 229: choir.v1.OddNode
-	(*Condition)(nil),                 // 230: choir.v1.Condition
-	(*NodeCondition)(nil),             // 231: choir.v1.NodeCondition
-	(*TableCondition)(nil),            // 232: choir.v1.TableCondition
-	(*ModelCondition)(nil),            // 233: choir.v1.ModelCondition
-	(*DriftedColumn)(nil),             // 234: choir.v1.DriftedColumn
-	(*OverviewRequest)(nil),           // 235: choir.v1.OverviewRequest
-	(*Overview)(nil),                  // 236: choir.v1.Overview
-	(*ModelOverview)(nil),             // 237: choir.v1.ModelOverview
-	(*LivePoint)(nil),                 // 238: choir.v1.LivePoint
-	(*ReleasePoint)(nil),              // 239: choir.v1.ReleasePoint
-	(*Concern)(nil),                   // 240: choir.v1.Concern
-	nil,                               // 241: choir.v1.PollRequest.VersionsEntry
-	nil,                               // 242: choir.v1.CreateTokenRequest.LabelsEntry
-	nil,                               // 243: choir.v1.TokenStatus.LabelsEntry
-	nil,                               // 244: choir.v1.NodeStatus.LabelsEntry
-	nil,                               // 245: choir.v1.CreateToken.LabelsEntry
+	(*Reason)(nil),                    // 34: choir.v1.Reason
+	(*Unfit)(nil),                     // 35: choir.v1.Unfit
+	(*Decline)(nil),                   // 36: choir.v1.Decline
+	(*TrainerFailure)(nil),            // 37: choir.v1.TrainerFailure
+	(*PollReply)(nil),                 // 38: choir.v1.PollReply
+	(*Enclosure)(nil),                 // 39: choir.v1.Enclosure
+	(*ProveHeadRequest)(nil),          // 40: choir.v1.ProveHeadRequest
+	(*ProveHeadReply)(nil),            // 41: choir.v1.ProveHeadReply
+	(*LogPrefix)(nil),                 // 42: choir.v1.LogPrefix
+	(*RoundEnd)(nil),                  // 43: choir.v1.RoundEnd
+	(*UploadAddress)(nil),             // 44: choir.v1.UploadAddress
+	(*ReleaseRef)(nil),                // 45: choir.v1.ReleaseRef
+	(*Task)(nil),                      // 46: choir.v1.Task
+	(*ExchangeRequest)(nil),           // 47: choir.v1.ExchangeRequest
+	(*ExchangeReply)(nil),             // 48: choir.v1.ExchangeReply
+	(*RelayRequest)(nil),              // 49: choir.v1.RelayRequest
+	(*RelayReply)(nil),                // 50: choir.v1.RelayReply
+	(*JobSpec)(nil),                   // 51: choir.v1.JobSpec
+	(*Examples)(nil),                  // 52: choir.v1.Examples
+	(*LabelMatch)(nil),                // 53: choir.v1.LabelMatch
+	(*UploadRequest)(nil),             // 54: choir.v1.UploadRequest
+	(*UploadHeader)(nil),              // 55: choir.v1.UploadHeader
+	(*UploadReply)(nil),               // 56: choir.v1.UploadReply
+	(*OutcomeRequest)(nil),            // 57: choir.v1.OutcomeRequest
+	(*Outcome)(nil),                   // 58: choir.v1.Outcome
+	(*Receipt)(nil),                   // 59: choir.v1.Receipt
+	(*Refusal)(nil),                   // 60: choir.v1.Refusal
+	(*BlobRequest)(nil),               // 61: choir.v1.BlobRequest
+	(*BlobChunk)(nil),                 // 62: choir.v1.BlobChunk
+	(*PutBlobReply)(nil),              // 63: choir.v1.PutBlobReply
+	(*ReleaseRequest)(nil),            // 64: choir.v1.ReleaseRequest
+	(*Release)(nil),                   // 65: choir.v1.Release
+	(*Canary)(nil),                    // 66: choir.v1.Canary
+	(*ServingSum)(nil),                // 67: choir.v1.ServingSum
+	(*Variant)(nil),                   // 68: choir.v1.Variant
+	(*EvaluationSum)(nil),             // 69: choir.v1.EvaluationSum
+	(*Figure)(nil),                    // 70: choir.v1.Figure
+	(*Measurement)(nil),               // 71: choir.v1.Measurement
+	(*TrafficReading)(nil),            // 72: choir.v1.TrafficReading
+	(*StepTime)(nil),                  // 73: choir.v1.StepTime
+	(*Straggler)(nil),                 // 74: choir.v1.Straggler
+	(*RoundTime)(nil),                 // 75: choir.v1.RoundTime
+	(*Usage)(nil),                     // 76: choir.v1.Usage
+	(*CreateTokenRequest)(nil),        // 77: choir.v1.CreateTokenRequest
+	(*CreateTokenReply)(nil),          // 78: choir.v1.CreateTokenReply
+	(*ListTokensRequest)(nil),         // 79: choir.v1.ListTokensRequest
+	(*ListTokensReply)(nil),           // 80: choir.v1.ListTokensReply
+	(*TokenStatus)(nil),               // 81: choir.v1.TokenStatus
+	(*RevokeTokenRequest)(nil),        // 82: choir.v1.RevokeTokenRequest
+	(*RevokeTokenReply)(nil),          // 83: choir.v1.RevokeTokenReply
+	(*ListNodesRequest)(nil),          // 84: choir.v1.ListNodesRequest
+	(*ListNodesReply)(nil),            // 85: choir.v1.ListNodesReply
+	(*NodeStatus)(nil),                // 86: choir.v1.NodeStatus
+	(*SpentPeriod)(nil),               // 87: choir.v1.SpentPeriod
+	(*Uptake)(nil),                    // 88: choir.v1.Uptake
+	(*UptakeGroup)(nil),               // 89: choir.v1.UptakeGroup
+	(*JobDecline)(nil),                // 90: choir.v1.JobDecline
+	(*RevokeNodeRequest)(nil),         // 91: choir.v1.RevokeNodeRequest
+	(*RevokeNodeReply)(nil),           // 92: choir.v1.RevokeNodeReply
+	(*RevokePersonRequest)(nil),       // 93: choir.v1.RevokePersonRequest
+	(*RevokePersonReply)(nil),         // 94: choir.v1.RevokePersonReply
+	(*ListJoinsRequest)(nil),          // 95: choir.v1.ListJoinsRequest
+	(*ListJoinsReply)(nil),            // 96: choir.v1.ListJoinsReply
+	(*JoinStatus)(nil),                // 97: choir.v1.JoinStatus
+	(*ApproveCoordinatorRequest)(nil), // 98: choir.v1.ApproveCoordinatorRequest
+	(*ApproveCoordinatorReply)(nil),   // 99: choir.v1.ApproveCoordinatorReply
+	(*RemoveCoordinatorRequest)(nil),  // 100: choir.v1.RemoveCoordinatorRequest
+	(*RemoveCoordinatorReply)(nil),    // 101: choir.v1.RemoveCoordinatorReply
+	(*ListCertificatesRequest)(nil),   // 102: choir.v1.ListCertificatesRequest
+	(*ListCertificatesReply)(nil),     // 103: choir.v1.ListCertificatesReply
+	(*RootStatus)(nil),                // 104: choir.v1.RootStatus
+	(*OfficerStatus)(nil),             // 105: choir.v1.OfficerStatus
+	(*RotateRootRequest)(nil),         // 106: choir.v1.RotateRootRequest
+	(*RotateRootReply)(nil),           // 107: choir.v1.RotateRootReply
+	(*RenewCoordinatorRequest)(nil),   // 108: choir.v1.RenewCoordinatorRequest
+	(*RenewCoordinatorReply)(nil),     // 109: choir.v1.RenewCoordinatorReply
+	(*AdmitOfficerRequest)(nil),       // 110: choir.v1.AdmitOfficerRequest
+	(*AdmitOfficerReply)(nil),         // 111: choir.v1.AdmitOfficerReply
+	(*ListJobsRequest)(nil),           // 112: choir.v1.ListJobsRequest
+	(*ListJobsReply)(nil),             // 113: choir.v1.ListJobsReply
+	(*ControlJobRequest)(nil),         // 114: choir.v1.ControlJobRequest
+	(*ControlJobReply)(nil),           // 115: choir.v1.ControlJobReply
+	(*DeleteJobRequest)(nil),          // 116: choir.v1.DeleteJobRequest
+	(*DeleteJobReply)(nil),            // 117: choir.v1.DeleteJobReply
+	(*DeleteReleaseRequest)(nil),      // 118: choir.v1.DeleteReleaseRequest
+	(*DeleteReleaseReply)(nil),        // 119: choir.v1.DeleteReleaseReply
+	(*PushRequest)(nil),               // 120: choir.v1.PushRequest
+	(*PromoteRequest)(nil),            // 121: choir.v1.PromoteRequest
+	(*RollBackRequest)(nil),           // 122: choir.v1.RollBackRequest
+	(*ListReleasesRequest)(nil),       // 123: choir.v1.ListReleasesRequest
+	(*ListReleasesReply)(nil),         // 124: choir.v1.ListReleasesReply
+	(*SubmitJobRequest)(nil),          // 125: choir.v1.SubmitJobRequest
+	(*SubmitJobReply)(nil),            // 126: choir.v1.SubmitJobReply
+	(*JobUpdate)(nil),                 // 127: choir.v1.JobUpdate
+	(*JobChange)(nil),                 // 128: choir.v1.JobChange
+	(*GetJobRequest)(nil),             // 129: choir.v1.GetJobRequest
+	(*JobStatus)(nil),                 // 130: choir.v1.JobStatus
+	(*SlowNode)(nil),                  // 131: choir.v1.SlowNode
+	(*RoundStatus)(nil),               // 132: choir.v1.RoundStatus
+	(*MaskingStatus)(nil),             // 133: choir.v1.MaskingStatus
+	(*GroupStatus)(nil),               // 134: choir.v1.GroupStatus
+	(*StatusRequest)(nil),             // 135: choir.v1.StatusRequest
+	(*StatusReply)(nil),               // 136: choir.v1.StatusReply
+	(*ReplicaStatus)(nil),             // 137: choir.v1.ReplicaStatus
+	(*BundleRequest)(nil),             // 138: choir.v1.BundleRequest
+	(*PolicyRequest)(nil),             // 139: choir.v1.PolicyRequest
+	(*Policy)(nil),                    // 140: choir.v1.Policy
+	(*DecideRequest)(nil),             // 141: choir.v1.DecideRequest
+	(*DecideReply)(nil),               // 142: choir.v1.DecideReply
+	(*ProposeRequest)(nil),            // 143: choir.v1.ProposeRequest
+	(*ProposeReply)(nil),              // 144: choir.v1.ProposeReply
+	(*PresenceRequest)(nil),           // 145: choir.v1.PresenceRequest
+	(*MaskingReport)(nil),             // 146: choir.v1.MaskingReport
+	(*PresenceReply)(nil),             // 147: choir.v1.PresenceReply
+	(*NodeServing)(nil),               // 148: choir.v1.NodeServing
+	(*Sighting)(nil),                  // 149: choir.v1.Sighting
+	(*NodeDecline)(nil),               // 150: choir.v1.NodeDecline
+	(*SignHeadRequest)(nil),           // 151: choir.v1.SignHeadRequest
+	(*SignHeadReply)(nil),             // 152: choir.v1.SignHeadReply
+	(*CommittedRequest)(nil),          // 153: choir.v1.CommittedRequest
+	(*CommittedReply)(nil),            // 154: choir.v1.CommittedReply
+	(*Command)(nil),                   // 155: choir.v1.Command
+	(*Weights)(nil),                   // 156: choir.v1.Weights
+	(*FileWeights)(nil),               // 157: choir.v1.FileWeights
+	(*Act)(nil),                       // 158: choir.v1.Act
+	(*RestoreCluster)(nil),            // 159: choir.v1.RestoreCluster
+	(*Genesis)(nil),                   // 160: choir.v1.Genesis
+	(*CoordinatorEntry)(nil),          // 161: choir.v1.CoordinatorEntry
+	(*AnnounceEpoch)(nil),             // 162: choir.v1.AnnounceEpoch
+	(*CreateToken)(nil),               // 163: choir.v1.CreateToken
+	(*Enrol)(nil),                     // 164: choir.v1.Enrol
+	(*SubmitJob)(nil),                 // 165: choir.v1.SubmitJob
+	(*Reads)(nil),                     // 166: choir.v1.Reads
+	(*Prices)(nil),                    // 167: choir.v1.Prices
+	(*OpenRound)(nil),                 // 168: choir.v1.OpenRound
+	(*FixGroups)(nil),                 // 169: choir.v1.FixGroups
+	(*Share)(nil),                     // 170: choir.v1.Share
+	(*GroupTerms)(nil),                // 171: choir.v1.GroupTerms
+	(*SetEvaluation)(nil),             // 172: choir.v1.SetEvaluation
+	(*FixSharers)(nil),                // 173: choir.v1.FixSharers
+	(*AcceptBatch)(nil),               // 174: choir.v1.AcceptBatch
+	(*Accepted)(nil),                  // 175: choir.v1.Accepted
+	(*CutRound)(nil),                  // 176: choir.v1.CutRound
+	(*Charge)(nil),                    // 177: choir.v1.Charge
+	(*CloseRound)(nil),                // 178: choir.v1.CloseRound
+	(*Shadow)(nil),                    // 179: choir.v1.Shadow
+	(*AbandonRound)(nil),              // 180: choir.v1.AbandonRound
+	(*PublishRelease)(nil),            // 181: choir.v1.PublishRelease
+	(*RecordIncident)(nil),            // 182: choir.v1.RecordIncident
+	(*RevokeToken)(nil),               // 183: choir.v1.RevokeToken
+	(*RevokeNode)(nil),                // 184: choir.v1.RevokeNode
+	(*WithdrawNode)(nil),              // 185: choir.v1.WithdrawNode
+	(*WithdrawRequest)(nil),           // 186: choir.v1.WithdrawRequest
+	(*WithdrawReply)(nil),             // 187: choir.v1.WithdrawReply
+	(*RevokePerson)(nil),              // 188: choir.v1.RevokePerson
+	(*RequestJoin)(nil),               // 189: choir.v1.RequestJoin
+	(*ApproveCoordinator)(nil),        // 190: choir.v1.ApproveCoordinator
+	(*RemoveCoordinator)(nil),         // 191: choir.v1.RemoveCoordinator
+	(*SignRoster)(nil),                // 192: choir.v1.SignRoster
+	(*ControlJob)(nil),                // 193: choir.v1.ControlJob
+	(*EndJob)(nil),                    // 194: choir.v1.EndJob
+	(*RotateRoot)(nil),                // 195: choir.v1.RotateRoot
+	(*CertifiedCoordinator)(nil),      // 196: choir.v1.CertifiedCoordinator
+	(*RenewCoordinator)(nil),          // 197: choir.v1.RenewCoordinator
+	(*MoveCoordinator)(nil),           // 198: choir.v1.MoveCoordinator
+	(*AdmitOfficer)(nil),              // 199: choir.v1.AdmitOfficer
+	(*DeleteJob)(nil),                 // 200: choir.v1.DeleteJob
+	(*DeleteRelease)(nil),             // 201: choir.v1.DeleteRelease
+	(*RollBack)(nil),                  // 202: choir.v1.RollBack
+	(*PromoteRelease)(nil),            // 203: choir.v1.PromoteRelease
+	(*Decide)(nil),                    // 204: choir.v1.Decide
+	(*RequireOfficer)(nil),            // 205: choir.v1.RequireOfficer
+	(*AdoptProtocol)(nil),             // 206: choir.v1.AdoptProtocol
+	(*GiveOrder)(nil),                 // 207: choir.v1.GiveOrder
+	(*ConfirmOrders)(nil),             // 208: choir.v1.ConfirmOrders
+	(*GiveOrderRequest)(nil),          // 209: choir.v1.GiveOrderRequest
+	(*GiveOrderReply)(nil),            // 210: choir.v1.GiveOrderReply
+	(*ListOrdersRequest)(nil),         // 211: choir.v1.ListOrdersRequest
+	(*ListOrdersReply)(nil),           // 212: choir.v1.ListOrdersReply
+	(*OrderStatus)(nil),               // 213: choir.v1.OrderStatus
+	(*OutstandingNode)(nil),           // 214: choir.v1.OutstandingNode
+	(*OrderNews)(nil),                 // 215: choir.v1.OrderNews
+	(*SyncOrdersRequest)(nil),         // 216: choir.v1.SyncOrdersRequest
+	(*SyncOrdersReply)(nil),           // 217: choir.v1.SyncOrdersReply
+	(*ProvenOrder)(nil),               // 218: choir.v1.ProvenOrder
+	(*BackupRequest)(nil),             // 219: choir.v1.BackupRequest
+	(*RestorationRequest)(nil),        // 220: choir.v1.RestorationRequest
+	(*RestorationReply)(nil),          // 221: choir.v1.RestorationReply
+	(*Baseline)(nil),                  // 222: choir.v1.Baseline
+	(*RowWindow)(nil),                 // 223: choir.v1.RowWindow
+	(*RunPlan)(nil),                   // 224: choir.v1.RunPlan
+	(*Review)(nil),                    // 225: choir.v1.Review
+	(*ModelReview)(nil),               // 226: choir.v1.ModelReview
+	(*Moments)(nil),                   // 227: choir.v1.Moments
+	(*ColumnReview)(nil),              // 228: choir.v1.ColumnReview
+	(*OddColumn)(nil),                 // 229: choir.v1.OddColumn
+	(*OddNode)(nil),                   // 230: choir.v1.OddNode
+	(*Condition)(nil),                 // 231: choir.v1.Condition
+	(*NodeCondition)(nil),             // 232: choir.v1.NodeCondition
+	(*TableCondition)(nil),            // 233: choir.v1.TableCondition
+	(*ModelCondition)(nil),            // 234: choir.v1.ModelCondition
+	(*DriftedColumn)(nil),             // 235: choir.v1.DriftedColumn
+	(*OverviewRequest)(nil),           // 236: choir.v1.OverviewRequest
+	(*Overview)(nil),                  // 237: choir.v1.Overview
+	(*ModelOverview)(nil),             // 238: choir.v1.ModelOverview
+	(*LivePoint)(nil),                 // 239: choir.v1.LivePoint
+	(*ReleasePoint)(nil),              // 240: choir.v1.ReleasePoint
+	(*Concern)(nil),                   // 241: choir.v1.Concern
+	nil,                               // 242: choir.v1.PollRequest.VersionsEntry
+	nil,                               // 243: choir.v1.CreateTokenRequest.LabelsEntry
+	nil,                               // 244: choir.v1.TokenStatus.LabelsEntry
+	nil,                               // 245: choir.v1.NodeStatus.LabelsEntry
+	nil,                               // 246: choir.v1.CreateToken.LabelsEntry
 }
 var file_choir_v1_choir_proto_depIdxs = []int32{
-	50,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
-	50,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
+	51,  // 0: choir.v1.AskRequest.spec:type_name -> choir.v1.JobSpec
+	51,  // 1: choir.v1.GetAnswerReply.spec:type_name -> choir.v1.JobSpec
 	11,  // 2: choir.v1.LearntReply.releases:type_name -> choir.v1.LearntRelease
 	11,  // 3: choir.v1.LearntReply.doubtful:type_name -> choir.v1.LearntRelease
 	10,  // 4: choir.v1.LearntReply.jobs:type_name -> choir.v1.LearntJob
 	12,  // 5: choir.v1.LearntJob.lessons:type_name -> choir.v1.Lesson
 	12,  // 6: choir.v1.LearntRelease.lessons:type_name -> choir.v1.Lesson
 	23,  // 7: choir.v1.CatchUpReply.chain:type_name -> choir.v1.RosterLink
-	160, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
+	161, // 8: choir.v1.JoinReply.coordinators:type_name -> choir.v1.CoordinatorEntry
 	28,  // 9: choir.v1.PollRequest.done:type_name -> choir.v1.RoundKey
-	241, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
+	242, // 10: choir.v1.PollRequest.versions:type_name -> choir.v1.PollRequest.VersionsEntry
 	28,  // 11: choir.v1.PollRequest.finished:type_name -> choir.v1.RoundKey
-	35,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
+	36,  // 12: choir.v1.PollRequest.declined:type_name -> choir.v1.Decline
 	28,  // 13: choir.v1.PollRequest.uncertain:type_name -> choir.v1.RoundKey
-	34,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
+	35,  // 14: choir.v1.PollRequest.unfit:type_name -> choir.v1.Unfit
 	30,  // 15: choir.v1.PollRequest.working:type_name -> choir.v1.Progress
 	31,  // 16: choir.v1.PollRequest.report:type_name -> choir.v1.NodeReport
 	33,  // 17: choir.v1.PollRequest.serving:type_name -> choir.v1.Serving
-	230, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
+	231, // 18: choir.v1.PollRequest.condition:type_name -> choir.v1.Condition
 	28,  // 19: choir.v1.Progress.key:type_name -> choir.v1.RoundKey
 	1,   // 20: choir.v1.Progress.stage:type_name -> choir.v1.Stage
 	32,  // 21: choir.v1.NodeReport.models:type_name -> choir.v1.ModelReport
-	228, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
-	28,  // 23: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
-	45,  // 24: choir.v1.PollReply.task:type_name -> choir.v1.Task
-	43,  // 25: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
-	44,  // 26: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
-	42,  // 27: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
-	44,  // 28: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
-	214, // 29: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
-	38,  // 30: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
-	41,  // 31: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
-	28,  // 32: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
-	28,  // 33: choir.v1.Task.key:type_name -> choir.v1.RoundKey
-	0,   // 34: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
-	50,  // 35: choir.v1.Task.job:type_name -> choir.v1.JobSpec
-	27,  // 36: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
-	26,  // 37: choir.v1.Task.signatures:type_name -> choir.v1.Signature
-	28,  // 38: choir.v1.Task.next:type_name -> choir.v1.RoundKey
-	222, // 39: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
-	222, // 40: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
-	28,  // 41: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
-	2,   // 42: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
-	2,   // 43: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
-	46,  // 44: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
-	52,  // 45: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
-	51,  // 46: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
-	44,  // 47: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
-	54,  // 48: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
-	28,  // 49: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
-	57,  // 50: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
-	28,  // 51: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
-	58,  // 52: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
-	59,  // 53: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
-	26,  // 54: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
-	26,  // 55: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
-	39,  // 56: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
-	40,  // 57: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
-	67,  // 58: choir.v1.Release.variants:type_name -> choir.v1.Variant
-	26,  // 59: choir.v1.Release.signatures:type_name -> choir.v1.Signature
-	65,  // 60: choir.v1.Release.canary:type_name -> choir.v1.Canary
-	88,  // 61: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
-	222, // 62: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
-	222, // 63: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
-	66,  // 64: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
-	66,  // 65: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
-	68,  // 66: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
-	69,  // 67: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
-	69,  // 68: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
-	71,  // 69: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
-	72,  // 70: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
-	73,  // 71: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
-	2,   // 72: choir.v1.StepTime.step:type_name -> choir.v1.Step
-	72,  // 73: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
-	73,  // 74: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
-	242, // 75: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
-	80,  // 76: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
-	243, // 77: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
-	85,  // 78: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
-	244, // 79: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
-	89,  // 80: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
-	31,  // 81: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
-	87,  // 82: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
-	86,  // 83: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
-	87,  // 84: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
-	96,  // 85: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
-	103, // 86: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
-	195, // 87: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	104, // 88: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
-	195, // 89: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	195, // 90: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	129, // 91: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
-	124, // 92: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
-	61,  // 93: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
-	64,  // 94: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
-	50,  // 95: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
-	50,  // 96: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
-	126, // 97: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
-	127, // 98: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
-	131, // 99: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
-	149, // 100: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
-	67,  // 101: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
-	130, // 102: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
-	223, // 103: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
-	224, // 104: choir.v1.JobStatus.review:type_name -> choir.v1.Review
-	229, // 105: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
-	50,  // 106: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
-	126, // 107: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
-	36,  // 108: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
-	75,  // 109: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
-	75,  // 110: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
-	30,  // 111: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
-	0,   // 112: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
-	68,  // 113: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
-	132, // 114: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
-	74,  // 115: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
-	2,   // 116: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
-	133, // 117: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
-	169, // 118: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
-	136, // 119: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
-	28,  // 120: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
-	44,  // 121: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
-	28,  // 122: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
-	2,   // 123: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
-	149, // 124: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
-	149, // 125: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
-	148, // 126: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
-	147, // 127: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
-	145, // 128: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
-	231, // 129: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
-	36,  // 130: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
-	71,  // 131: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
-	33,  // 132: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
-	30,  // 133: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
-	31,  // 134: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
-	26,  // 135: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
-	159, // 136: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
-	161, // 137: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
-	162, // 138: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
-	163, // 139: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
-	164, // 140: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
-	167, // 141: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
-	173, // 142: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
-	175, // 143: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
-	176, // 144: choir.v1.Command.charge:type_name -> choir.v1.Charge
-	177, // 145: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
-	179, // 146: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
-	180, // 147: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
-	181, // 148: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
-	193, // 149: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
-	182, // 150: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
-	183, // 151: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
-	187, // 152: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
-	188, // 153: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
-	189, // 154: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
-	190, // 155: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
-	192, // 156: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
-	194, // 157: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
-	196, // 158: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
-	198, // 159: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
-	205, // 160: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
-	199, // 161: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
-	200, // 162: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
-	158, // 163: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
-	201, // 164: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
-	202, // 165: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
-	203, // 166: choir.v1.Command.decide:type_name -> choir.v1.Decide
-	204, // 167: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
-	15,  // 168: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
-	191, // 169: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
-	168, // 170: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
-	172, // 171: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
-	206, // 172: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
-	207, // 173: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
-	184, // 174: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
-	197, // 175: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
-	155, // 176: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
-	157, // 177: choir.v1.Command.act:type_name -> choir.v1.Act
-	155, // 178: choir.v1.Command.weights:type_name -> choir.v1.Weights
-	70,  // 179: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
-	156, // 180: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
-	160, // 181: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
-	27,  // 182: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
-	245, // 183: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
-	50,  // 184: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
-	166, // 185: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
-	221, // 186: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
-	165, // 187: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
-	28,  // 188: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
-	0,   // 189: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
-	168, // 190: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
-	28,  // 191: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
-	170, // 192: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
-	169, // 193: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
-	28,  // 194: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
-	28,  // 195: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
-	174, // 196: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
-	28,  // 197: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
-	28,  // 198: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
-	28,  // 199: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
-	68,  // 200: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
-	178, // 201: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
-	171, // 202: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
-	224, // 203: choir.v1.CloseRound.review:type_name -> choir.v1.Review
-	28,  // 204: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
-	28,  // 205: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
-	67,  // 206: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
-	68,  // 207: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
-	28,  // 208: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
-	221, // 209: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
-	223, // 210: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
-	195, // 211: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
-	195, // 212: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
-	212, // 213: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
-	213, // 214: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
-	19,  // 215: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
-	217, // 216: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
-	214, // 217: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
-	222, // 218: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
-	222, // 219: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
-	225, // 220: choir.v1.Review.models:type_name -> choir.v1.ModelReview
-	227, // 221: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
-	226, // 222: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
-	226, // 223: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
-	228, // 224: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
-	232, // 225: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
-	233, // 226: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
-	234, // 227: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
-	237, // 228: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
-	240, // 229: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
-	69,  // 230: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
-	69,  // 231: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
-	238, // 232: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
-	239, // 233: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
-	69,  // 234: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
-	16,  // 235: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
-	18,  // 236: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
-	24,  // 237: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
-	19,  // 238: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
-	29,  // 239: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
-	53,  // 240: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
-	56,  // 241: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
-	60,  // 242: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
-	63,  // 243: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
-	46,  // 244: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
-	76,  // 245: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
-	78,  // 246: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
-	81,  // 247: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
-	83,  // 248: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
-	90,  // 249: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
-	92,  // 250: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
-	94,  // 251: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
-	97,  // 252: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
-	101, // 253: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
-	105, // 254: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
-	107, // 255: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
-	109, // 256: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
-	99,  // 257: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
-	111, // 258: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
-	113, // 259: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
-	122, // 260: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
-	124, // 261: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
-	128, // 262: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
-	128, // 263: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
-	63,  // 264: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
-	60,  // 265: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
-	134, // 266: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
-	137, // 267: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
-	115, // 268: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
-	117, // 269: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
-	218, // 270: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
-	121, // 271: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
-	120, // 272: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
-	119, // 273: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
-	61,  // 274: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
-	138, // 275: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
-	140, // 276: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
-	208, // 277: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
-	210, // 278: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
-	215, // 279: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
-	4,   // 280: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
-	6,   // 281: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
-	8,   // 282: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
-	185, // 283: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
-	219, // 284: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
-	21,  // 285: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
-	13,  // 286: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
-	39,  // 287: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
-	142, // 288: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
-	61,  // 289: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
-	60,  // 290: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
-	144, // 291: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
-	150, // 292: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
-	152, // 293: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
-	48,  // 294: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
-	235, // 295: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
-	17,  // 296: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
-	17,  // 297: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
-	25,  // 298: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
-	20,  // 299: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
-	37,  // 300: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
-	55,  // 301: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
-	57,  // 302: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
-	61,  // 303: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
-	64,  // 304: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
-	47,  // 305: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
-	77,  // 306: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
-	79,  // 307: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
-	82,  // 308: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
-	84,  // 309: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
-	91,  // 310: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
-	93,  // 311: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
-	95,  // 312: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
-	98,  // 313: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
-	102, // 314: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
-	106, // 315: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
-	108, // 316: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
-	110, // 317: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
-	100, // 318: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
-	112, // 319: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
-	114, // 320: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
-	123, // 321: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
-	125, // 322: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
-	129, // 323: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
-	129, // 324: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
-	64,  // 325: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
-	61,  // 326: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
-	135, // 327: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
-	61,  // 328: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
-	116, // 329: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
-	118, // 330: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
-	61,  // 331: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
-	64,  // 332: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
-	64,  // 333: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
-	125, // 334: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
-	3,   // 335: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
-	139, // 336: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
-	141, // 337: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
-	209, // 338: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
-	211, // 339: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
-	216, // 340: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
-	5,   // 341: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
-	7,   // 342: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
-	9,   // 343: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
-	186, // 344: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
-	220, // 345: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
-	22,  // 346: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
-	14,  // 347: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
-	40,  // 348: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
-	143, // 349: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
-	62,  // 350: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
-	61,  // 351: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
-	146, // 352: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
-	151, // 353: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
-	153, // 354: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
-	49,  // 355: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
-	236, // 356: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
-	296, // [296:357] is the sub-list for method output_type
-	235, // [235:296] is the sub-list for method input_type
-	235, // [235:235] is the sub-list for extension type_name
-	235, // [235:235] is the sub-list for extension extendee
-	0,   // [0:235] is the sub-list for field type_name
+	229, // 22: choir.v1.NodeReport.odd_columns:type_name -> choir.v1.OddColumn
+	34,  // 23: choir.v1.NodeReport.trouble_cause:type_name -> choir.v1.Reason
+	34,  // 24: choir.v1.ModelReport.cause:type_name -> choir.v1.Reason
+	34,  // 25: choir.v1.Reason.args:type_name -> choir.v1.Reason
+	34,  // 26: choir.v1.Unfit.cause:type_name -> choir.v1.Reason
+	28,  // 27: choir.v1.Decline.key:type_name -> choir.v1.RoundKey
+	34,  // 28: choir.v1.Decline.cause:type_name -> choir.v1.Reason
+	46,  // 29: choir.v1.PollReply.task:type_name -> choir.v1.Task
+	44,  // 30: choir.v1.PollReply.addresses:type_name -> choir.v1.UploadAddress
+	45,  // 31: choir.v1.PollReply.releases:type_name -> choir.v1.ReleaseRef
+	43,  // 32: choir.v1.PollReply.ended:type_name -> choir.v1.RoundEnd
+	45,  // 33: choir.v1.PollReply.canaries:type_name -> choir.v1.ReleaseRef
+	215, // 34: choir.v1.PollReply.orders:type_name -> choir.v1.OrderNews
+	39,  // 35: choir.v1.PollReply.enclosure:type_name -> choir.v1.Enclosure
+	42,  // 36: choir.v1.ProveHeadReply.prefixes:type_name -> choir.v1.LogPrefix
+	28,  // 37: choir.v1.RoundEnd.key:type_name -> choir.v1.RoundKey
+	28,  // 38: choir.v1.Task.key:type_name -> choir.v1.RoundKey
+	0,   // 39: choir.v1.Task.kind:type_name -> choir.v1.RoundKind
+	51,  // 40: choir.v1.Task.job:type_name -> choir.v1.JobSpec
+	27,  // 41: choir.v1.Task.keys:type_name -> choir.v1.EpochKey
+	26,  // 42: choir.v1.Task.signatures:type_name -> choir.v1.Signature
+	28,  // 43: choir.v1.Task.next:type_name -> choir.v1.RoundKey
+	223, // 44: choir.v1.Task.train_window:type_name -> choir.v1.RowWindow
+	223, // 45: choir.v1.Task.judge_window:type_name -> choir.v1.RowWindow
+	28,  // 46: choir.v1.ExchangeRequest.key:type_name -> choir.v1.RoundKey
+	2,   // 47: choir.v1.ExchangeRequest.step:type_name -> choir.v1.Step
+	2,   // 48: choir.v1.ExchangeReply.step:type_name -> choir.v1.Step
+	47,  // 49: choir.v1.RelayRequest.request:type_name -> choir.v1.ExchangeRequest
+	53,  // 50: choir.v1.JobSpec.where:type_name -> choir.v1.LabelMatch
+	52,  // 51: choir.v1.JobSpec.examples:type_name -> choir.v1.Examples
+	45,  // 52: choir.v1.JobSpec.start:type_name -> choir.v1.ReleaseRef
+	55,  // 53: choir.v1.UploadRequest.header:type_name -> choir.v1.UploadHeader
+	28,  // 54: choir.v1.UploadHeader.key:type_name -> choir.v1.RoundKey
+	58,  // 55: choir.v1.UploadReply.outcome:type_name -> choir.v1.Outcome
+	28,  // 56: choir.v1.OutcomeRequest.key:type_name -> choir.v1.RoundKey
+	59,  // 57: choir.v1.Outcome.receipt:type_name -> choir.v1.Receipt
+	60,  // 58: choir.v1.Outcome.refusal:type_name -> choir.v1.Refusal
+	26,  // 59: choir.v1.Receipt.signatures:type_name -> choir.v1.Signature
+	26,  // 60: choir.v1.Refusal.signatures:type_name -> choir.v1.Signature
+	40,  // 61: choir.v1.ReleaseRequest.head:type_name -> choir.v1.ProveHeadRequest
+	41,  // 62: choir.v1.Release.head:type_name -> choir.v1.ProveHeadReply
+	68,  // 63: choir.v1.Release.variants:type_name -> choir.v1.Variant
+	26,  // 64: choir.v1.Release.signatures:type_name -> choir.v1.Signature
+	66,  // 65: choir.v1.Release.canary:type_name -> choir.v1.Canary
+	89,  // 66: choir.v1.Release.fleet:type_name -> choir.v1.UptakeGroup
+	223, // 67: choir.v1.Release.train_window:type_name -> choir.v1.RowWindow
+	223, // 68: choir.v1.Release.judge_window:type_name -> choir.v1.RowWindow
+	67,  // 69: choir.v1.Canary.own:type_name -> choir.v1.ServingSum
+	67,  // 70: choir.v1.Canary.before:type_name -> choir.v1.ServingSum
+	69,  // 71: choir.v1.Variant.evaluation:type_name -> choir.v1.EvaluationSum
+	70,  // 72: choir.v1.EvaluationSum.figures:type_name -> choir.v1.Figure
+	70,  // 73: choir.v1.EvaluationSum.reported:type_name -> choir.v1.Figure
+	72,  // 74: choir.v1.Measurement.traffic:type_name -> choir.v1.TrafficReading
+	73,  // 75: choir.v1.Measurement.steps:type_name -> choir.v1.StepTime
+	74,  // 76: choir.v1.Measurement.straggler:type_name -> choir.v1.Straggler
+	2,   // 77: choir.v1.StepTime.step:type_name -> choir.v1.Step
+	73,  // 78: choir.v1.RoundTime.steps:type_name -> choir.v1.StepTime
+	74,  // 79: choir.v1.RoundTime.straggler:type_name -> choir.v1.Straggler
+	243, // 80: choir.v1.CreateTokenRequest.labels:type_name -> choir.v1.CreateTokenRequest.LabelsEntry
+	81,  // 81: choir.v1.ListTokensReply.tokens:type_name -> choir.v1.TokenStatus
+	244, // 82: choir.v1.TokenStatus.labels:type_name -> choir.v1.TokenStatus.LabelsEntry
+	86,  // 83: choir.v1.ListNodesReply.nodes:type_name -> choir.v1.NodeStatus
+	245, // 84: choir.v1.NodeStatus.labels:type_name -> choir.v1.NodeStatus.LabelsEntry
+	90,  // 85: choir.v1.NodeStatus.left_out:type_name -> choir.v1.JobDecline
+	31,  // 86: choir.v1.NodeStatus.report:type_name -> choir.v1.NodeReport
+	88,  // 87: choir.v1.NodeStatus.uptake:type_name -> choir.v1.Uptake
+	87,  // 88: choir.v1.NodeStatus.periods:type_name -> choir.v1.SpentPeriod
+	34,  // 89: choir.v1.Uptake.cause:type_name -> choir.v1.Reason
+	88,  // 90: choir.v1.UptakeGroup.uptake:type_name -> choir.v1.Uptake
+	34,  // 91: choir.v1.JobDecline.cause:type_name -> choir.v1.Reason
+	97,  // 92: choir.v1.ListJoinsReply.joins:type_name -> choir.v1.JoinStatus
+	104, // 93: choir.v1.ListCertificatesReply.roots:type_name -> choir.v1.RootStatus
+	196, // 94: choir.v1.ListCertificatesReply.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	105, // 95: choir.v1.ListCertificatesReply.officers:type_name -> choir.v1.OfficerStatus
+	196, // 96: choir.v1.RotateRootRequest.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	196, // 97: choir.v1.RenewCoordinatorRequest.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	130, // 98: choir.v1.ListJobsReply.jobs:type_name -> choir.v1.JobStatus
+	125, // 99: choir.v1.PushRequest.job:type_name -> choir.v1.SubmitJobRequest
+	62,  // 100: choir.v1.PushRequest.model:type_name -> choir.v1.BlobChunk
+	65,  // 101: choir.v1.ListReleasesReply.releases:type_name -> choir.v1.Release
+	51,  // 102: choir.v1.SubmitJobRequest.spec:type_name -> choir.v1.JobSpec
+	51,  // 103: choir.v1.SubmitJobRequest.update:type_name -> choir.v1.JobSpec
+	127, // 104: choir.v1.SubmitJobReply.update:type_name -> choir.v1.JobUpdate
+	128, // 105: choir.v1.JobUpdate.changes:type_name -> choir.v1.JobChange
+	132, // 106: choir.v1.JobStatus.rounds:type_name -> choir.v1.RoundStatus
+	150, // 107: choir.v1.JobStatus.left_out:type_name -> choir.v1.NodeDecline
+	68,  // 108: choir.v1.JobStatus.variants:type_name -> choir.v1.Variant
+	131, // 109: choir.v1.JobStatus.slow:type_name -> choir.v1.SlowNode
+	224, // 110: choir.v1.JobStatus.plan:type_name -> choir.v1.RunPlan
+	225, // 111: choir.v1.JobStatus.review:type_name -> choir.v1.Review
+	230, // 112: choir.v1.JobStatus.odd_nodes:type_name -> choir.v1.OddNode
+	51,  // 113: choir.v1.JobStatus.spec:type_name -> choir.v1.JobSpec
+	127, // 114: choir.v1.JobStatus.update:type_name -> choir.v1.JobUpdate
+	37,  // 115: choir.v1.JobStatus.trainer_failures:type_name -> choir.v1.TrainerFailure
+	76,  // 116: choir.v1.JobStatus.usage:type_name -> choir.v1.Usage
+	76,  // 117: choir.v1.JobStatus.total_usage:type_name -> choir.v1.Usage
+	34,  // 118: choir.v1.JobStatus.cause:type_name -> choir.v1.Reason
+	30,  // 119: choir.v1.SlowNode.progress:type_name -> choir.v1.Progress
+	0,   // 120: choir.v1.RoundStatus.kind:type_name -> choir.v1.RoundKind
+	69,  // 121: choir.v1.RoundStatus.evaluation:type_name -> choir.v1.EvaluationSum
+	133, // 122: choir.v1.RoundStatus.masking:type_name -> choir.v1.MaskingStatus
+	75,  // 123: choir.v1.RoundStatus.time:type_name -> choir.v1.RoundTime
+	2,   // 124: choir.v1.MaskingStatus.step:type_name -> choir.v1.Step
+	134, // 125: choir.v1.MaskingStatus.groups:type_name -> choir.v1.GroupStatus
+	170, // 126: choir.v1.GroupStatus.share:type_name -> choir.v1.Share
+	137, // 127: choir.v1.StatusReply.replicas:type_name -> choir.v1.ReplicaStatus
+	28,  // 128: choir.v1.PresenceRequest.declined:type_name -> choir.v1.RoundKey
+	45,  // 129: choir.v1.PresenceRequest.canary:type_name -> choir.v1.ReleaseRef
+	28,  // 130: choir.v1.MaskingReport.key:type_name -> choir.v1.RoundKey
+	2,   // 131: choir.v1.MaskingReport.step:type_name -> choir.v1.Step
+	150, // 132: choir.v1.MaskingReport.left_out:type_name -> choir.v1.NodeDecline
+	150, // 133: choir.v1.PresenceReply.declined:type_name -> choir.v1.NodeDecline
+	149, // 134: choir.v1.PresenceReply.sightings:type_name -> choir.v1.Sighting
+	148, // 135: choir.v1.PresenceReply.serving:type_name -> choir.v1.NodeServing
+	146, // 136: choir.v1.PresenceReply.masking:type_name -> choir.v1.MaskingReport
+	232, // 137: choir.v1.PresenceReply.conditions:type_name -> choir.v1.NodeCondition
+	37,  // 138: choir.v1.PresenceReply.trainer_failures:type_name -> choir.v1.TrainerFailure
+	72,  // 139: choir.v1.PresenceReply.traffic:type_name -> choir.v1.TrafficReading
+	34,  // 140: choir.v1.PresenceReply.trouble_cause:type_name -> choir.v1.Reason
+	33,  // 141: choir.v1.NodeServing.serving:type_name -> choir.v1.Serving
+	30,  // 142: choir.v1.Sighting.progress:type_name -> choir.v1.Progress
+	31,  // 143: choir.v1.Sighting.report:type_name -> choir.v1.NodeReport
+	34,  // 144: choir.v1.Sighting.unfit_cause:type_name -> choir.v1.Reason
+	34,  // 145: choir.v1.NodeDecline.cause:type_name -> choir.v1.Reason
+	26,  // 146: choir.v1.SignHeadReply.signature:type_name -> choir.v1.Signature
+	160, // 147: choir.v1.Command.genesis:type_name -> choir.v1.Genesis
+	162, // 148: choir.v1.Command.announce_epoch:type_name -> choir.v1.AnnounceEpoch
+	163, // 149: choir.v1.Command.create_token:type_name -> choir.v1.CreateToken
+	164, // 150: choir.v1.Command.enrol:type_name -> choir.v1.Enrol
+	165, // 151: choir.v1.Command.submit_job:type_name -> choir.v1.SubmitJob
+	168, // 152: choir.v1.Command.open_round:type_name -> choir.v1.OpenRound
+	174, // 153: choir.v1.Command.accept_batch:type_name -> choir.v1.AcceptBatch
+	176, // 154: choir.v1.Command.cut_round:type_name -> choir.v1.CutRound
+	177, // 155: choir.v1.Command.charge:type_name -> choir.v1.Charge
+	178, // 156: choir.v1.Command.close_round:type_name -> choir.v1.CloseRound
+	180, // 157: choir.v1.Command.abandon_round:type_name -> choir.v1.AbandonRound
+	181, // 158: choir.v1.Command.publish_release:type_name -> choir.v1.PublishRelease
+	182, // 159: choir.v1.Command.record_incident:type_name -> choir.v1.RecordIncident
+	194, // 160: choir.v1.Command.end_job:type_name -> choir.v1.EndJob
+	183, // 161: choir.v1.Command.revoke_token:type_name -> choir.v1.RevokeToken
+	184, // 162: choir.v1.Command.revoke_node:type_name -> choir.v1.RevokeNode
+	188, // 163: choir.v1.Command.revoke_person:type_name -> choir.v1.RevokePerson
+	189, // 164: choir.v1.Command.request_join:type_name -> choir.v1.RequestJoin
+	190, // 165: choir.v1.Command.approve_coordinator:type_name -> choir.v1.ApproveCoordinator
+	191, // 166: choir.v1.Command.remove_coordinator:type_name -> choir.v1.RemoveCoordinator
+	193, // 167: choir.v1.Command.control_job:type_name -> choir.v1.ControlJob
+	195, // 168: choir.v1.Command.rotate_root:type_name -> choir.v1.RotateRoot
+	197, // 169: choir.v1.Command.renew_coordinator:type_name -> choir.v1.RenewCoordinator
+	199, // 170: choir.v1.Command.admit_officer:type_name -> choir.v1.AdmitOfficer
+	206, // 171: choir.v1.Command.adopt_protocol:type_name -> choir.v1.AdoptProtocol
+	200, // 172: choir.v1.Command.delete_job:type_name -> choir.v1.DeleteJob
+	201, // 173: choir.v1.Command.delete_release:type_name -> choir.v1.DeleteRelease
+	159, // 174: choir.v1.Command.restore_cluster:type_name -> choir.v1.RestoreCluster
+	202, // 175: choir.v1.Command.roll_back:type_name -> choir.v1.RollBack
+	203, // 176: choir.v1.Command.promote_release:type_name -> choir.v1.PromoteRelease
+	204, // 177: choir.v1.Command.decide:type_name -> choir.v1.Decide
+	205, // 178: choir.v1.Command.require_officer:type_name -> choir.v1.RequireOfficer
+	15,  // 179: choir.v1.Command.succeed_node:type_name -> choir.v1.SucceedNode
+	192, // 180: choir.v1.Command.sign_roster:type_name -> choir.v1.SignRoster
+	169, // 181: choir.v1.Command.fix_groups:type_name -> choir.v1.FixGroups
+	173, // 182: choir.v1.Command.fix_sharers:type_name -> choir.v1.FixSharers
+	207, // 183: choir.v1.Command.give_order:type_name -> choir.v1.GiveOrder
+	208, // 184: choir.v1.Command.confirm_orders:type_name -> choir.v1.ConfirmOrders
+	185, // 185: choir.v1.Command.withdraw_node:type_name -> choir.v1.WithdrawNode
+	198, // 186: choir.v1.Command.move_coordinator:type_name -> choir.v1.MoveCoordinator
+	156, // 187: choir.v1.Command.record_weights:type_name -> choir.v1.Weights
+	158, // 188: choir.v1.Command.act:type_name -> choir.v1.Act
+	156, // 189: choir.v1.Command.weights:type_name -> choir.v1.Weights
+	71,  // 190: choir.v1.Command.measurement:type_name -> choir.v1.Measurement
+	157, // 191: choir.v1.Weights.files:type_name -> choir.v1.FileWeights
+	161, // 192: choir.v1.Genesis.coordinators:type_name -> choir.v1.CoordinatorEntry
+	27,  // 193: choir.v1.AnnounceEpoch.key:type_name -> choir.v1.EpochKey
+	246, // 194: choir.v1.CreateToken.labels:type_name -> choir.v1.CreateToken.LabelsEntry
+	51,  // 195: choir.v1.SubmitJob.spec:type_name -> choir.v1.JobSpec
+	167, // 196: choir.v1.SubmitJob.prices:type_name -> choir.v1.Prices
+	222, // 197: choir.v1.SubmitJob.baseline:type_name -> choir.v1.Baseline
+	166, // 198: choir.v1.SubmitJob.reads:type_name -> choir.v1.Reads
+	28,  // 199: choir.v1.OpenRound.key:type_name -> choir.v1.RoundKey
+	0,   // 200: choir.v1.OpenRound.kind:type_name -> choir.v1.RoundKind
+	169, // 201: choir.v1.OpenRound.adopt:type_name -> choir.v1.FixGroups
+	28,  // 202: choir.v1.FixGroups.key:type_name -> choir.v1.RoundKey
+	171, // 203: choir.v1.FixGroups.groups:type_name -> choir.v1.GroupTerms
+	170, // 204: choir.v1.GroupTerms.share:type_name -> choir.v1.Share
+	28,  // 205: choir.v1.FixSharers.key:type_name -> choir.v1.RoundKey
+	28,  // 206: choir.v1.AcceptBatch.key:type_name -> choir.v1.RoundKey
+	175, // 207: choir.v1.AcceptBatch.accepted:type_name -> choir.v1.Accepted
+	28,  // 208: choir.v1.CutRound.key:type_name -> choir.v1.RoundKey
+	28,  // 209: choir.v1.Charge.key:type_name -> choir.v1.RoundKey
+	28,  // 210: choir.v1.CloseRound.key:type_name -> choir.v1.RoundKey
+	69,  // 211: choir.v1.CloseRound.evaluations:type_name -> choir.v1.EvaluationSum
+	179, // 212: choir.v1.CloseRound.shadow:type_name -> choir.v1.Shadow
+	172, // 213: choir.v1.CloseRound.sets:type_name -> choir.v1.SetEvaluation
+	225, // 214: choir.v1.CloseRound.review:type_name -> choir.v1.Review
+	28,  // 215: choir.v1.AbandonRound.key:type_name -> choir.v1.RoundKey
+	34,  // 216: choir.v1.AbandonRound.cause:type_name -> choir.v1.Reason
+	28,  // 217: choir.v1.PublishRelease.evaluation:type_name -> choir.v1.RoundKey
+	68,  // 218: choir.v1.PublishRelease.variants:type_name -> choir.v1.Variant
+	69,  // 219: choir.v1.PublishRelease.served:type_name -> choir.v1.EvaluationSum
+	28,  // 220: choir.v1.RecordIncident.key:type_name -> choir.v1.RoundKey
+	222, // 221: choir.v1.ControlJob.baseline:type_name -> choir.v1.Baseline
+	224, // 222: choir.v1.ControlJob.plan:type_name -> choir.v1.RunPlan
+	34,  // 223: choir.v1.EndJob.cause:type_name -> choir.v1.Reason
+	196, // 224: choir.v1.RotateRoot.coordinators:type_name -> choir.v1.CertifiedCoordinator
+	196, // 225: choir.v1.RenewCoordinator.coordinator:type_name -> choir.v1.CertifiedCoordinator
+	213, // 226: choir.v1.ListOrdersReply.orders:type_name -> choir.v1.OrderStatus
+	214, // 227: choir.v1.OrderStatus.outstanding:type_name -> choir.v1.OutstandingNode
+	19,  // 228: choir.v1.SyncOrdersRequest.member:type_name -> choir.v1.MembershipRequest
+	218, // 229: choir.v1.SyncOrdersReply.orders:type_name -> choir.v1.ProvenOrder
+	215, // 230: choir.v1.SyncOrdersReply.news:type_name -> choir.v1.OrderNews
+	223, // 231: choir.v1.RunPlan.train:type_name -> choir.v1.RowWindow
+	223, // 232: choir.v1.RunPlan.judge:type_name -> choir.v1.RowWindow
+	226, // 233: choir.v1.Review.models:type_name -> choir.v1.ModelReview
+	228, // 234: choir.v1.Review.columns:type_name -> choir.v1.ColumnReview
+	227, // 235: choir.v1.ModelReview.ages:type_name -> choir.v1.Moments
+	227, // 236: choir.v1.ModelReview.gain:type_name -> choir.v1.Moments
+	229, // 237: choir.v1.OddNode.columns:type_name -> choir.v1.OddColumn
+	233, // 238: choir.v1.Condition.tables:type_name -> choir.v1.TableCondition
+	234, // 239: choir.v1.Condition.models:type_name -> choir.v1.ModelCondition
+	235, // 240: choir.v1.ModelCondition.drifted:type_name -> choir.v1.DriftedColumn
+	238, // 241: choir.v1.Overview.models:type_name -> choir.v1.ModelOverview
+	241, // 242: choir.v1.Overview.concerns:type_name -> choir.v1.Concern
+	70,  // 243: choir.v1.ModelOverview.promised:type_name -> choir.v1.Figure
+	70,  // 244: choir.v1.ModelOverview.live:type_name -> choir.v1.Figure
+	239, // 245: choir.v1.ModelOverview.curve:type_name -> choir.v1.LivePoint
+	240, // 246: choir.v1.ModelOverview.releases:type_name -> choir.v1.ReleasePoint
+	70,  // 247: choir.v1.ReleasePoint.promised:type_name -> choir.v1.Figure
+	16,  // 248: choir.v1.Enrolment.Enrol:input_type -> choir.v1.EnrolRequest
+	18,  // 249: choir.v1.Enrolment.Renew:input_type -> choir.v1.RenewRequest
+	24,  // 250: choir.v1.Enrolment.Join:input_type -> choir.v1.JoinRequest
+	19,  // 251: choir.v1.Enrolment.Membership:input_type -> choir.v1.MembershipRequest
+	29,  // 252: choir.v1.Nodes.Poll:input_type -> choir.v1.PollRequest
+	54,  // 253: choir.v1.Nodes.Upload:input_type -> choir.v1.UploadRequest
+	57,  // 254: choir.v1.Nodes.GetOutcome:input_type -> choir.v1.OutcomeRequest
+	61,  // 255: choir.v1.Nodes.GetBlob:input_type -> choir.v1.BlobRequest
+	64,  // 256: choir.v1.Nodes.GetRelease:input_type -> choir.v1.ReleaseRequest
+	47,  // 257: choir.v1.Masking.Exchange:input_type -> choir.v1.ExchangeRequest
+	77,  // 258: choir.v1.Operators.CreateToken:input_type -> choir.v1.CreateTokenRequest
+	79,  // 259: choir.v1.Operators.ListTokens:input_type -> choir.v1.ListTokensRequest
+	82,  // 260: choir.v1.Operators.RevokeToken:input_type -> choir.v1.RevokeTokenRequest
+	84,  // 261: choir.v1.Operators.ListNodes:input_type -> choir.v1.ListNodesRequest
+	91,  // 262: choir.v1.Operators.RevokeNode:input_type -> choir.v1.RevokeNodeRequest
+	93,  // 263: choir.v1.Operators.RevokePerson:input_type -> choir.v1.RevokePersonRequest
+	95,  // 264: choir.v1.Operators.ListJoins:input_type -> choir.v1.ListJoinsRequest
+	98,  // 265: choir.v1.Operators.ApproveCoordinator:input_type -> choir.v1.ApproveCoordinatorRequest
+	102, // 266: choir.v1.Operators.ListCertificates:input_type -> choir.v1.ListCertificatesRequest
+	106, // 267: choir.v1.Operators.RotateRoot:input_type -> choir.v1.RotateRootRequest
+	108, // 268: choir.v1.Operators.RenewCoordinator:input_type -> choir.v1.RenewCoordinatorRequest
+	110, // 269: choir.v1.Operators.AdmitOfficer:input_type -> choir.v1.AdmitOfficerRequest
+	100, // 270: choir.v1.Operators.RemoveCoordinator:input_type -> choir.v1.RemoveCoordinatorRequest
+	112, // 271: choir.v1.Operators.ListJobs:input_type -> choir.v1.ListJobsRequest
+	114, // 272: choir.v1.Operators.ControlJob:input_type -> choir.v1.ControlJobRequest
+	123, // 273: choir.v1.Operators.ListReleases:input_type -> choir.v1.ListReleasesRequest
+	125, // 274: choir.v1.Operators.SubmitJob:input_type -> choir.v1.SubmitJobRequest
+	129, // 275: choir.v1.Operators.GetJob:input_type -> choir.v1.GetJobRequest
+	129, // 276: choir.v1.Operators.WatchJob:input_type -> choir.v1.GetJobRequest
+	64,  // 277: choir.v1.Operators.GetRelease:input_type -> choir.v1.ReleaseRequest
+	61,  // 278: choir.v1.Operators.GetBlob:input_type -> choir.v1.BlobRequest
+	135, // 279: choir.v1.Operators.GetStatus:input_type -> choir.v1.StatusRequest
+	138, // 280: choir.v1.Operators.GetBundle:input_type -> choir.v1.BundleRequest
+	116, // 281: choir.v1.Upkeep.DeleteJob:input_type -> choir.v1.DeleteJobRequest
+	118, // 282: choir.v1.Upkeep.DeleteRelease:input_type -> choir.v1.DeleteReleaseRequest
+	219, // 283: choir.v1.Upkeep.Backup:input_type -> choir.v1.BackupRequest
+	122, // 284: choir.v1.Rollouts.RollBack:input_type -> choir.v1.RollBackRequest
+	121, // 285: choir.v1.Rollouts.Promote:input_type -> choir.v1.PromoteRequest
+	120, // 286: choir.v1.Rollouts.Push:input_type -> choir.v1.PushRequest
+	62,  // 287: choir.v1.Encoders.Put:input_type -> choir.v1.BlobChunk
+	139, // 288: choir.v1.Officers.GetPolicy:input_type -> choir.v1.PolicyRequest
+	141, // 289: choir.v1.Officers.Decide:input_type -> choir.v1.DecideRequest
+	209, // 290: choir.v1.Orders.Give:input_type -> choir.v1.GiveOrderRequest
+	211, // 291: choir.v1.Orders.List:input_type -> choir.v1.ListOrdersRequest
+	216, // 292: choir.v1.Orders.Sync:input_type -> choir.v1.SyncOrdersRequest
+	4,   // 293: choir.v1.Queries.Ask:input_type -> choir.v1.AskRequest
+	6,   // 294: choir.v1.Queries.GetAnswer:input_type -> choir.v1.GetAnswerRequest
+	8,   // 295: choir.v1.Lineage.Learnt:input_type -> choir.v1.LearntRequest
+	186, // 296: choir.v1.Withdrawals.Withdraw:input_type -> choir.v1.WithdrawRequest
+	220, // 297: choir.v1.Restorations.Restoration:input_type -> choir.v1.RestorationRequest
+	21,  // 298: choir.v1.Rosters.CatchUp:input_type -> choir.v1.CatchUpRequest
+	13,  // 299: choir.v1.Successions.Succeed:input_type -> choir.v1.SucceedRequest
+	40,  // 300: choir.v1.Heads.Prove:input_type -> choir.v1.ProveHeadRequest
+	143, // 301: choir.v1.Peers.Propose:input_type -> choir.v1.ProposeRequest
+	62,  // 302: choir.v1.Peers.PutBlob:input_type -> choir.v1.BlobChunk
+	61,  // 303: choir.v1.Peers.FetchBlob:input_type -> choir.v1.BlobRequest
+	145, // 304: choir.v1.Peers.Presence:input_type -> choir.v1.PresenceRequest
+	151, // 305: choir.v1.Peers.SignHead:input_type -> choir.v1.SignHeadRequest
+	153, // 306: choir.v1.Peers.Committed:input_type -> choir.v1.CommittedRequest
+	49,  // 307: choir.v1.Relays.Relay:input_type -> choir.v1.RelayRequest
+	236, // 308: choir.v1.Monitoring.GetOverview:input_type -> choir.v1.OverviewRequest
+	17,  // 309: choir.v1.Enrolment.Enrol:output_type -> choir.v1.EnrolReply
+	17,  // 310: choir.v1.Enrolment.Renew:output_type -> choir.v1.EnrolReply
+	25,  // 311: choir.v1.Enrolment.Join:output_type -> choir.v1.JoinReply
+	20,  // 312: choir.v1.Enrolment.Membership:output_type -> choir.v1.MembershipReply
+	38,  // 313: choir.v1.Nodes.Poll:output_type -> choir.v1.PollReply
+	56,  // 314: choir.v1.Nodes.Upload:output_type -> choir.v1.UploadReply
+	58,  // 315: choir.v1.Nodes.GetOutcome:output_type -> choir.v1.Outcome
+	62,  // 316: choir.v1.Nodes.GetBlob:output_type -> choir.v1.BlobChunk
+	65,  // 317: choir.v1.Nodes.GetRelease:output_type -> choir.v1.Release
+	48,  // 318: choir.v1.Masking.Exchange:output_type -> choir.v1.ExchangeReply
+	78,  // 319: choir.v1.Operators.CreateToken:output_type -> choir.v1.CreateTokenReply
+	80,  // 320: choir.v1.Operators.ListTokens:output_type -> choir.v1.ListTokensReply
+	83,  // 321: choir.v1.Operators.RevokeToken:output_type -> choir.v1.RevokeTokenReply
+	85,  // 322: choir.v1.Operators.ListNodes:output_type -> choir.v1.ListNodesReply
+	92,  // 323: choir.v1.Operators.RevokeNode:output_type -> choir.v1.RevokeNodeReply
+	94,  // 324: choir.v1.Operators.RevokePerson:output_type -> choir.v1.RevokePersonReply
+	96,  // 325: choir.v1.Operators.ListJoins:output_type -> choir.v1.ListJoinsReply
+	99,  // 326: choir.v1.Operators.ApproveCoordinator:output_type -> choir.v1.ApproveCoordinatorReply
+	103, // 327: choir.v1.Operators.ListCertificates:output_type -> choir.v1.ListCertificatesReply
+	107, // 328: choir.v1.Operators.RotateRoot:output_type -> choir.v1.RotateRootReply
+	109, // 329: choir.v1.Operators.RenewCoordinator:output_type -> choir.v1.RenewCoordinatorReply
+	111, // 330: choir.v1.Operators.AdmitOfficer:output_type -> choir.v1.AdmitOfficerReply
+	101, // 331: choir.v1.Operators.RemoveCoordinator:output_type -> choir.v1.RemoveCoordinatorReply
+	113, // 332: choir.v1.Operators.ListJobs:output_type -> choir.v1.ListJobsReply
+	115, // 333: choir.v1.Operators.ControlJob:output_type -> choir.v1.ControlJobReply
+	124, // 334: choir.v1.Operators.ListReleases:output_type -> choir.v1.ListReleasesReply
+	126, // 335: choir.v1.Operators.SubmitJob:output_type -> choir.v1.SubmitJobReply
+	130, // 336: choir.v1.Operators.GetJob:output_type -> choir.v1.JobStatus
+	130, // 337: choir.v1.Operators.WatchJob:output_type -> choir.v1.JobStatus
+	65,  // 338: choir.v1.Operators.GetRelease:output_type -> choir.v1.Release
+	62,  // 339: choir.v1.Operators.GetBlob:output_type -> choir.v1.BlobChunk
+	136, // 340: choir.v1.Operators.GetStatus:output_type -> choir.v1.StatusReply
+	62,  // 341: choir.v1.Operators.GetBundle:output_type -> choir.v1.BlobChunk
+	117, // 342: choir.v1.Upkeep.DeleteJob:output_type -> choir.v1.DeleteJobReply
+	119, // 343: choir.v1.Upkeep.DeleteRelease:output_type -> choir.v1.DeleteReleaseReply
+	62,  // 344: choir.v1.Upkeep.Backup:output_type -> choir.v1.BlobChunk
+	65,  // 345: choir.v1.Rollouts.RollBack:output_type -> choir.v1.Release
+	65,  // 346: choir.v1.Rollouts.Promote:output_type -> choir.v1.Release
+	126, // 347: choir.v1.Rollouts.Push:output_type -> choir.v1.SubmitJobReply
+	3,   // 348: choir.v1.Encoders.Put:output_type -> choir.v1.PutEncoderReply
+	140, // 349: choir.v1.Officers.GetPolicy:output_type -> choir.v1.Policy
+	142, // 350: choir.v1.Officers.Decide:output_type -> choir.v1.DecideReply
+	210, // 351: choir.v1.Orders.Give:output_type -> choir.v1.GiveOrderReply
+	212, // 352: choir.v1.Orders.List:output_type -> choir.v1.ListOrdersReply
+	217, // 353: choir.v1.Orders.Sync:output_type -> choir.v1.SyncOrdersReply
+	5,   // 354: choir.v1.Queries.Ask:output_type -> choir.v1.AskReply
+	7,   // 355: choir.v1.Queries.GetAnswer:output_type -> choir.v1.GetAnswerReply
+	9,   // 356: choir.v1.Lineage.Learnt:output_type -> choir.v1.LearntReply
+	187, // 357: choir.v1.Withdrawals.Withdraw:output_type -> choir.v1.WithdrawReply
+	221, // 358: choir.v1.Restorations.Restoration:output_type -> choir.v1.RestorationReply
+	22,  // 359: choir.v1.Rosters.CatchUp:output_type -> choir.v1.CatchUpReply
+	14,  // 360: choir.v1.Successions.Succeed:output_type -> choir.v1.SucceedReply
+	41,  // 361: choir.v1.Heads.Prove:output_type -> choir.v1.ProveHeadReply
+	144, // 362: choir.v1.Peers.Propose:output_type -> choir.v1.ProposeReply
+	63,  // 363: choir.v1.Peers.PutBlob:output_type -> choir.v1.PutBlobReply
+	62,  // 364: choir.v1.Peers.FetchBlob:output_type -> choir.v1.BlobChunk
+	147, // 365: choir.v1.Peers.Presence:output_type -> choir.v1.PresenceReply
+	152, // 366: choir.v1.Peers.SignHead:output_type -> choir.v1.SignHeadReply
+	154, // 367: choir.v1.Peers.Committed:output_type -> choir.v1.CommittedReply
+	50,  // 368: choir.v1.Relays.Relay:output_type -> choir.v1.RelayReply
+	237, // 369: choir.v1.Monitoring.GetOverview:output_type -> choir.v1.Overview
+	309, // [309:370] is the sub-list for method output_type
+	248, // [248:309] is the sub-list for method input_type
+	248, // [248:248] is the sub-list for extension type_name
+	248, // [248:248] is the sub-list for extension extendee
+	0,   // [0:248] is the sub-list for field type_name
 }
 
 func init() { file_choir_v1_choir_proto_init() }
@@ -20812,28 +21001,28 @@ func file_choir_v1_choir_proto_init() {
 	if File_choir_v1_choir_proto != nil {
 		return
 	}
-	file_choir_v1_choir_proto_msgTypes[50].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[51].OneofWrappers = []any{
 		(*UploadRequest_Header)(nil),
 		(*UploadRequest_Chunk)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[52].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[53].OneofWrappers = []any{
 		(*UploadReply_Acknowledged)(nil),
 		(*UploadReply_Outcome)(nil),
 		(*UploadReply_Offset)(nil),
 		(*UploadReply_Wait)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[54].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[55].OneofWrappers = []any{
 		(*Outcome_Receipt)(nil),
 		(*Outcome_Refusal)(nil),
 		(*Outcome_Pending)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[116].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[117].OneofWrappers = []any{
 		(*PushRequest_Job)(nil),
 		(*PushRequest_Model)(nil),
 		(*PushRequest_Validation)(nil),
 		(*PushRequest_Public)(nil),
 	}
-	file_choir_v1_choir_proto_msgTypes[151].OneofWrappers = []any{
+	file_choir_v1_choir_proto_msgTypes[152].OneofWrappers = []any{
 		(*Command_Genesis)(nil),
 		(*Command_AnnounceEpoch)(nil),
 		(*Command_CreateToken)(nil),
@@ -20882,7 +21071,7 @@ func file_choir_v1_choir_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_choir_v1_choir_proto_rawDesc), len(file_choir_v1_choir_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   243,
+			NumMessages:   244,
 			NumExtensions: 0,
 			NumServices:   19,
 		},

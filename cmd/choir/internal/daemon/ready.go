@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -69,6 +68,6 @@ func (a AliveFlag) Ask(ctx context.Context, t *cli.Terminal, who, address string
 	}
 	var said node.ErrorReply // a coordinator does not answer in JSON
 	_ = json.Unmarshal(body, &said)
-	return fmt.Errorf("%s is not %s: %w", who, good,
-		errors.New(cmp.Or(said.Error, strings.TrimSpace(string(body)), reply.Status)))
+	said.Error = cmp.Or(said.Error, strings.TrimSpace(string(body)), reply.Status)
+	return fmt.Errorf("%s is not %s: %w", who, good, said.Err())
 }

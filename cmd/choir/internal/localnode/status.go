@@ -5,11 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"strings"
 
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/clock"
 	"choir.example/cmd/choir/internal/daemon"
+	"choir.example/internal/reasons"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 )
@@ -65,7 +65,7 @@ const whichNode = "is this the right node? Give its configuration with --config,
 func notEnrolled(ctx context.Context, file File, err error) error {
 	silent := &cli.Terminal{Out: io.Discard}
 	said := daemon.AliveFlag{}.Ask(ctx, silent, "node "+file.Name, file.Health)
-	if said != nil && strings.Contains(said.Error(), "waits for a coordinator to enrol it") {
+	if errors.Is(said, reasons.AwaitsEnrolment) {
 		return usererr.WithHint(said, "start the coordinators, or check the addresses and the proxy; the "+
 			"node waits until its token expires")
 	}

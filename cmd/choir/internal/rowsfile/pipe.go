@@ -86,14 +86,26 @@ func (e *ends) check() error {
 	begins := func(with string) bool { return bytes.HasPrefix(e.head, []byte(with)) }
 	switch {
 	case len(e.head) == 0:
-		return usererr.WithHint(errors.New("standard input is empty"),
-			"nothing was imported; did the program before the | fail?")
+		return newCutPipeError("standard input is empty", "")
 	case e.last == '\n' || e.last == '\r' || slices.ContainsFunc(packed, begins):
 		return nil
 	case begins("{") && e.last == '}', begins("[") && e.last == ']':
 		return nil
 	}
-	return usererr.WithHint(errors.New("standard input ends in the middle of a line"),
-		"nothing was imported; did the program before the | fail? "+
-			"If not, end its output with a line break")
+	return newCutPipeError("standard input ends in the middle of a line",
+		" If not, end its output with a line break")
 }
+
+// CutPipeError says that a pipe has ended too early. Its hint is for an import.
+type CutPipeError struct {
+	error
+	Advice string // the hint for other commands
+}
+
+func newCutPipeError(text, more string) error {
+	advice := "did the program before the | fail?" + more
+	err := usererr.WithHint(errors.New(text), "nothing was imported; "+advice)
+	return &CutPipeError{err, advice}
+}
+
+func (e *CutPipeError) Unwrap() error { return e.error }

@@ -11,6 +11,7 @@ import (
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/rollout"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/node"
 	choirv1 "choir.example/proto/choir/v1"
 )
@@ -63,15 +64,16 @@ func newNodeRow(n *choirv1.NodeStatus) nodeRow {
 		Key: client.KeyFingerprint(n.Key), Spent: n.Spent, Protocol: n.Protocol,
 		TookPart: n.TookPart, Rounds: n.Rounds,
 		LastContact: cli.Timestamp(n.LastContactMs), Expires: cli.Timestamp(n.CertificateExpiresMs),
-		Reported: n.Report != nil, Version: n.Report.GetVersion(), Trouble: n.Report.GetTrouble(),
-		Damage: n.Report.GetDamage(), Mended: n.Report.GetMended(), Epsilon: n.Epsilon, status: n}
+		Reported: n.Report != nil, Version: n.Report.GetVersion(),
+		Trouble: reasonpb.Trouble(n.Report).String(),
+		Damage:  n.Report.GetDamage(), Mended: n.Report.GetMended(), Epsilon: n.Epsilon, status: n}
 	spent := view.SpendingOfStatus(n)
 	r.NewRows, r.Periods = spent.NewRows, spent.Periods
 	for _, u := range n.Uptake {
 		r.Releases = append(r.Releases, view.NewDelivery(u))
 	}
 	for _, job := range n.LeftOut {
-		r.LeftOut = append(r.LeftOut, leftOutOf{job.Job, job.Reason})
+		r.LeftOut = append(r.LeftOut, leftOutOf{job.Job, reasonpb.Of(job).String()})
 	}
 	if r.Labels == nil {
 		r.Labels = map[string]string{}

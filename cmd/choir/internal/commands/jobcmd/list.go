@@ -6,6 +6,7 @@ import (
 	"choir.example/cmd/choir/internal/cli"
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/internal/present/timing"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -31,7 +32,8 @@ func (c *listCommand) Run(ctx context.Context, t *cli.Terminal) error {
 	_, err := client.Listing[*choirv1.JobStatus, jobRow]{
 		Key: "jobs", None: "no jobs", Get: (*client.Federation).Jobs,
 		Row: func(j *choirv1.JobStatus) jobRow {
-			return jobRow{j.Name, j.State, j.Reason, j.Round, j.Release, timing.UsageOf(j.Usage)}
+			return jobRow{j.Name, j.State, reasonpb.Of(j).String(), j.Round, j.Release,
+				timing.UsageOf(j.Usage)}
 		},
 		Head: []string{"JOB", "STATE", "ROUND", "RELEASE", "STARTED", "DURATION", "UP", "DOWN",
 			"REASON"},

@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/eval/gate"
 	"choir.example/internal/eval/stopping"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -22,9 +23,9 @@ func (v *jobView) endText() []string {
 		v.EarlyRound, v.BestRound)}, v.Notes...)
 }
 
-// failureHint says what to do about a job that did not finish. Nodes report divergence in words.
+// failureHint says what to do about a job that did not finish.
 func (v *jobView) failureHint() string {
-	if !strings.Contains(v.Reason, "diverged") {
+	if !v.why.Has(reasons.TrainingDiverged) && !v.why.Has(reasons.StepDiverged) {
 		return "choir job show " + v.Name + " tells its rounds"
 	}
 	hint := "submit the job under another name; " + stopping.DivergenceHint

@@ -8,6 +8,7 @@ import (
 	"choir.example/cmd/choir/internal/view"
 	"choir.example/internal/present/groups"
 	"choir.example/internal/present/metricfmt"
+	"choir.example/internal/reasons"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -74,6 +75,23 @@ func TestQualityWarnsOfAModelWorseThanTheMean(t *testing.T) {
 		v := jobView{Variants: []view.Variant{{Published: true, Metrics: q}}}
 		if got := v.qualityText(); slices.Contains(got, metricfmt.WorseThanMean) != want {
 			t.Errorf("R² of %d millionths: %q", r2, got)
+		}
+	}
+}
+
+func TestTheHintForDivergenceFollowsTheCode(t *testing.T) {
+	for _, c := range []struct {
+		reason string
+		cause  *choirv1.Reason
+		want   bool
+	}{
+		{"reworded", &choirv1.Reason{Code: string(reasons.TrainingDiverged)}, true},
+		{"a declined: its training diverged", nil, true}, // from an older coordinator
+		{"halted by officer o: the teams diverged", &choirv1.Reason{}, false},
+	} {
+		v := newJobView(&choirv1.JobStatus{Name: "j", Reason: c.reason, Cause: c.cause})
+		if hint := v.failureHint(); strings.Contains(hint, "another name") != c.want {
+			t.Errorf("%q has the hint %q", c.reason, hint)
 		}
 	}
 }

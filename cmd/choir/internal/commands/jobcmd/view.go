@@ -11,6 +11,8 @@ import (
 	"choir.example/internal/present/oversight"
 	"choir.example/internal/present/schemafit"
 	"choir.example/internal/present/timing"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	choirv1 "choir.example/proto/choir/v1"
 )
 
@@ -59,6 +61,8 @@ type jobView struct {
 
 	Usage      *timing.Usage `json:"usage,omitempty"`       // of its present or last run, if measured
 	TotalUsage *timing.Usage `json:"total_usage,omitempty"` // if it has had several runs
+
+	why *reasons.Reason // Reason with its code
 }
 
 // leftOut is a node that is present but not invited.
@@ -89,7 +93,9 @@ type roundView struct {
 }
 
 func newJobView(s *choirv1.JobStatus) jobView {
-	v := jobView{Name: s.Name, State: s.State, Reason: s.Reason, Round: s.Round, Release: s.Release,
+	why := reasonpb.Of(s)
+	v := jobView{Name: s.Name, State: s.State, Reason: why.String(), why: why,
+		Round: s.Round, Release: s.Release,
 		Rounds: []roundView{}, EarlyRound: s.EarlyRound, BestRound: s.BestRound,
 		ReleasedRound: s.ReleasedRound, releasesBest: s.ReleasesBest,
 		Purpose: s.Purpose, ApprovedBy: s.ApprovedBy, Epsilon: s.Epsilon, Plan: newPlanView(s),
@@ -104,7 +110,7 @@ func newJobView(s *choirv1.JobStatus) jobView {
 		})
 	}
 	for _, n := range s.LeftOut {
-		v.LeftOut = append(v.LeftOut, leftOut{n.Node, n.Reason})
+		v.LeftOut = append(v.LeftOut, leftOut{n.Node, reasonpb.Of(n).String()})
 	}
 	v.Slow, v.SlowNodes = newSlowNodes(s), s.SlowNodes
 	v.Share, v.Run, v.Fit = newShareView(s), newRunView(s), schemafit.Of(s.Review, s.OddNodes)

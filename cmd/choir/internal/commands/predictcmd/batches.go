@@ -95,8 +95,8 @@ func (b *batcher) read(
 		from = cli.WatchFile(file, size, b.shown)
 	}
 	skipped, err := kind.ReadForScoring(from, b.name, b.schema, how, &b.file, b.takeGood)
-	if cut, ok := errors.AsType[*usererr.Hinted](rowsfile.PipeError(file)); ok {
-		return skipped, usererr.WithHint(cut, strings.TrimPrefix(cut.Hint, "nothing was imported; "))
+	if cut, ok := errors.AsType[*rowsfile.CutPipeError](rowsfile.PipeError(file)); ok {
+		return skipped, usererr.WithHint(cut, cut.Advice)
 	}
 	if err == nil {
 		return skipped, b.send()

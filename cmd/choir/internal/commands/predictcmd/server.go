@@ -22,6 +22,7 @@ import (
 	"choir.example/cmd/choir/internal/localnode"
 	"choir.example/cmd/choir/internal/rowsfile"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/reasons"
 	"choir.example/internal/usererr"
 	"choir.example/node"
 )
@@ -178,7 +179,7 @@ func serverError(code int, body []byte) error {
 		if errors.Is(err, node.ErrUnknownPrediction) {
 			return usererr.WithHint(err, "give the inputs again: choir feedback ID yes KEY=VALUE …")
 		}
-		return usererr.WithHint(&notFoundError{err, strings.HasPrefix(said.Error, "unknown path")},
+		return usererr.WithHint(&notFoundError{err, errors.Is(err, reasons.UnknownPath)},
 			"choir node status lists the node's models")
 	}
 	return err

@@ -16,6 +16,8 @@ import (
 	"choir.example/internal/job/query"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/internal/rpc"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
@@ -86,7 +88,7 @@ func await(ctx context.Context, f *client.Federation, w watcher) (*result, error
 		}
 	}
 	if status.State == "failed" {
-		return nil, failure(name, status.Reason)
+		return nil, failure(name, reasonpb.Of(status))
 	}
 	var r *result
 	err := patiently(ctx, func() (err error) {
@@ -118,8 +120,8 @@ func (w *watcher) hasEnded(s *choirv1.JobStatus) bool {
 		return true
 	case s.State == "paused":
 		why = "is paused: choir job resume " + w.name
-	case strings.Contains(s.Reason, "choir job approve"):
-		why = s.Reason
+	case reasonpb.Of(s).Is(reasons.AwaitsApproval):
+		why = reasonpb.Of(s).String()
 		if w.mayRefine {
 			why += "; quantiles may need further queries with finer bins, each with its own approval"
 		}

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"choir.example/cmd/choir/internal/client"
 	"choir.example/cmd/choir/internal/jobfile"
 	"choir.example/cmd/choir/internal/rowsfile"
@@ -21,12 +24,12 @@ import (
 	"choir.example/internal/job/jobspec"
 	"choir.example/internal/platform/pause"
 	"choir.example/internal/present/format"
+	"choir.example/internal/reasons"
+	"choir.example/internal/reasons/reasonpb"
 	"choir.example/internal/rpc/jobwatch"
 	"choir.example/internal/textencoder/vectors"
 	"choir.example/internal/usererr"
 	choirv1 "choir.example/proto/choir/v1"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // patience is how long a start waits for something that makes no progress, before it says so.
@@ -133,7 +136,7 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 			return standingOf(s), nil
 		case failed && !retried && told.IsZero() && !s.UpdatePending: // the cause may be gone by now
 			retried = true
-			ch.say("job %s has failed, and tries again: %s", name, s.Reason)
+			ch.say("job %s has failed, and tries again: %s", name, reasonpb.Of(s))
 			_, err := f.Operators().ControlJob(ctx,
 				&choirv1.ControlJobRequest{Name: name, Action: state.ActionContinue})
 			if err != nil {
@@ -141,14 +144,14 @@ func (ch *chain) train(ctx context.Context) (standing string, err error) {
 			}
 			since = time.Now()
 		case failed && s.Release == 0 && (!told.IsZero() || time.Since(since) > patience):
-			return "", usererr.WithHint(fmt.Errorf("job %s: %s", name, s.Reason), "edit "+
+			return "", usererr.WithHint(fmt.Errorf("job %s: %s", name, reasonpb.Of(s)), "edit "+
 				ch.folder.Path(shopsfile.Job)+" or the rows, and run the same command again; "+
 				ch.folder.Path("logs")+" has the logs")
 		case awaitsVectors(s):
 			since = time.Now()
 			if time.Since(toldVectors) > tellAgain {
 				toldVectors = since
-				ch.say("job %s %s", name, format.OneLine(s.Reason))
+				ch.say("job %s %s", name, format.OneLine(reasonpb.Of(s).String()))
 			}
 		case s.State == state.JobPaused || s.State == state.JobStopped,
 			s.Release == 0 && int(least) > len(ch.running())-leftOut(s) && s.Reason != "" && !failed,
@@ -251,7 +254,7 @@ func (ch *chain) beginsOnRequest() bool {
 // awaitsVectors reports whether a job waits for nodes that fetch its encoder or encode their texts.
 // That ends by itself, but may take long.
 func awaitsVectors(s *choirv1.JobStatus) bool {
-	return strings.HasPrefix(s.Reason, "waits for nodes to fetch the encoder")
+	return reasonpb.Of(s).Is(reasons.AwaitsEncoder)
 }
 
 // isWorking reports whether a job has a round under way.
@@ -278,7 +281,7 @@ func stepOf(s *choirv1.JobStatus) string {
 func standingOf(s *choirv1.JobStatus) string {
 	text := s.State
 	if s.Reason != "" {
-		text += " (" + s.Reason + ")"
+		text += " (" + reasonpb.Of(s).String() + ")"
 	}
 	if waits := s.Update.GetWaits(); waits != "" && !strings.Contains(text, waits) {
 		text += "; its update waits " + waits
@@ -288,7 +291,7 @@ func standingOf(s *choirv1.JobStatus) string {
 		text += "; next run at " + next
 	}
 	for _, n := range s.LeftOut[:min(len(s.LeftOut), view.MaxNamedNodes)] {
-		text += "; " + n.Node + " is left out: " + n.Reason
+		text += "; " + n.Node + " is left out: " + reasonpb.Of(n).String()
 	}
 	return format.OneLine(text)
 }

@@ -1,0 +1,179 @@
+package reasons
+
+// Why a node declines a task. Coordinators read these, so they reveal nothing about a protected
+// row, and about the number of rows only that it is below what the job needs.
+const (
+	TaskFailed          Code = "TASK_FAILED"
+	Stopped             Code = "STOPPED"
+	Resting             Code = "RESTING"
+	DiskFull            Code = "DISK_FULL"
+	JobTooLarge         Code = "JOB_TOO_LARGE"
+	TrainingDiverged    Code = "TRAINING_DIVERGED"
+	NoTrainer           Code = "NO_TRAINER"
+	TrainerFailed       Code = "TRAINER_FAILED"
+	TrainerFailedShared Code = "TRAINER_FAILED_SHARED"
+	TablesOnly          Code = "TABLES_ONLY"
+	MaskingRefused      Code = "MASKING_REFUSED"
+)
+
+// The node's data do not suit a job.
+const (
+	NoData           Code = "NO_DATA"
+	NoTable          Code = "NO_TABLE"
+	NoTensors        Code = "NO_TENSORS"
+	OtherSchema      Code = "OTHER_SCHEMA"
+	NoExamples       Code = "NO_EXAMPLES"
+	TooFewExamples   Code = "TOO_FEW_EXAMPLES"
+	RoundRowsTooLow  Code = "ROUND_ROWS_TOO_LOW"
+	TooFewOwners     Code = "TOO_FEW_OWNERS"
+	HashedRows       Code = "HASHED_ROWS"
+	UnstableSplit    Code = "UNSTABLE_SPLIT"
+	NoKey            Code = "NO_KEY"
+	NoColumn         Code = "NO_COLUMN"
+	UnsuitableColumn Code = "UNSUITABLE_COLUMN"
+)
+
+// The owner's settings or the privacy budget forbid a job.
+const (
+	Policy               Code = "POLICY"
+	PolicyCohort         Code = "POLICY_COHORT"
+	BadPeersFile         Code = "BAD_PEERS_FILE"
+	QueriesOff           Code = "QUERIES_OFF"
+	ReportsOff           Code = "REPORTS_OFF"
+	RowsProtected        Code = "ROWS_PROTECTED"
+	OfficerForbids       Code = "OFFICER_FORBIDS"
+	QueryNotExact        Code = "QUERY_NOT_EXACT"
+	RoundOverBudget      Code = "ROUND_OVER_BUDGET"
+	StatisticsOverBudget Code = "STATISTICS_OVER_BUDGET"
+	TooFewCounted        Code = "TOO_FEW_COUNTED"
+	EnteredElsewhere     Code = "ENTERED_ELSEWHERE"
+	Retired              Code = "RETIRED"
+	SpendingUnknown      Code = "SPENDING_UNKNOWN"
+)
+
+// The node prepares for an encoder, or cannot use it.
+const (
+	FetchesEncoder        Code = "FETCHES_ENCODER"
+	EncodesTexts          Code = "ENCODES_TEXTS"
+	FetchesReleaseEncoder Code = "FETCHES_RELEASE_ENCODER"
+	EncoderUnwanted       Code = "ENCODER_UNWANTED"
+	EncoderDiskFull       Code = "ENCODER_DISK_FULL"
+	EncoderTooLarge       Code = "ENCODER_TOO_LARGE"
+	EncoderUnmappable     Code = "ENCODER_UNMAPPABLE"
+	EncoderUnreadable     Code = "ENCODER_UNREADABLE"
+)
+
+// The node has lost files, or does not trust the coordinators.
+const (
+	DataDamaged     Code = "DATA_DAMAGED"
+	LostLedger      Code = "LOST_LEDGER"
+	LostMaskRecord  Code = "LOST_MASK_RECORD"
+	LostOrders      Code = "LOST_ORDERS"
+	LostHeads       Code = "LOST_HEADS"
+	LostRoster      Code = "LOST_ROSTER"
+	RosterUnusable  Code = "ROSTER_UNUSABLE"
+	RosterUntrusted Code = "ROSTER_UNTRUSTED"
+	RosterExpired   Code = "ROSTER_EXPIRED"
+	SawFork         Code = "SAW_FORK"
+)
+
+// Why a node does not install a release.
+const (
+	InstallFailed      Code = "INSTALL_FAILED"
+	DownloadFailed     Code = "DOWNLOAD_FAILED"
+	ReleaseUnproven    Code = "RELEASE_UNPROVEN"
+	ReleaseRecalled    Code = "RELEASE_RECALLED"
+	ReleaseUnreadable  Code = "RELEASE_UNREADABLE"
+	ReleaseTooLarge    Code = "RELEASE_TOO_LARGE"
+	ReleaseLacksSchema Code = "RELEASE_LACKS_SCHEMA"
+	NoVariant          Code = "NO_VARIANT"
+	TrainerRejects     Code = "TRAINER_REJECTS"
+	SelfTestFailed     Code = "SELF_TEST_FAILED"
+	OtherLabel         Code = "OTHER_LABEL"
+	DoesWorse          Code = "DOES_WORSE"
+)
+
+// What a job waits for.
+const (
+	AwaitsNodes    Code = "AWAITS_NODES"
+	AwaitsGoal     Code = "AWAITS_GOAL"
+	AwaitsBudget   Code = "AWAITS_BUDGET"
+	AwaitsWindow   Code = "AWAITS_WINDOW"
+	AwaitsEncoder  Code = "AWAITS_ENCODER"
+	AwaitsApproval Code = "AWAITS_APPROVAL"
+	AwaitsPeriod   Code = "AWAITS_PERIOD"
+)
+
+// Why a recurring job starts no run. OnHold has one of the others as its argument.
+const (
+	OnHold                    Code = "ON_HOLD"
+	BaselineRecalled          Code = "BASELINE_RECALLED"
+	BaselineDeleted           Code = "BASELINE_DELETED"
+	BaselineNotPrivate        Code = "BASELINE_NOT_PRIVATE"
+	BaselineOtherSchema       Code = "BASELINE_OTHER_SCHEMA"
+	BaselineOtherArchitecture Code = "BASELINE_OTHER_ARCHITECTURE"
+	BaselineIsCanary          Code = "BASELINE_IS_CANARY"
+	BaselineHalted            Code = "BASELINE_HALTED"
+	BaselineIsNewer           Code = "BASELINE_IS_NEWER"
+	NeedsStatistics           Code = "NEEDS_STATISTICS"
+)
+
+// How to end a hold.
+const (
+	FixRollBackOr Code = "FIX_ROLL_BACK_OR"
+	FixSubmit     Code = "FIX_SUBMIT"
+	FixUpdate     Code = "FIX_UPDATE"
+	FixRetrain    Code = "FIX_RETRAIN"
+)
+
+// Why a run releases nothing. NotReleased has one of the others as its argument.
+const (
+	NotReleased    Code = "NOT_RELEASED"
+	NoMetric       Code = "NO_METRIC"
+	NotBetter      Code = "NOT_BETTER"
+	TooFewReviews  Code = "TOO_FEW_REVIEWS"
+	TooFewBackers  Code = "TOO_FEW_BACKERS"
+	WorseForNodes  Code = "WORSE_FOR_NODES"
+	WorseForRows   Code = "WORSE_FOR_ROWS"
+	LossNotLower   Code = "LOSS_NOT_LOWER"
+	MetricDegraded Code = "METRIC_DEGRADED"
+)
+
+// Why a round, a run or a job has failed.
+const (
+	RunFailed      Code = "RUN_FAILED"
+	RunsFailed     Code = "RUNS_FAILED"
+	RoundAbandoned Code = "ROUND_ABANDONED"
+	RoundVoid      Code = "ROUND_VOID"
+	RoundsVoid     Code = "ROUNDS_VOID"
+	NoRoundClosed  Code = "NO_ROUND_CLOSED"
+	TooFewUpdates  Code = "TOO_FEW_UPDATES"
+	QueryCohort    Code = "QUERY_COHORT"
+	Declined       Code = "DECLINED"
+	NodeLeftOut    Code = "NODE_LEFT_OUT"
+	StepDiverged   Code = "STEP_DIVERGED"
+)
+
+// Errors of coordinators and nodes.
+const (
+	NotReady        Code = "NOT_READY"
+	NoLeader        Code = "NO_LEADER"
+	WrongRole       Code = "WRONG_ROLE"
+	UnknownPath     Code = "UNKNOWN_PATH"
+	AwaitsEnrolment Code = "AWAITS_ENROLMENT"
+)
+
+// UnknownField says that a node does not know a field of a schema. Its text is the parser's.
+const UnknownField Code = "UNKNOWN_FIELD"
+
+// Warning identifies a validation warning, whose text a table stores beside it.
+type Warning struct {
+	Code   Code   `json:"code,omitempty"`   // empty if nothing depends on the kind of warning
+	Column string `json:"column,omitempty"` // empty if it concerns whole rows
+}
+
+// Codes of validation warnings.
+const (
+	NumbersLarger  Code = "NUMBERS_LARGER"
+	NumbersSmaller Code = "NUMBERS_SMALLER"
+)
