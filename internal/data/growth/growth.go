@@ -461,7 +461,7 @@ func (g *Growth) adopt(from *schemas.Schema, k int, values []float64) (err error
 		}
 	}
 	if c.Kind == schemas.Sequence && slices.ContainsFunc(values, math.IsNaN) {
-		clear(values) // it is gathered anew from the rows
+		clear(values) // it is gathered again from the rows
 	}
 	return err
 }

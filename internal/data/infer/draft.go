@@ -127,7 +127,7 @@ type drafter struct {
 	keepsValues bool // whether its columns keep all their values
 	isJSON      bool // whether it is JSON
 
-	// In the file of a chain: where each row stands, and the cells that are not looked at.
+	// In a file of a joint draft: where each row stands, and the cells that are not looked at.
 	lines       []int
 	locator     parse.Locator
 	outliers    []*outliers

@@ -14,7 +14,7 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// The shops of a chain each export a file, and need one schema. Each file is first read alone,
+// Several nodes each export a file, and need one schema. Each file is first read alone,
 // which shows how it is written. Then the rows of all are observed together, in one spelling, and
 // drafted like those of one file. Last, each file is read as an import would read it.
 

@@ -13,7 +13,7 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// sharedColumn is a column in the files of a chain.
+// sharedColumn is a column in the files of a joint draft.
 type sharedColumn struct {
 	name string     // in the schema
 	in   []*profile // by file; nil where it is absent
@@ -190,7 +190,7 @@ func (s normalizer) reader(p *profile, positive string) func() string {
 // inherit gives the pooled column what only the single files show.
 func (c *collection) inherit(s *sharedColumn, label bool) {
 	all := s.all
-	all.checks = validate.Column{} // each file is doubted alone, when it is checked
+	all.checks = validate.Column{} // each file is flagged alone, when it is checked
 	var numbers, words *nodeFile
 	largest := 0
 	c.each(s, func(e *nodeFile, p *profile) {

@@ -3,6 +3,7 @@ package infer
 import (
 	"fmt"
 	"hash/maphash"
+	"iter"
 	"slices"
 	"strings"
 
@@ -111,19 +112,32 @@ func (c *collection) overlapWarnings() (warnings []string) {
 func (c *collection) countRows(
 	file int, columns []*sharedColumn, seed maphash.Seed,
 ) map[uint64]int {
-	var tapes []func() string
-	for _, s := range columns {
-		tapes = append(tapes, s.in[file].recorded.reader())
-	}
-	var hash maphash.Hash
-	hash.SetSeed(seed)
 	rows := map[uint64]int{}
-	for range c.files[file].rows {
-		hash.Reset()
-		for _, next := range tapes {
-			_, _ = hash.WriteString(next() + "\x00") // it never fails
-		}
-		rows[hash.Sum64()]++
+	for hash := range c.rowHashes(file, columns, seed) {
+		rows[hash]++
 	}
 	return rows
+}
+
+// rowHashes returns, for each row of a file, the hash of its values in some of its columns.
+func (c *collection) rowHashes(
+	file int, columns []*sharedColumn, seed maphash.Seed,
+) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		var values []func() string
+		for _, s := range columns {
+			values = append(values, s.in[file].recorded.reader())
+		}
+		var hash maphash.Hash
+		hash.SetSeed(seed)
+		for range c.files[file].rows {
+			hash.Reset()
+			for _, next := range values {
+				_, _ = hash.WriteString(next() + "\x00") // it never fails
+			}
+			if !yield(hash.Sum64()) {
+				return
+			}
+		}
+	}
 }

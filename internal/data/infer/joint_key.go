@@ -287,24 +287,15 @@ func (c *collection) identifies(key []*sharedColumn) bool {
 // countDistinct counts the combinations of some columns in a file, if wanted only up to the first
 // that repeats.
 func (c *collection) countDistinct(file int, columns []*sharedColumn, untilRepeat bool) int {
-	var tapes []func() string
-	for _, s := range columns {
-		if s.in[file] == nil {
-			return 0
-		}
-		tapes = append(tapes, s.in[file].recorded.reader())
+	if slices.ContainsFunc(columns, func(s *sharedColumn) bool { return s.in[file] == nil }) {
+		return 0
 	}
-	var hash maphash.Hash
 	seen := map[uint64]bool{}
-	for range c.files[file].rows {
-		hash.Reset()
-		for _, next := range tapes {
-			_, _ = hash.WriteString(next() + "\x00") // it never fails
-		}
-		if untilRepeat && seen[hash.Sum64()] {
+	for hash := range c.rowHashes(file, columns, maphash.MakeSeed()) {
+		if untilRepeat && seen[hash] {
 			break
 		}
-		seen[hash.Sum64()] = true
+		seen[hash] = true
 	}
 	return len(seen)
 }

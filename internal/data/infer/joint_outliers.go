@@ -17,11 +17,11 @@ import (
 )
 
 // One cell such as tbd must not cost a column of prices, nor one yse give the label a third class.
-// The draft of a chain does not look at such cells. Their words become words for a missing value,
+// A joint draft does not look at such cells. Their words become words for a missing value,
 // which a table remembers. Where that would change other cells, their rows are left out.
 
 const (
-	valuesPerOutlier    = 100 // a column has at most one stray in so many values, or a single one
+	valuesPerOutlier    = 100 // a column has at most one outlier in so many values, or a single one
 	minValues           = 10  // fewer do not show the kind of a column
 	maxMissingWordBytes = 30  // bytes in a word for a missing value
 )
@@ -34,7 +34,7 @@ type outliers struct {
 	empty  map[string]bool  // the words that can stand for a missing value
 }
 
-// hideOutliers observes files again without their strays. The schema may be nil.
+// hideOutliers observes files again without their outliers. The schema may be nil.
 func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	c.match()
 	for _, e := range files {
@@ -58,7 +58,7 @@ func (c *collection) hideOutliers(files []*nodeFile, s *schemas.Schema) error {
 	return nil
 }
 
-// outliersOf returns nil if a column has no strays, or too many.
+// outliersOf returns nil if a column has no outliers, or too many.
 func (c *collection) outliersOf(
 	e *nodeFile, column *sharedColumn, p *profile, s *schemas.Schema,
 ) *outliers {
@@ -150,8 +150,8 @@ func plainWord(text string) bool {
 		!coltype.Named(text)
 }
 
-// findEmpty finds the strays that can stand for a missing value in the whole file: no other column
-// needs their word.
+// findEmpty finds the outliers that can stand for a missing value in the whole file: no other
+// column needs their word.
 func (e *nodeFile) findEmpty() {
 	needed := map[string]bool{}
 	for _, s := range e.outliers {
@@ -177,7 +177,7 @@ func (e *nodeFile) findEmpty() {
 	}
 }
 
-// outlierWords returns the words of a column's strays, in the order of their first rows.
+// outlierWords returns the words of a column's outliers, in the order of their first rows.
 func (d *drafter) outlierWords(column string) []string {
 	at := slices.IndexFunc(d.outliers, func(s *outliers) bool { return s.column == column })
 	if at < 0 {
@@ -188,7 +188,7 @@ func (d *drafter) outlierWords(column string) []string {
 		func(a, b string) int { return cmp.Compare(rows[a][0], rows[b][0]) })
 }
 
-// skipOutliers gives each file the settings that get an import past the strays in a schema's
+// skipOutliers gives each file the settings that get an import past the outliers in a schema's
 // columns, and returns a warning for each column.
 func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	for _, e := range c.files {
@@ -226,7 +226,7 @@ func (c *collection) skipOutliers(schema *schemas.Schema) (warnings []string) {
 	return warnings
 }
 
-// matters reports whether the schema reads the column, and in a kind that the strays do not have.
+// matters reports whether the schema reads the column, and in a kind that the outliers do not have.
 func (s *outliers) matters(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool {
 		named := sameName(c.Name, s.column) || slices.Contains(c.Aliases, s.column)

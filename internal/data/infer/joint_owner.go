@@ -10,7 +10,7 @@ import (
 	"choir.example/internal/present/format"
 )
 
-// The draft of a chain sets the owner column, because no customer can be erased without one. The
+// A joint draft sets the owner column, because no customer can be erased without one. The
 // draft of one file only suggests it.
 
 // markOwner finds the column that the caller has named as the owner. The draft then treats it as

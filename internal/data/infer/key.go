@@ -8,7 +8,7 @@ import (
 )
 
 // The draft of one file only suggests the key. With ids that start again in each export, a key
-// would replace the wrong rows. The draft of a chain sets it, by the stricter rules of setKey.
+// would replace the wrong rows. A joint draft sets it, by the stricter rules of setKey.
 
 // suggestKey returns the columns that seem to identify a row; nil if there are none. These are an
 // id, or an id with the line or item within it, or the customer, time and item of a log.

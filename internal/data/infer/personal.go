@@ -15,7 +15,7 @@ import (
 // person. What certainly is gets ignored; what may be gets hashed.
 
 const (
-	maxInspected  = 300 // distinct values by which a column is judged
+	maxInspected  = 300 // distinct values by which a column is checked
 	fewWords      = 12  // up to this many capitalised words are classes, such as Second Class
 	sentenceRunes = 80  // from this mean size, values are texts even if they contain addresses
 )

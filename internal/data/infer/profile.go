@@ -75,7 +75,7 @@ type profile struct {
 	namesNodes bool            // whether it says which node holds the row
 	owner      bool            // whether the caller has named it as the owner
 
-	// In the file of a chain: all its values, and the number of the present row.
+	// In a file of a joint draft: all its values, and the number of the present row.
 	recorded *valueLog
 	row      *int
 	// For the rows of all files together: the same column in a file where it is personal, and
@@ -98,7 +98,7 @@ const (
 	wordOverhead     = 16    // bytes for a word beside its text
 	maxCategoryBytes = 200   // bytes in a category
 	maxNumber        = 1e100 // larger numbers count as words
-	maxNonNumbers    = 1000  // largest count of strays
+	maxNonNumbers    = 1000  // largest count of outliers
 )
 
 func newProfile(name string, probe *parse.Probe, among int, s *sampler) *profile {
@@ -218,7 +218,7 @@ func (p *profile) try(t *candidate, text string) {
 		t.rejected = hasLeadingZero(text)
 		p.bare = p.bare && parse.IsPlainNumber(text)
 		p.number(into[0])
-		p.checks.Amount(*p.line, text, schemas.CutUnit)
+		p.checks.Amount(*p.line, text)
 		p.checks.Number(*p.line, into[0])
 	case c.Kind == schemas.Time:
 		var x float64

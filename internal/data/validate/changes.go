@@ -6,7 +6,7 @@ import (
 )
 
 // Changes is what a file changes in one column of a table with a key. An export of the whole
-// history hides a night's rows among those that the table has, and these are not to be judged
+// history hides a night's rows among those that the table has, and these are not to be checked
 // again.
 type Changes struct {
 	added         histogram
@@ -27,8 +27,8 @@ func (n *Changes) Replace(line int, before, after float64) {
 	}
 }
 
-// CheckChanges returns the doubt about a column's news, or nil. It takes the place of the one in
-// Held.
+// CheckChanges returns the warning about a column's changes, or nil. It takes the place of the one
+// in Held.
 func (r *Review) CheckChanges(name string, n *Changes, asIs bool) *Warning {
 	past, held := r.Past[name], func(w Warning) bool { return w.Column == name }
 	if past == nil || n.after.n >= maxChanged && slices.ContainsFunc(r.Held, held) {

@@ -38,16 +38,16 @@ func (ch *Checker) Column(k int) *Column { return &ch.columns[k] }
 // NextRow starts a row.
 func (ch *Checker) NextRow() { ch.row++ }
 
-// Text takes a field as it is written, which was read as x. An amount in a stray unit is an error.
+// Text takes a field as it is written, which was read as x. An amount in another unit is an error.
 func (ch *Checker) Text(c *schemas.Column, k int, text string, x float64) error {
 	switch {
 	case Identifies(c):
 		ch.columns[k].ID(*ch.Line, strings.TrimSpace(text))
 	case c.Kind != schemas.Numeric, math.IsNaN(x):
 	case ch.asIs:
-		ch.columns[k].Amount(*ch.Line, text, schemas.CutUnit)
+		ch.columns[k].Amount(*ch.Line, text)
 	default:
-		return ch.review.CheckUnit(c.Name, &ch.columns[k], *ch.Line, text, schemas.CutUnit)
+		return ch.review.CheckUnit(c.Name, &ch.columns[k], *ch.Line, text)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func Identifies(c *schemas.Column) bool {
 		c.Kind == schemas.Category && (c.Key || c.Owner)
 }
 
-// AppendDistinct adds the doubts whose kind their column does not have yet.
+// AppendDistinct adds the warnings whose kind their column does not have yet.
 func AppendDistinct(all, more []Warning) []Warning {
 	for _, w := range more {
 		if !slices.ContainsFunc(all,

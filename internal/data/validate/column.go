@@ -35,16 +35,16 @@ func (c *Column) Number(line int, x float64) {
 
 // Amount takes the text of a number, with its currency or per cent sign if it has one. Number
 // follows.
-func (c *Column) Amount(line int, text string, cut CutUnit) {
+func (c *Column) Amount(line int, text string) {
 	if text != "" && (!isDigit(text[0]) || !isDigit(text[len(text)-1])) {
-		c.units.observeText(line, text, cut)
+		c.units.observeText(line, text)
 	}
 }
 
 // ID takes the text of an id, a key or an owner.
 func (c *Column) ID(line int, text string) { c.ids.observe(line, text) }
 
-// CheckColumn returns the doubts about a column after its last value, and adds to the review's
+// CheckColumn returns the warnings about a column after its last value, and adds to the review's
 // Notes. asIs says that the file is right, so that later ones may be like it.
 func (r *Review) CheckColumn(name string, c *Column, asIs bool) (all []Warning) {
 	past := r.Past[name]

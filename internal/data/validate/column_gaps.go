@@ -12,8 +12,8 @@ type fillRate struct{ rows, filled int }
 // isEmpty reports whether no row has one, of more rows than chance would explain.
 func (f fillRate) isEmpty() bool { return f.rows >= 5 && f.filled == 0 }
 
-// checkEmptied returns the doubt about a column that has lost all its numbers, or nil. open is the
-// number of rows without an outcome, which may lack more than that.
+// checkEmptied returns the warning about a column that has lost all its numbers, or nil. open is
+// the number of rows without an outcome, which may lack more than that.
 func (p *History) checkEmptied(c *Column, open int) *Warning {
 	if c.magnitudes.n > 0 || c.magnitudes.zeros+c.missing-open < minHistory || p.wasEmpty ||
 		p.currentFill.isEmpty() {
@@ -37,7 +37,7 @@ func (p *History) checkEmptied(c *Column, open int) *Warning {
 // millionSteps is that factor in steps. No tail is so long, but a barcode among amounts is.
 const millionSteps = 40
 
-// checkExtreme returns the doubt about a number that would widen the range absurdly, or nil. A
+// checkExtreme returns the warning about a number that would widen the range absurdly, or nil. A
 // range never shrinks again.
 func (p *History) checkExtreme(file *histogram) *Warning {
 	if p.Bound == 0 || file.n == 0 {
@@ -63,8 +63,8 @@ func (p *History) checkExtreme(file *histogram) *Warning {
 		Hint: "if it belongs in another column, as a barcode does, correct the row"}
 }
 
-// checkTooSmall returns the doubt about a table's first numbers, if the schema was drafted from far
-// larger ones, or nil. Ranges are rounded up, and shops differ, so it is only a warning.
+// checkTooSmall returns the warning about a table's first numbers, if the schema was drafted from
+// far larger ones, or nil. Ranges are rounded up, and shops differ, so it is only a warning.
 func (p *History) checkTooSmall(file *histogram) *Warning {
 	if p.Bound == 0 || p.fill.rows > 0 || file.n < minHistory ||
 		file.top() > stepOf(p.Bound/100) {

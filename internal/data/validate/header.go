@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"choir.example/internal/data/schemas"
 )
 
 // FindHeader returns which of a table's first lines is its header, given how many names each could
@@ -46,8 +48,8 @@ func endsInRow(lines [][]string, scores []int, at int) bool {
 		compareLine(lines[at], lines[:at]).repeated > 0
 }
 
-// CheckHeader returns the doubt about a header that no schema confirms, or nil. rows are the first
-// below it. above says that there are lines above it.
+// CheckHeader returns the warning about a header that no schema confirms, or nil. rows are the
+// first below it. above says that there are lines above it.
 func CheckHeader(line int, header []string, rows [][]string, above bool) *Warning {
 	l := compareLine(header, rows)
 	w := &Warning{Kind: BadHeader, Level: Certain, Line: line}
@@ -70,7 +72,7 @@ func CheckHeader(line int, header []string, rows [][]string, above bool) *Warnin
 }
 
 // HasSecondHeaderRow reports whether the first of some rows goes on with the header, as with units
-// under the names. One word alone may be a stray value.
+// under the names. One word alone may be a typing error.
 func HasSecondHeaderRow(header []string, rows [][]string) bool {
 	if len(rows) < 3 || hasTotalWord(rows[0]) || slices.Equal(rows[0], header) {
 		return false
@@ -159,6 +161,5 @@ func isNumber(text string) bool {
 // isWord reports whether a cell has letters, and is neither a number nor a word for a missing one.
 func isWord(text string) bool {
 	return strings.ContainsFunc(text, unicode.IsLetter) && !isNumber(text) &&
-		!slices.Contains([]string{"NA", "N/A", "#N/A", "NULL", `\N`, "NAN", "NONE", "NIL"},
-			strings.ToUpper(text))
+		!schemas.IsMissingWord(text)
 }

@@ -12,7 +12,7 @@ type Notes map[string]Note
 type Note struct {
 	Units     string `json:"units,omitempty"`     // separated by blanks
 	Digits    string `json:"digits,omitempty"`    // of long ids: digitsKept or digitsZero
-	Jumped    bool   `json:"jumped,omitempty"`    // the scale was doubted
+	Jumped    bool   `json:"jumped,omitempty"`    // the scale was flagged
 	Confirmed bool   `json:"confirmed,omitempty"` // and the owner said that it is right
 	Part      bool   `json:"part,omitempty"`      // only in some rows, so both scales are
 	Void      bool   `json:"void,omitempty"`      // it had no numbers, which is confirmed
@@ -48,9 +48,9 @@ func (n Notes) With(later Notes, arrived int64) Notes {
 }
 
 // History is what earlier imports show of one column. Its numbers are a sample of the stored rows,
-// taken anew for each file, so rows that are erased or deleted leave nothing behind.
+// taken again for each file, so rows that are erased or deleted leave nothing behind.
 //
-// Call Import for each import from the newest back, and then Number for its values.
+// Call StartImport for each import from the newest back, and then Number for its values.
 type History struct {
 	Bound float64 // the largest size in the column's range, if that can grow; otherwise 0
 
@@ -109,7 +109,7 @@ func (p *History) Number(x float64, arrived int64) {
 // minHistory is the number of earlier values from which they alone say what is usual.
 const minHistory = 30
 
-// checkJump returns the doubt about the scale of a file's column, or nil.
+// checkJump returns the warning about the scale of a file's column, or nil.
 func (p *History) checkJump(file *histogram, recent []float64) *Warning {
 	w := file.compare(&p.since, &p.before)
 	if w == nil && len(recent) > 0 && file.n > 0 && file.n < len(recent) {

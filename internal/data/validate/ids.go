@@ -72,7 +72,7 @@ func hasLossyExponent(text string) bool {
 	return err == nil && allDigits(decimals) && (power > len(decimals) || power >= keptDigits)
 }
 
-// check returns the doubt about the ids, or nil. The note repeats what the past knows, since the
+// check returns the warning about the ids, or nil. The note repeats what the past knows, since the
 // import that has shown it may be deleted or expire.
 func (d *ids) check(past *History, asIs bool, note *Note) *Warning {
 	note.Digits = past.digits

@@ -17,7 +17,7 @@ const (
 )
 
 // minSurprise is the surprise, in nats, of a chance of one in a million. A table of thirty columns
-// is judged ten thousand times a year.
+// is checked ten thousand times a year.
 const minSurprise = 13.8
 
 const (
@@ -74,7 +74,7 @@ func (s *histogram) compare(past, other *histogram) *Warning {
 	return nil
 }
 
-// compareRecent judges a few numbers together with those that came just before them.
+// compareRecent checks a few numbers together with those that came just before them.
 func (s *histogram) compareRecent(recent []float64, past *histogram) *Warning {
 	var both histogram
 	file := s.all()
@@ -213,7 +213,7 @@ func (s *histogram) findBimodal(minNumbers int) *Warning {
 		"the other rows").withRows(outliers.n)
 }
 
-// jumpWarning words a doubt. Its factor is coarse, so that it tells nothing of a single row.
+// jumpWarning words a warning. Its factor is coarse, so that it tells nothing of a single row.
 func jumpWarning(level Level, line int, subject string, steps float64, others string) *Warning {
 	digits := math.Abs(steps) / 2 * math.Log10(2)
 	factor := math.Pow(10, math.Round(digits))

@@ -11,8 +11,8 @@ const minSurpriseFew = 6.9
 
 // checkFewRows looks for numbers in another unit where they are too few to prove it, as in one
 // channel of a small shop. A large order is as far from the usual, so they must also be written
-// differently, or lie far beyond all earlier numbers. Even so it may be an order, and the doubt is
-// only a warning.
+// differently, or lie far beyond all earlier numbers. Even so it may be an order, and the warning
+// is only a warning.
 func (p *History) checkFewRows(s *histogram) *Warning {
 	past := &p.since
 	file, typical := s.all(), past.all()

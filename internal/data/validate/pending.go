@@ -2,15 +2,16 @@ package validate
 
 import "math"
 
-// Pending counts the stored numbers of a column that a doubt is about, so that the doubt can end
-// when they are corrected. It holds no value.
+// Pending counts the stored numbers of a column that a warning is about, so that the warning can
+// end when they are corrected. It holds no value.
 type Pending struct {
-	Rows   int  `json:"rows"`             // the doubted numbers; 0 if the doubt is not about numbers
+	// the flagged numbers; 0 if the warning is not about numbers
+	Rows   int  `json:"rows"`
 	Small  bool `json:"small,omitempty"`  // they are too small or missing, and not too large
 	Mended int  `json:"mended,omitempty"` // those that were corrected since
 }
 
-// Corrects reports whether a number that replaces another undoes the doubted jump. Prices move and
+// Corrects reports whether a number that replaces another undoes the flagged jump. Prices move and
 // refunds are booked, but not by a factor of eight.
 func (p Pending) Corrects(before, after float64) bool {
 	const factor = 8
@@ -25,7 +26,7 @@ func (p Pending) Corrects(before, after float64) bool {
 // counted with them, and was right.
 func (p Pending) Ended() bool { return p.Rows > 0 && 10*p.Mended >= 9*p.Rows }
 
-// withRows notes how many numbers a doubt is about.
+// withRows notes how many numbers a warning is about.
 func (w *Warning) withRows(rows int) *Warning {
 	w.Pending.Rows = rows
 	return w

@@ -1,11 +1,13 @@
-// Package validate says when a file of rows looks wrong, although every value in it can be read.
+// Package validate checks the rows of a file beyond their syntax.
 //
-// A Column watches values as they are read: their scale, their units, and ids that a spreadsheet
-// has rounded. They are compared with the Past of their table. Totals finds rows of totals, and
-// Header judges the names of columns. Each finding is a Doubt, and a Review decides which doubts
-// stop the file.
+// A row that cannot be used is a BadRow. BadRowLimit skips such rows, and Skipped reports them.
 //
-// Memory does not grow with the file. The package never changes a value, and a Doubt holds none.
+// A file can also look wrong although each value is valid. A Checker observes every Column: the
+// scale of its numbers, their units, and ids that a spreadsheet has rounded. It compares them with
+// the column's History in the table. Totals finds rows of totals, and CheckHeader a missing header.
+// Each finding is a Warning, and a Review decides which warnings reject the file.
+//
+// Memory does not grow with the file. The package never changes a value, and a Warning holds none.
 package validate
 
 import (
@@ -36,10 +38,10 @@ type Warning struct {
 	code    reasons.Code // the direction of a jump
 }
 
-// Kind is the subject of a doubt.
+// Kind is the subject of a warning.
 type Kind int
 
-// The kinds of doubts.
+// The kinds of warnings.
 const (
 	Scale     Kind = iota // numbers are far larger or smaller than others
 	Units                 // currencies or forms of percentages are mixed
@@ -55,7 +57,7 @@ const (
 // Level says how strong the evidence is.
 type Level int
 
-// The levels of doubts.
+// The levels of warnings.
 const (
 	Possible Level = iota // only ever a warning
 	Likely                // statistical: it stops a file under a strict Review
@@ -65,7 +67,7 @@ const (
 // ID identifies the warning independently of its text.
 func (w Warning) ID() reasons.Warning { return reasons.Warning{Code: w.code, Column: w.Column} }
 
-// Text describes the doubt for a file of a name.
+// Text describes the warning for a file of a name.
 func (w Warning) Text(file string) string {
 	file = cmp.Or(w.Part, file)
 	if w.Line > 0 {
@@ -78,27 +80,27 @@ func (w Warning) Text(file string) string {
 }
 
 var (
-	// ErrRejected is wrapped by the error of a file that doubts have stopped.
+	// ErrRejected is wrapped by the error of a file that warnings have stopped.
 	ErrRejected = errors.New("the file looks wrong")
 	// ErrTotals is wrapped by the error of a row of totals, which can be left out like a bad row.
 	ErrTotals = errors.New("this looks like a row of totals")
 )
 
-// Review is the judgement of one file. The zero value knows no earlier rows, and stops a file only
-// for sure doubts.
+// Review is the validation of one file. The zero value knows no earlier rows, and stops a file only
+// for Certain warnings.
 type Review struct {
 	Past   map[string]*History // by column; only read
-	Strict bool                // likely doubts stop the file too
+	Strict bool                // likely warnings stop the file too
 	// by column, the numbers that came just before; for rows that come a few at a time
 	Recent map[string][]float64
-	Keyed  bool // jumps go to Held, until it is known which rows are News
+	Keyed  bool // jumps go to Held, until it is known which rows have changed
 	Open   int  // rows without an outcome
 	// the latest time in the table's last rows; zero if it is not known
 	Newest time.Time
 	Daily  bool // whether those rows are of several days within a few weeks, unlike monthly ones
 
 	Notes  Notes     // result: what the table should remember
-	Warned []Warning // result: the doubts that did not stop the file
+	Warned []Warning // result: the warnings that did not stop the file
 	Totals int       // result: rows of totals that were left out
 	Held   []Warning // result: jumps that are not decided yet
 
@@ -114,11 +116,11 @@ func (r *Review) Confirms(stored reasons.Warning) bool {
 	return slices.ContainsFunc(r.confirmed, func(w Warning) bool { return w.ID() == stored })
 }
 
-// maxListed bounds the doubts in an error or in warnings; a table may have thousands of columns.
+// maxListed bounds the warnings in an error or in warnings; a table may have thousands of columns.
 const maxListed = 8
 
-// Decide returns an error if doubts stop a file, and otherwise its warnings. asIs says that the
-// file is right: only doubts about spelling remain, which say how it was read.
+// Decide returns an error if findings reject a file, and otherwise their texts. asIs says that the
+// file is right: only warnings about notation remain, which say how it was read.
 func (r *Review) Decide(file string, all []Warning, asIs bool) (warnings []string, err error) {
 	var stops []string
 	r.Warned = nil

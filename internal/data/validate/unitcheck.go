@@ -3,12 +3,13 @@ package validate
 import "math"
 
 // TypicalRange is the size of other people's numbers, without zeros. Where that is uncertain, it
-// lies between Least and Most. An end that is 0 is unknown.
+// lies between Min and Max. An end that is 0 is unknown.
 type TypicalRange struct{ Min, Max float64 }
 
 // UnitCheck finds numbers in another unit than the usual ones, among all that a table has in a
 // column: most of them, those of some imports, or the newest. Give it the numbers in the order of
-// their arrival, and call Import between imports. A zero value with Usual set is ready for use.
+// their arrival, and call EndImport between imports. A zero value with Typical set is ready for
+// use.
 type UnitCheck struct {
 	Typical TypicalRange
 
@@ -16,7 +17,7 @@ type UnitCheck struct {
 	up, down side
 }
 
-// side follows the numbers that are a leap above the usual ones, or below them. Its stretches are
+// side follows the numbers that are jumpSteps above the usual ones, or below them. Its segments are
 // those in which such numbers lead by most (Page's CUSUM, as in shift).
 type side struct {
 	all, current segment // of the table, and of the present import
@@ -40,7 +41,7 @@ func (s *segment) add(o segment) {
 	s.lead, s.rises, s.falls = s.lead+o.lead, s.rises+o.rises, s.falls+o.falls
 }
 
-// extend is add for a stretch that begins anew when it has lost its lead.
+// extend is add for a segment that restarts when it has lost its lead.
 func (s *segment) extend(o segment) {
 	s.add(o)
 	if s.lead <= 0 {
@@ -84,7 +85,7 @@ func (a *UnitCheck) EndImport() {
 	}
 }
 
-// Check returns the doubt after the last number, or nil. others says whose numbers are usual.
+// Check returns the warning after the last number, or nil. others says whose numbers are usual.
 func (a *UnitCheck) Check(others string) *Warning {
 	a.EndImport()
 	if subject, outliers := a.up.check(); outliers.n > 0 {

@@ -5,11 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 )
-
-// CutUnit divides an amount into its number and its unit, which is empty if it has none.
-type CutUnit func(text string) (number, unit string)
 
 // units are the units in a column, with the first line of each.
 type units struct {
@@ -34,9 +32,9 @@ const (
 
 // CheckUnit is that of the column of a name, for rows that can be left out. A value in another unit
 // than earlier imports, or else than the first value, is an error and is not noted.
-func (r *Review) CheckUnit(name string, c *Column, line int, text string, cut CutUnit) error {
+func (r *Review) CheckUnit(name string, c *Column, line int, text string) error {
 	u, n := &c.units, len(c.units.names)
-	c.Amount(line, text, cut)
+	c.Amount(line, text)
 	if len(u.names) == n {
 		if u.marked {
 			u.lead++
@@ -62,12 +60,12 @@ func (r *Review) CheckUnit(name string, c *Column, line int, text string, cut Cu
 }
 
 // observeText takes an amount that does not both begin and end with a digit.
-func (u *units) observeText(line int, text string, cut CutUnit) {
+func (u *units) observeText(line int, text string) {
 	text = strings.TrimSpace(text)
 	if u.marked = u.repeats(text); u.marked {
 		return
 	}
-	_, unit := cut(text)
+	_, unit := schemas.CutUnit(text)
 	u.marked = unit != ""
 	if u.marked && !slices.Contains(u.names, unit) && len(u.names) < maxUnits {
 		u.names, u.lines = append(u.names, strings.Clone(unit)), append(u.lines, line)
@@ -111,8 +109,8 @@ func hasUnit(all []string, name string) bool {
 	return slices.ContainsFunc(all, func(other string) bool { return sameUnit(name, other) })
 }
 
-// check returns the doubt about the units, or nil. Units that the past has pass, also several: the
-// owner has confirmed them.
+// check returns the warning about the units, or nil. Units that the past has pass, also several:
+// the owner has confirmed them.
 func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	names, lines, known := slices.Clone(u.names), slices.Clone(u.lines), past.unitsFor(u)
 	stored := known
@@ -135,7 +133,7 @@ func (u *units) check(numbers *histogram, past *History, note *Note) *Warning {
 	case len(names) == 0 && u.fraction == 0: // this file shows neither
 		note.Former = past.former
 	}
-	if u.lead < 0 { // the first value was the stray one
+	if u.lead < 0 { // the first value was the outlier
 		w := unitWarning(u.names[0], "many others", u.other)
 		w.Line = u.lines[0]
 		return w

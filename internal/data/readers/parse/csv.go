@@ -39,7 +39,7 @@ type tableReader struct {
 	missing []int // the optional columns of the schema that it does not have
 	part    partRead
 
-	filterField int // the field that CSV.Filter looks at
+	filterField int // the field that Config.Filter looks at
 }
 
 func (p Parser) openTableReader(r io.Reader, name string, s *schemas.Schema) (*tableReader, error) {
@@ -114,27 +114,3 @@ const (
 	BufferSize = 1 << 16
 	maxRow     = grid.MaxRow
 )
-
-var errLongRow = errors.New("is there a quote that nothing closes?")
-
-// limitedReader returns an error if a row takes more than so many bytes, so that a quote which is
-// never closed does not read the whole file into memory.
-type limitedReader struct {
-	r           io.Reader
-	limit, left int
-}
-
-func newLimit(r io.Reader, limit int) *limitedReader {
-	return &limitedReader{r, limit, limit + BufferSize}
-}
-
-func (l *limitedReader) reset() { l.left = l.limit + BufferSize }
-
-func (l *limitedReader) Read(b []byte) (int, error) {
-	if l.left <= 0 {
-		return 0, fmt.Errorf("a row of more than %d bytes; %w", l.limit, errLongRow)
-	}
-	n, err := l.r.Read(b[:min(len(b), l.left)])
-	l.left -= n
-	return n, err
-}

@@ -11,7 +11,7 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// A file that contradicts a table's memory is either a stray one or the first of a changed export,
+// A file that contradicts a table's memory is either an exception or the first of a changed export,
 // and only the next file can tell. So the table keeps both forms. The next file that shows a form,
 // or is given one by a setting, decides. One that could be read both ways is refused.
 

@@ -112,7 +112,7 @@ func (p Parser) decodeText(in io.Reader, head []byte, name string) (*bufio.Reade
 	return text, nil
 }
 
-// decoded returns the text that the clues read, as UTF-8.
+// decoded returns the text that the sample reads, as UTF-8.
 func (c *EncodingSample) decoded(from string) io.Reader {
 	switch from {
 	case dialects.EncodingWindows:

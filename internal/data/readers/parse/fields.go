@@ -26,7 +26,7 @@ type fieldParser struct {
 	floatIDs       []string             // by column: a hashed id that is written as a float
 	openCounts     [][2]int             // by column: values of an open category, and unlisted ones
 	times          timeParser
-	// how.Growth; else, if the schema has Grow, one that only knows spellings
+	// config.Growth, or a private one for case folding if the schema has Grow
 	growth      *growth.Growth
 	lastEmpty   bool // whether the last field had no value
 	sawPositive bool // whether a label had the word yes

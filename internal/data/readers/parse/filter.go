@@ -32,8 +32,8 @@ func (f *Filter) Digest(file string) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%s %q %q", file, f.Column, values)))
 }
 
-// Rows that CSV.Filter does not select are skipped before their values are read. So they cannot be
-// bad rows, and the schema does not grow by them. A row that cannot be split into fields has no
+// Rows that Config.Filter does not select are skipped before their values are read. So they cannot
+// be bad rows, and the schema does not grow by them. A row that cannot be split into fields has no
 // value to select it by, and is a bad row under every filter.
 
 // nextSelected returns the fields of the next row that the filter selects.
@@ -69,7 +69,7 @@ func (f *LineReader) nextSelected() ([]byte, error) {
 	}
 }
 
-// noteSkippedLabel lets a skipped row confirm CSV.Positive, because the selected rows may all be
+// noteSkippedLabel lets a skipped row confirm Config.Positive, because the selected rows may all be
 // negative.
 func (f *rowReader) noteSkippedLabel(text string) {
 	f.fields.sawPositive = f.fields.sawPositive || fieldText(text) == f.fields.yes

@@ -12,7 +12,7 @@ import (
 
 // numberParser reads the numbers of one column of a file.
 type numberParser struct {
-	form        string // see CSV.Numbers
+	form        string // see Config.Numbers
 	seen        int    // numbers with a decimal sign
 	threeDigits int    // those with three digits after it, like a thousands separator
 	example     string // the first of those

@@ -3,12 +3,12 @@
 // A file passes through these steps:
 //
 //   - encoding.go removes gzip, and decodes the text to UTF-8.
-//   - table.go finds the header, and splits CSV into records. typed.go does the same for the cells
+//   - table.go splits CSV into a header and records. typed.go does the same for the cells
 //     that a Decoder returns, and json.go reads objects.
 //   - csv_columns.go matches the header with the schema.
 //   - csv.go makes a row of each record, and fields.go parses each value.
 //   - rows.go passes on the good rows, and counts the bad ones.
-//   - warnings.go lets package validate decide about the whole file.
+//   - validation.go lets package validate decide about the whole file.
 //
 // The files named dialect apply what a table remembers of its earlier files. Most callers want
 // package readers, which detects the format and supplies the Decoder.

@@ -1,18 +1,13 @@
 package parse
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/internal/encoding/jsonvalue"
 )
 
 // Probe reads the values of a column whose kind is not known yet, as an import would read them.
@@ -69,39 +64,4 @@ func (p *Probe) CheckThousands() error {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", warning, validate.ErrThousands)
-}
-
-// Members decodes a whole JSON object. names has its keys in their order.
-func Members(text []byte) (names []string, values map[string]any, err error) {
-	if !utf8.Valid(text) { // the decoder would replace such bytes
-		return nil, nil, errNotUTF8
-	}
-	j := json.NewDecoder(bytes.NewReader(text))
-	if t, err := j.Token(); err != nil || t != json.Delim('{') {
-		return nil, nil, jsonError(j, err, "the line is not a JSON object")
-	}
-	values = map[string]any{}
-	for j.More() {
-		t, err := j.Token()
-		name, ok := t.(string)
-		if err != nil || !ok {
-			return nil, nil, jsonError(j, err, "a key is not a string")
-		}
-		name = schemas.Composed(name)
-		if _, twice := values[name]; twice {
-			return nil, nil, fmt.Errorf("key %s is given twice", schemas.Quoted(name))
-		}
-		v, err := jsonvalue.Next(j, text)
-		if err != nil {
-			return nil, nil, fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(j, err, ""))
-		}
-		names, values[name] = append(names, name), v
-	}
-	if _, err := j.Token(); err != nil {
-		return nil, nil, jsonError(j, err, "the object is not closed")
-	}
-	if _, err := j.Token(); !errors.Is(err, io.EOF) {
-		return nil, nil, fmt.Errorf("text after the object, at byte %d", j.InputOffset()+1)
-	}
-	return names, values, nil
 }

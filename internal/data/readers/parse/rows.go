@@ -30,7 +30,7 @@ type rowReader struct {
 	badRows     validate.BadRowLimit
 	fields      fieldParser
 	checker     validate.Checker
-	faults      []validate.Fault // in the present row, if how.Bad receives all faults
+	faults      []validate.Fault // in the present row, if Config.Bad receives all faults
 	labelCounts [2]int           // how often a boolean label was false, and true
 	labelErr    error            // about its first word that is neither
 	skipped     validate.Skipped
@@ -129,7 +129,7 @@ func (f *rowReader) commitRow(row schemas.Row, err error) bool {
 
 // rowInfo are what the caller learns about a row, beside its values.
 type rowInfo struct {
-	zoneless bool  // see CSV.Zoneless
+	zoneless bool  // see Config.Zoneless
 	absent   []int // see Growth.Absent
 }
 
@@ -199,7 +199,7 @@ func (f *rowReader) set(
 
 var errNoLabel = errors.New("the label is missing")
 
-// columnError adds its column to an error, or keeps the error for how.Bad.
+// columnError adds its column to an error, or keeps the error for Config.Bad.
 func (f *rowReader) columnError(column string, err error) error {
 	if err == nil {
 		return nil

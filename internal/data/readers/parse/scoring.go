@@ -42,7 +42,7 @@ type scoringState struct {
 	// by column: its categories, by their own and their folded forms
 	words       []map[string]string
 	percent     []bool // by column: whether an earlier value was in per cent
-	keysChecked bool   // whether the keys of a file of JSON have been judged
+	keysChecked bool   // whether the keys of a file of JSON have been checked
 }
 
 // ForScoring returns the parser and the schema with which a file is read for a release's model.
@@ -131,7 +131,7 @@ func (sc *scoringState) value(s *schemas.Schema, k int, v any, into []float64) e
 // maxFraction is the end of the widest range that a draft gives to fractions of 1.
 const maxFraction = 2
 
-// checkPercent refuses a value in per cent among fractions, and the reverse. An import doubts the
+// checkPercent refuses a value in per cent among fractions, and the reverse. An import rejects the
 // whole file for that, but the other rows can have their answers. text was read as x. a may be nil.
 func (sc *scoringState) checkPercent(c *schemas.Column, k int, text string, x float64) error {
 	if sc == nil || c.Kind != schemas.Numeric || text == "" {
@@ -169,7 +169,7 @@ func (sc *scoringState) inputs(s *schemas.Schema, has []bool) (all int, absent [
 	return all, absent
 }
 
-// checkInputs is judgeColumns for questions.
+// checkInputs is checkColumns for a file that is scored.
 func (f *rowReader) checkInputs(has []bool, unknown, header []string) (lacks []int, err error) {
 	s, sc := f.schema, f.fields.config.scoring
 	all, absent := sc.inputs(s, has)
@@ -206,7 +206,7 @@ func (f *tableReader) skipUnread() {
 	}
 }
 
-// setLayout tells an asker how a table is written, after examine.
+// setLayout tells a scoring caller how a table is written, after sniff.
 func (f *tableReader) setLayout() {
 	sc, t := f.fields.config.scoring, f.table
 	if sc == nil {
@@ -251,7 +251,7 @@ func (f *tableReader) setTypedLayout() {
 	}
 }
 
-// reportCells gives an asker the cells of the present row.
+// reportCells gives a scoring caller the cells of the present row.
 func (t *Table) reportCells(fields []string) {
 	if t.scoring == nil {
 		return
@@ -268,8 +268,8 @@ func (t *Table) reportCells(fields []string) {
 	}
 }
 
-// afterRow completes what an asker learns of the row that was just read, or of the file's end. It
-// returns an error as soon as earlier rows prove to have been misread. a may be nil.
+// afterRow completes what a scoring caller learns of the row that was just read, or of the file's
+// end. It returns an error as soon as earlier rows prove to have been misread. a may be nil.
 func (sc *scoringState) afterRow(f *rowReader) error {
 	if sc == nil {
 		return nil
@@ -283,7 +283,7 @@ func (sc *scoringState) afterRow(f *rowReader) error {
 // keySample is the number of objects whose keys stand for a header.
 const keySample = 200
 
-// parseInputs reads a line of JSON for an asker.
+// parseInputs reads a line of JSON for a scoring caller.
 func (f *LineReader) parseInputs(line []byte, row schemas.Row) error {
 	sc := f.fields.config.scoring
 	err := f.parseObject(line, row)
@@ -293,7 +293,7 @@ func (f *LineReader) parseInputs(line []byte, row schemas.Row) error {
 	return err
 }
 
-// readInputs reads a file of JSON for an asker.
+// readInputs reads a file of JSON for a scoring caller.
 func (f *LineReader) readInputs(
 	each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {
@@ -312,7 +312,8 @@ func (f *LineReader) readInputs(
 	}, each)
 }
 
-// readTextInputs reads a file of texts for an asker. A line may lack its label, and the tab.
+// readTextInputs reads a file of texts for a scoring caller. A line may lack its label, and the
+// tab.
 func (f *LineReader) readTextInputs(
 	column int, each func(line int, row schemas.Row) error,
 ) (validate.Skipped, error) {

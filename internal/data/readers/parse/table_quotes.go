@@ -2,6 +2,8 @@ package parse
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"io"
 	"strings"
 )
@@ -74,4 +76,28 @@ func (q *bareQuotes) restore(fields []string) {
 	for i := 0; q.found && i < len(fields); i++ {
 		fields[i] = strings.ReplaceAll(fields[i], hiddenQuote, `"`)
 	}
+}
+
+var errLongRow = errors.New("is there a quote that nothing closes?")
+
+// limitedReader returns an error if a row takes more than so many bytes, so that a quote which is
+// never closed does not read the whole file into memory.
+type limitedReader struct {
+	r           io.Reader
+	limit, left int
+}
+
+func newLimit(r io.Reader, limit int) *limitedReader {
+	return &limitedReader{r, limit, limit + BufferSize}
+}
+
+func (l *limitedReader) reset() { l.left = l.limit + BufferSize }
+
+func (l *limitedReader) Read(b []byte) (int, error) {
+	if l.left <= 0 {
+		return 0, fmt.Errorf("a row of more than %d bytes; %w", l.limit, errLongRow)
+	}
+	n, err := l.r.Read(b[:min(len(b), l.left)])
+	l.left -= n
+	return n, err
 }

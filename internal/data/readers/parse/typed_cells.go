@@ -52,7 +52,7 @@ func (r *typedRows) noteFlags(row *typedRow) {
 	}
 }
 
-// discardRow forgets the flaws of the last row, which is bad.
+// discardRow forgets the flags of the last row, which is bad.
 func (t *Table) discardRow() {
 	if t.typed == nil {
 		return
@@ -91,7 +91,7 @@ func (m cellFlags) uncalculated() int {
 	return int(m.zero)
 }
 
-// warnOfFormulas raises, after the last row, the doubts about formulas.
+// warnOfFormulas adds, after the last row, the warnings about formulas.
 func (t *Table) warnOfFormulas() {
 	for i := range t.Header {
 		if line := t.flagsOf(i).uncalculated(); line != 0 {

@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-// validateFile judges the file after its last row. It returns an error if doubts stop the file, and
-// puts the others among the warnings.
+// validateFile checks the file after its last row. It returns an error if findings reject the file,
+// and puts the others among the warnings.
 func (f *rowReader) validateFile() (err error) {
 	config, w := &f.fields.config, &f.checker
 	r := w.Review()
@@ -42,13 +42,13 @@ func (f *rowReader) validateFile() (err error) {
 	return err
 }
 
-// FieldWarning is a doubt about a field of a table, which only the reader of its format can have.
+// FieldWarning is a warning about a field of a table, which only the reader of its format can have.
 type FieldWarning struct {
 	validate.Warning
 	Field int
 }
 
-// addWarning notes a doubt about a field, unless that has one of its kind. It counts only if the
+// addWarning notes a warning about a field, unless that has one of its kind. It counts only if the
 // field is read.
 func (t *Table) addWarning(field int, d validate.Warning) {
 	if field < len(t.Header) && !slices.ContainsFunc(t.warnings,
@@ -66,7 +66,7 @@ func (t *Table) Warnings() []FieldWarning {
 	return t.warnings
 }
 
-// locate names the part for the lines of doubts, if the table is a folder. It may be nil.
+// locate names the part for the lines of warnings, if the table is a folder. It may be nil.
 func (t *Table) locate(all []validate.Warning) []validate.Warning {
 	for i := 0; t != nil && i < len(all); i++ {
 		if d := &all[i]; d.Line > 0 {
@@ -87,7 +87,7 @@ func (t *Table) expectTotals(config Parser) {
 	}
 }
 
-// CheckHeader judges a header that no schema confirms by its names. With skipBad, a second row
+// CheckHeader checks a header that no schema confirms by its names. With skipBad, a second row
 // of it is a bad row, as it is to an import.
 func (t *Table) CheckHeader(skipBad bool) error {
 	if t.typed != nil && t.typed.Columns != nil { // Parquet names its columns
@@ -107,7 +107,7 @@ func (t *Table) CheckHeader(skipBad bool) error {
 }
 
 // checkHeaderMissing returns an error if a header that does not fit the schema is a row of data. No
-// flag cures that, since no column could be found.
+// flag fixes that, since no column could be found.
 func (t *Table) checkHeaderMissing(s *schemas.Schema) error {
 	if headerScore(t.Header, s) > 0 || t.typed != nil && t.typed.Columns != nil {
 		return nil

@@ -1,0 +1,262 @@
+package parse
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/encoding/jsonvalue"
+	"choir.example/internal/usererr"
+)
+
+// ReadJSON calls each for every object of a file of JSON lines, or of one JSON array.
+func (p Parser) ReadJSON(
+	r io.Reader, name string, s *schemas.Schema, each func(line int, row schemas.Row) error,
+) (validate.Skipped, error) {
+	f, err := p.OpenLines(r, name, s)
+	if err != nil {
+		return validate.Skipped{}, err
+	}
+	f.everSeen = make([]bool, len(s.Columns))
+	if p.scoring != nil {
+		return f.readInputs(each)
+	}
+	return f.readAll(func() (int, schemas.Row, error) {
+		line, row, err := f.readRow(f.parseObject)
+		if s.Grow && errors.Is(err, io.EOF) {
+			err = cmp.Or(f.checkKeys(), err)
+		}
+		return line, row, err
+	}, each)
+}
+
+// parseObject reads a line of JSON.
+func (f *LineReader) parseObject(line []byte, row schemas.Row) error {
+	given := make([]bool, len(f.schema.Columns))
+	f.absent, f.given = nil, given
+	if err := f.members(line, row, given); err != nil {
+		return err
+	}
+	f.objects++
+	for k := range given {
+		f.everSeen[k] = f.everSeen[k] || given[k]
+		if given[k] || f.schema.Columns[k].Of != "" {
+			continue
+		}
+		if f.schema.Grow {
+			f.absent = schemas.AppendWithParts(f.schema, f.absent, k)
+			f.checker.Absent(k)
+		}
+		if err := f.setText(row, k, ""); err != nil {
+			return f.addAliasHint(err, k)
+		}
+	}
+	return nil
+}
+
+// addAliasHint adds to the error about an absent key that another one may stand for it.
+func (f *LineReader) addAliasHint(err error, k int) error {
+	if f.everSeen[k] || len(f.skipped.Further) == 0 {
+		return err
+	}
+	hint := validate.AliasHint(f.schema, []int{k}, f.skipped.Further, nil)
+	return usererr.WithKind(fmt.Errorf("%w; %s", err, hint), validate.ErrUnknownColumn)
+}
+
+// checkKeys checks the keys of all objects together, as if they were a header. An export may leave
+// out a label that no row has yet, and a batch the owner of a guest's order.
+func (f *LineReader) checkKeys() error {
+	if f.objects == 0 {
+		return nil
+	}
+	f.everSeen[f.label] = f.everSeen[f.label] || len(f.skipped.Further) == 0
+	for k := range f.schema.Columns {
+		c := &f.schema.Columns[k]
+		if c.Owner && !f.everSeen[k] && f.fields.config.Batch && len(f.skipped.Further) == 0 {
+			f.everSeen[k], f.skipped.Absent = true, append(f.skipped.Absent, c.Name)
+		}
+	}
+	if _, err := f.checkColumns(f.everSeen, f.skipped.Further, nil); err != nil {
+		return fmt.Errorf("%s: %w", f.name, err)
+	}
+	return nil
+}
+
+// members reads all keys and values of a line.
+func (f *LineReader) members(line []byte, row schemas.Row, given []bool) error {
+	var flat bool
+	if f.flat, flat = flatMembers(f.flat[:0], line); flat {
+		for _, m := range f.flat {
+			if err := f.setMember(m.name, m.value, row, given); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	f.flat = f.flat[:0]
+	d := json.NewDecoder(bytes.NewReader(line))
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return jsonError(d, err, "the line is not a JSON object")
+	}
+	for d.More() {
+		if err := f.member(d, line, row, given); err != nil {
+			return err
+		}
+	}
+	if _, err := d.Token(); err != nil {
+		return jsonError(d, err, "the object is not closed")
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return fmt.Errorf("text after the object, at byte %d", d.InputOffset()+1)
+	}
+	return nil
+}
+
+// member reads one key and its value.
+func (f *LineReader) member(d *json.Decoder, line []byte, row schemas.Row, given []bool) error {
+	t, err := d.Token()
+	name, ok := t.(string)
+	if err != nil || !ok {
+		return jsonError(d, err, "a key is not a string")
+	}
+	v, err := jsonvalue.Next(d, line)
+	if err != nil {
+		return fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(d, err, ""))
+	}
+	return f.setMember(name, v, row, given)
+}
+
+// setMember writes the value of a key into the row.
+func (f *LineReader) setMember(name string, v any, row schemas.Row, given []bool) error {
+	name = schemas.Composed(name)
+	k := f.column(name)
+	switch {
+	case name != "" && name == f.image:
+		return f.imageMember(v, row, given)
+	case k < 0 && slices.Contains(f.schema.Ignore, name),
+		k >= 0 && f.fields.config.scoring.skips(k):
+		return nil
+	case k < 0 && f.schema.Grow:
+		f.noteExtraColumn(name)
+		return nil
+	case k < 0:
+		return f.unknownKey(name)
+	case given[k]:
+		return fmt.Errorf("key %s is given twice", schemas.Quoted(name))
+	case f.schema.Columns[k].Of != "" &&
+		!f.fields.config.scoring.acceptsDerived(&f.schema.Columns[k]):
+		return fmt.Errorf("key %s is gathered from column %q; the file must not have it",
+			schemas.Quoted(name), f.schema.Columns[k].Of)
+	}
+	given[k] = true
+	if x, ok := v.(float64); ok && f.asText(k, x) {
+		return f.setText(row, k, strconv.FormatFloat(x, 'f', -1, 64))
+	}
+	if n, ok := v.(json.Number); ok && f.schema.Columns[k].Kind != schemas.Text {
+		v = string(n)
+	}
+	if text, ok := v.(string); ok || v == nil {
+		return f.setText(row, k, text)
+	}
+	return f.set(row, k, func(_ *schemas.Column,
+		into []float64) error {
+		return f.fields.parseValue(f.schema, k, v, into)
+	})
+}
+
+// column returns the index of the column that a key names, or -1. It searches only once for each
+// other spelling, since a row may have thousands of keys.
+func (f *LineReader) column(key string) int {
+	k, known := f.columnOf[key]
+	if !known {
+		if k = schemas.FieldIndex(f.schema, key); k >= 0 {
+			f.columnOf[key] = k
+		}
+	}
+	return k
+}
+
+// unknownKey returns the error about a key in a schema without Grow.
+func (f *LineReader) unknownKey(name string) error {
+	err := usererr.WithKind(fmt.Errorf("key %s is not in schema %s, nor in its ignore",
+		schemas.Quoted(name), f.schema.Name), validate.ErrUnknownColumn)
+	if len(f.flat) == 0 {
+		return err
+	}
+	has := make([]bool, len(f.schema.Columns))
+	for _, m := range f.flat {
+		if k := schemas.FieldIndex(f.schema, m.name); k >= 0 {
+			has[k] = true
+		}
+	}
+	if absent := schemas.AbsentColumns(f.schema, has); len(absent) > 0 {
+		return fmt.Errorf("%w; %s", err, validate.AliasHint(f.schema, absent, []string{name}, nil))
+	}
+	return growth.MarkStrict(f.fields.config.Growth, err)
+}
+
+// asText reports whether a number is read like a text in CSV: for times and open categories,
+// and if the settings for labels or missing values apply to it.
+func (f *LineReader) asText(k int, x float64) bool {
+	c := &f.schema.Columns[k]
+	return c.Kind == schemas.Time || c.Open || k == f.label && c.Kind == schemas.Boolean ||
+		len(f.fields.missing) > 0 &&
+			slices.Contains(f.fields.missing, strconv.FormatFloat(x, 'f', -1, 64))
+}
+
+// jsonError explains where a line stops being JSON.
+func jsonError(d *json.Decoder, err error, otherwise string) error {
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return errors.New("the JSON is cut, or the line is empty")
+	case errors.As(err, new(*json.UnmarshalTypeError)): // JSON has larger numbers than a float64
+		return errors.New("the number is too large")
+	case err != nil:
+		return fmt.Errorf("not JSON at byte %d: %w", d.InputOffset()+1, err)
+	}
+	return errors.New(otherwise)
+}
+
+// Members decodes a whole JSON object. names has its keys in their order.
+func Members(text []byte) (names []string, values map[string]any, err error) {
+	if !utf8.Valid(text) { // the decoder would replace such bytes
+		return nil, nil, errNotUTF8
+	}
+	j := json.NewDecoder(bytes.NewReader(text))
+	if t, err := j.Token(); err != nil || t != json.Delim('{') {
+		return nil, nil, jsonError(j, err, "the line is not a JSON object")
+	}
+	values = map[string]any{}
+	for j.More() {
+		t, err := j.Token()
+		name, ok := t.(string)
+		if err != nil || !ok {
+			return nil, nil, jsonError(j, err, "a key is not a string")
+		}
+		name = schemas.Composed(name)
+		if _, twice := values[name]; twice {
+			return nil, nil, fmt.Errorf("key %s is given twice", schemas.Quoted(name))
+		}
+		v, err := jsonvalue.Next(j, text)
+		if err != nil {
+			return nil, nil, fmt.Errorf("key %s: %w", schemas.Quoted(name), jsonError(j, err, ""))
+		}
+		names, values[name] = append(names, name), v
+	}
+	if _, err := j.Token(); err != nil {
+		return nil, nil, jsonError(j, err, "the object is not closed")
+	}
+	if _, err := j.Token(); !errors.Is(err, io.EOF) {
+		return nil, nil, fmt.Errorf("text after the object, at byte %d", j.InputOffset()+1)
+	}
+	return names, values, nil
+}
