@@ -344,7 +344,8 @@ func TestProtocolPaths(t *testing.T) {
 			`{"error":"method DELETE is not allowed: /v2/models/toy takes GET"}`},
 		{"POST", "/v2/health/live", 405, `takes GET"}`},
 		{"POST", "/v2", 405, `takes GET"}`},
-		{"GET", "/", 404, `{"error":"unknown path /; /v2/openapi.json lists all paths"}`},
+		{"GET", "/", 404, `{"error":"unknown path /; /v2/openapi.json lists all paths",` +
+			`"reason":"UNKNOWN_PATH"}`},
 		{"PATCH", "/v3/models", 404, `{"error":"unknown path /v3/models;`},
 		{"GET", "/v2/models/toy/../../../etc/passwd", 404, ""},
 	} {
