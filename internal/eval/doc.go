@@ -31,7 +31,7 @@
 //   - A live metric has degraded: against each node's median, z = 4.5 for the fleet and 5.5 for
 //     one node (internal/eval/livequality).
 //
-// Each caller of Comparison also requires a rise of the mean loss by 1 %; see review.Loss.MinEffect.
+// All callers of Comparison also require the mean loss to rise by 1 %; see review.Loss.MinEffect.
 //
 // The log loss of one row is capped at 64 nat in an Evaluation and a review, at 16.1 in personal
 // models (a probability of 1e-7) and at 13.8 in choir replay (1e-6).
