@@ -69,7 +69,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 		values, rows, say string // the values of CSV and JSON alike
 	}{
 		{grownKind, `"skis"|"SKIS"|"Shoes"|"T  Shirt"|"NULL"|7.0|7`, "2 2 0 1 NaN 3 3",
-			`new in x: "skis", "7"; 1 value of x counts as unknown ("NULL": ` + nullCure + ")"},
+			`new in x: "skis", "7"; 1 value of x counts as unknown ("NULL": ` + nullHint + ")"},
 		{with(grownKind, func(c *schemas.Column) { c.Key = true }), `"Shoes"|"shoes"`, "2 0",
 			`new in x: "Shoes"`},
 		{with(grownKind, func(c *schemas.Column) { c.Open = true }), `"skis"|"SHOES"`, "2 0",
@@ -126,7 +126,7 @@ func TestNewValuesGrowASchema(t *testing.T) {
 	}
 }
 
-func TestGrowthIsNoCureForBadValues(t *testing.T) {
+func TestGrowthAcceptsNoBadValues(t *testing.T) {
 	full := schemas.Column{Name: "x", Kind: schemas.Category, Categories: numberedWords(1024),
 		Key: true}
 	id := schemas.Column{Name: "n", Kind: schemas.ID, Min: 1, Max: 9}

@@ -13,12 +13,12 @@ import (
 	"choir.example/internal/data/validate"
 )
 
-const nullCure = "add a real value to its categories, or name a missing one with --missing"
+const nullHint = "add a real value to its categories, or name a missing one with --missing"
 
 func TestWordsForMissingValuesAreReported(t *testing.T) {
 	s := growing(grownKind)
 	const file = "x,y\nNone,1\nNA,0\nNone,0\nnil,\n"
-	const say = `3 values of x count as unknown ("None", "NA": ` + nullCure + ")"
+	const say = `3 values of x count as unknown ("None", "NA": ` + nullHint + ")"
 	var plain bytes.Buffer
 	if _, _, err := readers.FormatCSV.Plain(strings.NewReader(file), "f", s,
 		readers.CSV{Growth: growth.New(s)}, &plain); err != nil {

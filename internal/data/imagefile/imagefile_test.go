@@ -80,7 +80,7 @@ func TestPixelsAreThoseOfPillow(t *testing.T) {
 	}
 }
 
-func TestProgressiveJPEGWithRestartsNamesItsCure(t *testing.T) {
+func TestProgressiveJPEGWithRestartsNamesItsFix(t *testing.T) {
 	_, err := decode(read(t, "testdata/progressive-restarts.jpg"), Size{4, 4, 3})
 	if err == nil || !strings.Contains(err.Error(), "jpegtran") {
 		t.Error(err)

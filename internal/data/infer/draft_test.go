@@ -301,7 +301,7 @@ func FuzzDraftOfTables(f *testing.F) {
 }
 
 // Everything ambiguous is reported at once, column by column.
-func TestDraftTellsAllDoubts(t *testing.T) {
+func TestDraftReportsAllAmbiguities(t *testing.T) {
 	_, err := infer.FromReader(readers.Format(""),
 		strings.NewReader("day;price;bought\n03.04.2026;12,50;ja\n04.04.2026;1,50;nein\n"),
 		"till.csv", readers.CSV{})

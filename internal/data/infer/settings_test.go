@@ -56,7 +56,7 @@ func TestRowNumbersAreNoColumn(t *testing.T) {
 	}
 }
 
-func TestShopSpellingsAreDraftedAndRead(t *testing.T) {
+func TestShopFormatsAreDraftedAndRead(t *testing.T) {
 	day := func(month, day, hour, minute int) float64 {
 		return float64(time.Date(2020, time.Month(month), day, hour, minute, 0, 0, time.UTC).Unix())
 	}

@@ -122,7 +122,7 @@ func TestEverydayFiles(t *testing.T) {
 }
 
 // An ambiguous file is refused. The kind of the error tells which option resolves the ambiguity.
-func TestEverydayFilesInDoubt(t *testing.T) {
+func TestAmbiguousEverydayFiles(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	row := func(day, price, member, bought string) string {
 		return "day;Straße;price;member;bought\n" + strings.Join([]string{day, "Köln", price, member,
@@ -179,7 +179,7 @@ func TestEverydayFilesInDoubt(t *testing.T) {
 
 // If the caller says that numbers have a decimal comma, but the file looks otherwise, the error
 // says so.
-func TestDecimalCommaInDoubt(t *testing.T) {
+func TestAmbiguousDecimalComma(t *testing.T) {
 	s := datatest.SchemaOf(t, salesSchema)
 	read := func(price string) validate.Skipped {
 		skipped, err := readers.CSV{DecimalComma: true}.Read(strings.NewReader("day;Straße;price;member;bought\n;;"+price+";;true\n;;1,249;;true\n"), "s", s, func(int, schemas.Row) error { return nil })

@@ -102,7 +102,7 @@ func TestConfirmedIDsStayConfirmed(t *testing.T) {
 	}
 }
 
-func TestWorkbookIDsAreJudgedByEarlierOnes(t *testing.T) {
+func TestWorkbookIDsAreComparedWithEarlierOnes(t *testing.T) {
 	n := nights{t: t}
 	n.want("taken", tillBook(t, idsFile("4826300012345611")), readers.CSV{})
 	n.want("warned", tillBook(t, idsFile("4826300012345610")), readers.CSV{})
@@ -149,7 +149,7 @@ func TestConfirmedUnitMayBeAnException(t *testing.T) {
 	}
 }
 
-func TestStrayCurrencyIsABadRow(t *testing.T) {
+func TestAnotherCurrencyIsABadRow(t *testing.T) {
 	n, stray := nights{t: t}, amountsFile("€4", "$5", "6 €")
 	// only $5 would be kept
 	n.want("refused", amountsFile("$5", "€4", "€6"), readers.CSV{SkipBad: 9})

@@ -30,7 +30,7 @@ func pixelFile(scale float64) string {
 	return text.String()
 }
 
-func TestOnlyTheScaleOfMostPixelsIsDoubted(t *testing.T) {
+func TestOnlyTheScaleOfMostPixelsIsChecked(t *testing.T) {
 	s := &schemas.Schema{Name: "images", Unit: "image", Label: "ok", Image: []int{2, 3},
 		Columns: []schemas.Column{{Name: "ok", Kind: schemas.Boolean}}}
 	s.Complete()

@@ -128,7 +128,7 @@ func TestMisreadCellsStopAFile(t *testing.T) {
 	}
 }
 
-func TestDraftDoubtsOnlyTheColumnsThatItTakes(t *testing.T) {
+func TestDraftValidatesOnlyTheColumnsThatItTakes(t *testing.T) {
 	rows, _ := datatest.TillRows(1, 60)
 	_, err := infer.FromReader(readers.FormatCSV,
 		strings.NewReader(datatest.TillHeader+rows+"c1,1,$5,1\nc1,1,¥5,1\n"), "f", readers.CSV{})
@@ -145,7 +145,7 @@ func TestDraftDoubtsOnlyTheColumnsThatItTakes(t *testing.T) {
 	}
 }
 
-func TestDraftJudgesTheHeader(t *testing.T) {
+func TestDraftChecksTheHeader(t *testing.T) {
 	rows, _ := datatest.TillRows(1, 40)
 	spare := strings.ReplaceAll(rows, "\n", ",,\n")
 	for text, want := range map[string]string{

@@ -38,7 +38,7 @@ func TestAmounts(t *testing.T) {
 	}
 }
 
-func TestSpellingsOfTimes(t *testing.T) {
+func TestTimeFormats(t *testing.T) {
 	const column = `{"name":"x","kind":"time"},{"name":"z","kind":"boolean"}`
 	read := func(how readers.CSV, values ...string) string {
 		s := datatest.SchemaOf(t, `{"name":"s","unit":"u","label":"y","columns":[`+column+

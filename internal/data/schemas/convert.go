@@ -95,16 +95,16 @@ func (c *Column) valuesOf(words []string) (values []float64) {
 // The table's spelling is that of the first row, and must not decide what later rows do. So the
 // column's first spelling wins, unless the table lists several, which only a person can have done.
 func (c *Column) respell(words []string, values []float64) {
-	first, spellings := map[string]float64{}, map[string]int{}
+	first, variants := map[string]float64{}, map[string]int{}
 	for i, word := range slices.Backward(c.Categories) {
 		first[Folded(word)] = float64(i)
 	}
 	for _, word := range words {
-		spellings[Folded(word)]++
+		variants[Folded(word)]++
 	}
 	for i, word := range words {
 		folded := Folded(word)
-		if x, has := first[folded]; has && (spellings[folded] == 1 || math.IsNaN(values[i])) {
+		if x, has := first[folded]; has && (variants[folded] == 1 || math.IsNaN(values[i])) {
 			values[i] = x
 		}
 	}

@@ -159,10 +159,10 @@ func merged(atoms []atom) (out []atom) {
 // divide cuts atoms into at most n groups of about equal counts. A frequent value gets a group of
 // its own, and so does every value if there are at most n.
 func divide(atoms []atom, n int) [][]atom {
-	pack := func(most float64) (groups [][]atom) {
+	pack := func(limit float64) (groups [][]atom) {
 		from, count := 0, 0.0
 		for i, a := range atoms {
-			if count += a.count; count > most && i > from {
+			if count += a.count; count > limit && i > from {
 				groups, from, count = append(groups, atoms[from:i]), i, a.count
 			}
 			if len(groups) == n {

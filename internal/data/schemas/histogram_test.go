@@ -309,13 +309,13 @@ func FuzzHistograms(f *testing.F) {
 
 func checkSmall(t *testing.T, stats *Statistics, rows []Row) {
 	t.Helper()
-	most := float32(2 * outerHeight)
+	limit := float32(2 * outerHeight)
 	if stats.schema.view.bins > 0 {
-		most = maxBins
+		limit = maxBins
 	}
 	x, _ := stats.Matrix(rows)
 	for _, v := range append(x, stats.Synthetic(20, 1)...) {
-		if !(v >= -most && v <= most) {
+		if !(v >= -limit && v <= limit) {
 			t.Fatalf("%s has an input of %v", stats.schema.Inputs(), v)
 		}
 	}

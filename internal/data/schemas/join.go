@@ -70,14 +70,14 @@ func (s *Schema) join(c Column, old *Column) Column {
 // wordsBeyond returns the column's words that the table's column lacks. A growing table keeps the
 // spelling in which a category came first, unless the column lists that as well.
 func (s *Schema) wordsBeyond(c, old *Column) []string {
-	known, listed, spelt := old.words(), c.words(), map[string]bool{}
+	known, listed, folded := old.words(), c.words(), map[string]bool{}
 	for word := range known {
 		if _, has := listed[word]; !has && s.Grow && Folds(s, c) {
-			spelt[Folded(word)] = true
+			folded[Folded(word)] = true
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(c.Categories), func(word string) bool {
 		_, has := known[Composed(word)]
-		return has || len(spelt) > 0 && spelt[Folded(word)]
+		return has || len(folded) > 0 && folded[Folded(word)]
 	})
 }

@@ -256,12 +256,12 @@ func (c *Column) statistics(sums []int64, rows int64) (columnStats, error) {
 // checkNumeric checks the sums against each other: values at the minimum add nothing, others at
 // most StatGrid, and v² ≤ v in [0, 1] even after rounding.
 func checkNumeric(sums []int64) error {
-	count, least, sum, squares := sums[0], sums[1], sums[2], sums[3]
+	count, atMin, sum, squares := sums[0], sums[1], sums[2], sums[3]
 	switch {
-	case least > count:
-		return fmt.Errorf("%d of %d values are at the minimum", least, count)
-	case sum > (count-least)*StatGrid:
-		return fmt.Errorf("sum %d is too large for %d values above the minimum", sum, count-least)
+	case atMin > count:
+		return fmt.Errorf("%d of %d values are at the minimum", atMin, count)
+	case sum > (count-atMin)*StatGrid:
+		return fmt.Errorf("sum %d is too large for %d values above the minimum", sum, count-atMin)
 	case squares > sum:
 		return fmt.Errorf("sum of squares %d is above the sum %d", squares, sum)
 	}

@@ -132,7 +132,7 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 			s.Name, len(noised), units, s.StatLen())
 	}
 	sums := make([]int64, len(noised))
-	count := func(at int, most int64) int64 { return min(max(noised[at]/boundedGrid, 0), most) }
+	count := func(at int, limit int64) int64 { return min(max(noised[at]/boundedGrid, 0), limit) }
 	s.eachStat(func(c *Column, at int) {
 		if c.Kind == Category {
 			var all int64
@@ -162,10 +162,10 @@ func NoisedStatistics(s *Schema, noised []int64, units int64) (*Statistics, erro
 
 // nearestMoments completes the sums of a numeric column, whose counts are there.
 func nearestMoments(sums []int64, sum, squares float64) {
-	const least = minDeviation * minDeviation
+	const minVariance = minDeviation * minDeviation
 	n := float64(sums[0])
-	mean := min(max(sum/n, 2*least), 1-2*least)
-	square := min(max(squares/n, float64(mean*mean)+least), mean)
+	mean := min(max(sum/n, 2*minVariance), 1-2*minVariance)
+	square := min(max(squares/n, float64(mean*mean)+minVariance), mean)
 	sums[2], sums[3] = int64(mean*n*StatGrid), int64(square*n*StatGrid)
 	sums[1] = min(sums[1], sums[0]-(sums[2]+StatGrid-1)/StatGrid)
 }

@@ -165,10 +165,10 @@ func after(text string) rune {
 }
 
 // characters returns the n-grams of 3 to most runes of <word>, without the whole.
-func characters(word string, most int) iter.Seq[string] {
+func characters(word string, limit int) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		framed := []rune("<" + word + ">")
-		for n := 3; n <= min(most, len(framed)-1); n++ {
+		for n := 3; n <= min(limit, len(framed)-1); n++ {
 			for i := range len(framed) - n + 1 {
 				if !yield(string(framed[i : i+n])) {
 					return

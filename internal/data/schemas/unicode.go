@@ -59,9 +59,9 @@ var notLatin1 = []rune("€\ufffd‚ƒ„…†‡ˆ‰Š‹Œ\ufffdŽ\ufffd\uff
 // Quoted shows the beginning of a file's content in a message. It is short because a wrong file may
 // contain secrets.
 func Quoted(text string) string {
-	const most = 40 // bytes
-	if len(text) <= most {
+	const limit = 40 // bytes
+	if len(text) <= limit {
 		return strconv.Quote(text)
 	}
-	return strconv.Quote(strings.ToValidUTF8(text[:most], "") + "…")
+	return strconv.Quote(strings.ToValidUTF8(text[:limit], "") + "…")
 }

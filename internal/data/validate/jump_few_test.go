@@ -34,7 +34,7 @@ func TestFewRowsInAnotherUnitAreWarnedOf(t *testing.T) {
 			var s series
 			s.take(typical(1000), false)
 			got := ""
-			if w, _ := s.judge(append(typical(17), c.outliers...), false); w != nil {
+			if w, _ := s.check(append(typical(17), c.outliers...), false); w != nil {
 				w.Column = ""
 				got = w.Text("f")
 				if w.Level != Possible {

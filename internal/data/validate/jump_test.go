@@ -17,7 +17,7 @@ type series struct {
 	notes []Note
 }
 
-func (s *series) judge(file []float64, asIs bool) (*Warning, Note) {
+func (s *series) check(file []float64, asIs bool) (*Warning, Note) {
 	past := &History{}
 	for i := len(s.files) - 1; i >= max(0, len(s.files)-8); i-- {
 		past.StartImport(s.notes[i])
@@ -38,7 +38,7 @@ func (s *series) judge(file []float64, asIs bool) (*Warning, Note) {
 
 // take stores a file, whatever the doubt.
 func (s *series) take(file []float64, asIs bool) *Warning {
-	w, note := s.judge(file, asIs)
+	w, note := s.check(file, asIs)
 	s.files, s.notes = append(s.files, file), append(s.notes, note)
 	return w
 }
@@ -67,7 +67,7 @@ func times(file []float64, factor float64, at func(i int) bool) []float64 {
 
 func everywhere(int) bool { return true }
 
-func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
+func TestOrdinaryYearsGetNoWarning(t *testing.T) {
 	tier.Long.Require(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	sometimes := func(share, x float64) float64 { return x * float64(oneIf(r.Float64() < share)) }
@@ -124,14 +124,14 @@ func TestOrdinaryYearsAreNotDoubted(t *testing.T) {
 	}
 }
 
-func TestFirstFilesAreNotDoubted(t *testing.T) {
+func TestFirstFilesGetNoWarning(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for i := range 3000 {
 		file := euros(r, 10+r.IntN(1+i%300), .3+float64(i%7)/3)
 		if i%5 == 0 {
 			slices.Sort(file)
 		}
-		if w, _ := new(series).judge(file, false); w != nil && w.Level > Possible {
+		if w, _ := new(series).check(file, false); w != nil && w.Level > Possible {
 			t.Errorf("file %d of %d rows: %s", i, len(file), w.Message)
 		}
 	}
@@ -159,7 +159,7 @@ func TestJumpsAreNamed(t *testing.T) {
 	} {
 		var s series
 		s.take(euros(r, c.past, c.spread), false)
-		w, _ := s.judge(times(euros(r, c.rows, c.spread), c.factor, c.at), false)
+		w, _ := s.check(times(euros(r, c.rows, c.spread), c.factor, c.at), false)
 		if w == nil {
 			t.Errorf("no doubt, want %q", c.want)
 			continue
@@ -178,7 +178,7 @@ func TestFewValuesJumpByTheirDigits(t *testing.T) {
 		{.19, .07, .19}: "1", {.25, .25, .1}: "0", {19, 21, 7}: "none",
 	} {
 		got := "none"
-		if w, _ := s.judge(file[:], false); w != nil {
+		if w, _ := s.check(file[:], false); w != nil {
 			got = fmt.Sprint(w.Level)
 		}
 		if got != want {
@@ -191,8 +191,8 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	var s series
 	for i, day := range []struct {
-		factor        float64
-		asIs, doubted bool
+		factor       float64
+		asIs, warned bool
 	}{
 		{1, false, false}, {1, false, false},
 		{100, false, true}, {100, false, true}, // stored with a warning
@@ -200,7 +200,7 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 		{1, false, false}, // the confirmed file may have been an exception
 	} {
 		file := times(euros(r, 100, .7), day.factor, everywhere)
-		if w, _ := s.judge(file, false); (w != nil) != day.doubted {
+		if w, _ := s.check(file, false); (w != nil) != day.warned {
 			t.Errorf("day %d: %v", i, w)
 		}
 		if day.factor > 1 || i < 2 {
@@ -209,13 +209,13 @@ func TestOnlyConfirmedJumpsBecomeUsual(t *testing.T) {
 	}
 	// an export that reaches back to before the change
 	both := times(euros(r, 200, .7), 100, func(i int) bool { return i > 99 })
-	if w, _ := s.judge(both, false); w != nil {
+	if w, _ := s.check(both, false); w != nil {
 		t.Error(w.Message)
 	}
 	for range importsToSettle {
 		s.take(times(euros(r, 100, .7), 100, everywhere), false)
 	}
-	if w, _ := s.judge(euros(r, 100, .7), false); w == nil {
+	if w, _ := s.check(euros(r, 100, .7), false); w == nil {
 		t.Error("the old scale still passes")
 	}
 }

@@ -33,11 +33,11 @@ func (r Room) Bytes() int64 {
 	if r.Memory > 0 {
 		return r.Memory
 	}
-	most := int64(1 << 30)
+	limit := int64(1 << 30)
 	if strconv.IntSize == 32 {
-		most /= 4
+		limit /= 4
 	}
-	return min(debug.SetMemoryLimit(-1)/3, most)
+	return min(debug.SetMemoryLimit(-1)/3, limit)
 }
 
 // File is a whole file that can be read at any place.

@@ -30,8 +30,8 @@ func cellsOf(e *format.SchemaElement, zone *time.Location) func(value) grid.Cell
 	case nil, *format.StringType, *format.EnumType, *format.JsonType, *format.NullType:
 		return stored(e.Type.V, zone)
 	case *format.DecimalType:
-		const mostDigits = 76
-		if l.Scale >= 0 && l.Scale <= mostDigits && e.TypeLength.V <= 32 {
+		const maxDigits = 76
+		if l.Scale >= 0 && l.Scale <= maxDigits && e.TypeLength.V <= 32 {
 			return func(v value) grid.Cell { return decimal(v, whole, int(l.Scale)) }
 		}
 	case *format.Float16Type:

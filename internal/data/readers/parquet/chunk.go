@@ -177,15 +177,15 @@ func (c *chunk) takeV1(h *format.DataPageHeader, packed []byte) (err error) {
 }
 
 // levels cuts levels up to most, with their length before them, from a page of version 1.
-func levels(page []byte, most int, encoding format.Encoding) (runs, []byte, error) {
-	if most == 0 {
+func levels(page []byte, limit int, encoding format.Encoding) (runs, []byte, error) {
+	if limit == 0 {
 		return runs{}, page, nil
 	}
 	if encoding != format.RLE {
 		return runs{}, nil, unknownEncoding(encoding)
 	}
 	src, rest, err := cutSized(page)
-	return runs{src: src, width: bits.Len(uint(most))}, rest, err
+	return runs{src: src, width: bits.Len(uint(limit))}, rest, err
 }
 
 // takeV2 unpacks a page whose levels are not compressed.

@@ -196,7 +196,7 @@ type deltas struct {
 }
 
 // newDeltas reads the header of at most so many numbers.
-func newDeltas(page []byte, most int) deltas {
+func newDeltas(page []byte, limit int) deltas {
 	var head [3]int64 // numbers in a block, its miniblocks, all numbers
 	for i := range head {
 		x, n := binary.Uvarint(page)
@@ -206,7 +206,8 @@ func newDeltas(page []byte, most int) deltas {
 		head[i], page = int64(x), page[n:]
 	}
 	first, n := binary.Varint(page)
-	if n <= 0 || head[0] == 0 || head[1] == 0 || head[0]%(8*head[1]) != 0 || head[2] > int64(most) {
+	if n <= 0 || head[0] == 0 || head[1] == 0 || head[0]%(8*head[1]) != 0 ||
+		head[2] > int64(limit) {
 		return deltas{}
 	}
 	return deltas{src: page[n:], left: head[2], minis: head[1], each: head[0] / head[1], last: first}
@@ -229,11 +230,11 @@ func (d *deltas) next() (int64, error) {
 
 func (d *deltas) nextMini() (ok bool) {
 	if len(d.widths) == 0 {
-		least, n := binary.Varint(d.src)
+		minDelta, n := binary.Varint(d.src)
 		if n <= 0 || d.minis > int64(len(d.src)-n) {
 			return false
 		}
-		d.minDelta, d.widths, d.src = least, d.src[n:][:d.minis], d.src[n:][d.minis:]
+		d.minDelta, d.widths, d.src = minDelta, d.src[n:][:d.minis], d.src[n:][d.minis:]
 	}
 	width := int(d.widths[0])
 	end := min(d.each/8*int64(width), int64(len(d.src)))

@@ -112,7 +112,7 @@ func guessEncoding(lines []byte) string {
 			return ""
 		}
 	}
-	if high, odd := countNonWestern(lines); 20*odd <= high {
+	if high, unlikely := countNonWestern(lines); 20*unlikely <= high {
 		return dialects.EncodingWindows
 	}
 	return ""
@@ -122,8 +122,8 @@ func guessEncoding(lines []byte) string {
 func contradicts(lines []byte, encoding string) bool {
 	switch encoding {
 	case dialects.EncodingWindows:
-		high, odd := countNonWestern(lines)
-		return utf8.Valid(lines) || odd >= 4 && 2*odd >= high || looksLikeGBK(lines)
+		high, unlikely := countNonWestern(lines)
+		return utf8.Valid(lines) || unlikely >= 4 && 2*unlikely >= high || looksLikeGBK(lines)
 	case dialects.EncodingGBK:
 		p := countGBK(lines)
 		if utf8.Valid(lines) { // a few Chinese characters can be so by chance
@@ -137,7 +137,7 @@ func contradicts(lines []byte, encoding string) bool {
 
 // countNonWestern counts a text's bytes outside ASCII, and those that would not stand where they do
 // in Western European text.
-func countNonWestern(text []byte) (high, odd int) {
+func countNonWestern(text []byte) (high, unlikely int) {
 	for start := 0; start < len(text); start++ {
 		end := start
 		for end < len(text) && text[end] >= utf8.RuneSelf {
@@ -152,11 +152,11 @@ func countNonWestern(text []byte) (high, odd int) {
 		}
 		high += end - start
 		if end > start && !isWestern(before, text[start:end], after) {
-			odd += end - start
+			unlikely += end - start
 		}
 		start = end
 	}
-	return high, odd
+	return high, unlikely
 }
 
 // isWestern reports whether bytes of windows-1252 make sense between two ASCII characters.

@@ -41,7 +41,7 @@ func (r *Reader) readMerged(name string) error {
 	if err != nil {
 		return damaged(err)
 	}
-	most := r.file.Room.Bytes() / 4 / spanBytes
+	limit := r.file.Room.Bytes() / 4 / spanBytes
 	for text := bufio.NewReaderSize(in, window); err == nil; {
 		var tags []byte
 		if tags, err = text.Peek(window); err == nil {
@@ -52,7 +52,7 @@ func (r *Reader) readMerged(name string) error {
 		if bytes.Contains(tags, []byte("mergeCell")) {
 			r.merged.add(tags)
 		}
-		if int64(len(r.merged.ahead)) > most {
+		if int64(len(r.merged.ahead)) > limit {
 			return fmt.Errorf("its merged cells need more than the %d MiB that the reader may use; "+
 				"write it without them, as with merge_cells=False in pandas", r.file.Room.Bytes()>>20)
 		}
