@@ -24,27 +24,40 @@ import (
 func (f Format) Plain(
 	r io.Reader, name string, s *schemas.Schema, how CSV, w io.Writer,
 ) (rows int, _ validate.Skipped, err error) {
-	inFile := fileSchema(s)
-	out := csv.NewWriter(w)
-	names := make([]string, len(inFile.Columns))
-	for i := range names {
-		names[i] = inFile.Columns[i].Name
+	var names []string
+	for _, c := range fileSchema(s).Columns {
+		names = append(names, c.Name)
 	}
-	write := out.Write
+	out := csv.NewWriter(w)
+	write := func(texts []string, _ []int) error { return out.Write(texts) }
+	if how.Growth != nil && s.Grow {
+		write = objectWriter(w, names)
+	} else if err := out.Write(names); err != nil {
+		return 0, validate.Skipped{}, fmt.Errorf("write rows: %w", err)
+	}
+	skipped, err := f.Texts(r, name, s, how, func(texts []string, absent []int) error {
+		rows++
+		return write(texts, absent)
+	})
+	out.Flush()
+	return rows, skipped, cmp.Or(err, out.Error())
+}
+
+// Texts calls each with the fields of every row that Plain would write. With how.Growth, absent has
+// the indexes of the columns that the row lacks. Both slices are valid only during the call.
+func (f Format) Texts(
+	r io.Reader, name string, s *schemas.Schema, how CSV,
+	each func(texts []string, absent []int) error,
+) (validate.Skipped, error) {
+	inFile := fileSchema(s)
 	if how.Growth != nil {
 		how.Growth = growth.New(inFile)
 		inFile = how.Growth.Schema()
 	}
-	if how.Growth != nil && s.Grow {
-		write = objectWriter(w, names, how.Growth)
-	} else if err := out.Write(names); err != nil {
-		return 0, validate.Skipped{}, fmt.Errorf("write rows: %w", err)
-	}
-	places, texts := schemas.Places(inFile), make([]string, len(names))
+	places, texts := schemas.Places(inFile), make([]string, len(inFile.Columns))
 	p := NewParser(how)
 	p.Texts = &texts
-	skipped, err := f.read(r, name, inFile, p, func(_ int, row schemas.Row) error {
-		rows++
+	return f.read(r, name, inFile, p, func(_ int, row schemas.Row) error {
 		for i := range inFile.Columns {
 			if how.Growth != nil && growth.Lists(how.Growth, i) && schemas.IsMissingWord(texts[i]) {
 				continue // the import reports it
@@ -59,13 +72,11 @@ func (f Format) Plain(
 				texts[i] = schemas.ToText(c, row[places[i]:places[i+1]])
 			}
 		}
-		return write(texts)
+		if how.Growth == nil {
+			return each(texts, nil)
+		}
+		return each(texts, how.Growth.Absent())
 	})
-	out.Flush()
-	if err == nil {
-		err = out.Error()
-	}
-	return rows, skipped, err
 }
 
 // plainDate returns a time as a date if seconds since 1970 would lose something, and else "".
@@ -85,14 +96,14 @@ func plainDate(text string, s *schemas.Schema, forImport bool) string {
 	return t.Format(time.RFC3339Nano)
 }
 
-// objectWriter returns a function that writes the row which g has just read as a line of JSON.
-func objectWriter(w io.Writer, names []string, g *growth.Growth) func(texts []string) error {
+// objectWriter returns a function that writes a row as a line of JSON.
+func objectWriter(w io.Writer, names []string) func(texts []string, absent []int) error {
 	out, object := json.NewEncoder(w), map[string]string{}
-	return func(texts []string) error {
+	return func(texts []string, absent []int) error {
 		for i, name := range names {
 			object[name] = texts[i]
 		}
-		for _, k := range g.Absent() {
+		for _, k := range absent {
 			delete(object, names[k])
 		}
 		return out.Encode(object)

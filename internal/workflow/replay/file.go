@@ -1,10 +1,7 @@
 package replay
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -147,8 +144,8 @@ func (f *File) read() (rows []timedRow, dates bool, err error) {
 	return rows, times.dates, nil
 }
 
-// includeColumn makes a schema read the texts of a column that it ignores. It returns the column's index
-// among those of a file.
+// includeColumn makes a schema read the texts of a column that it ignores. It returns the column's
+// index among those of a file.
 func includeColumn(s *schemas.Schema, name, flag string) (int, error) {
 	same := func(other string) bool { return strings.EqualFold(other, name) }
 	columns := newTable(s).columns
@@ -185,34 +182,22 @@ func (f *File) readTexts(s *schemas.Schema) (rows []Row, err error) {
 		return nil, err
 	}
 	how.Own, how.Growth = true, growth.New(s)
-	var plain bytes.Buffer
-	if _, f.Skipped, err = format.Plain(f.source.File, f.source.Name, s, how, &plain); err != nil {
-		return nil, err
-	}
-	if !s.Grow {
-		lines, err := csv.NewReader(&plain).ReadAll()
-		for i := 1; i < len(lines); i++ {
-			rows = append(rows, lines[i])
-		}
-		return rows, err
-	}
-	columns := newTable(s).columns
-	for objects := json.NewDecoder(&plain); objects.More(); {
-		var object map[string]string
-		if err := objects.Decode(&object); err != nil {
-			return nil, err
-		}
-		r := make(Row, len(columns))
-		for i, name := range columns {
-			r[i] = object[name]
+	add := func(texts []string, absent []int) error {
+		r := make(Row, len(texts))
+		for i, text := range texts {
+			if !slices.Contains(absent, i) {
+				r[i] = strings.ReplaceAll(text, "\r\n", "\n") // as an import of CSV reads it
+			}
 		}
 		rows = append(rows, r)
+		return nil
 	}
-	return rows, nil
+	f.Skipped, err = format.Texts(f.source.File, f.source.Name, s, how, add)
+	return rows, err
 }
 
-// assignNodes names the nodes, and returns the node of each row: by the column that the user names, or
-// else at random. The rows of one owner, such as a customer, stay together.
+// assignNodes names the nodes, and returns the node of each row: by the column that the user names,
+// or else at random. The rows of one owner, such as a customer, stay together.
 func (f *File) assignNodes(rows []timedRow) ([]int, error) {
 	s, nodes := f.source, make([]int, len(rows))
 	n, groups := cmp.Or(s.Nodes, DefaultNodes), map[string]int{}
@@ -289,7 +274,8 @@ func (f *File) splitPeriods(rows []timedRow, nodes []int) error {
 			"choose shorter periods with --every, or another column with --time")
 	case f.first == 0 || f.ScoredPeriods() == 0:
 		return usererr.Usage("--from must leave rows before it, and after it",
-			fmt.Sprintf("choose one from %s to %s", f.periods[1].Name, f.periods[len(f.periods)-1].Name))
+			fmt.Sprintf("choose one from %s to %s", f.periods[1].Name,
+				f.periods[len(f.periods)-1].Name))
 	case f.ScoredPeriods() > maxPeriods:
 		return errTooManyPeriods
 	}
