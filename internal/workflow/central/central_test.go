@@ -84,7 +84,9 @@ func TestRunRefuses(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"the training has only":            func(c *Config) { c.Training.Schedule.Warmup = 1000 },
 		"needs ids, and rows.csv has none": func(c *Config) { c.Architecture.Name = "lstm" },
-		"m.yaml reads [7]":                 func(c *Config) { c.Architecture = Architecture{"m.yaml", wider} },
+		"m.yaml reads [7]": func(c *Config) {
+			c.Architecture = Architecture{"m.yaml", wider}
+		},
 	} {
 		c := logistic(t)
 		change(&c)

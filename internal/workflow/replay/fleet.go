@@ -28,7 +28,7 @@ type Fleet struct {
 	clockOffset atomic.Int64  // how far the clock is ahead, in nanoseconds
 	released    chan struct{} // signals that some node has taken a release
 
-	LatestRelease uint64               // version of the job's newest release when Wait last returned
+	LatestRelease uint64               // the job's newest when Wait last returned
 	lastAttempt   *choirv1.RoundStatus // the job's last attempt at a round; nil before the first
 }
 

@@ -8,7 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// query is a row that is asked. For a recommender it says what the customer had bought until
+// query is a row to predict. For a recommender it says what the customer had bought until
 // then. That includes the period's earlier rows, as a till knows the basket before the node does.
 type query struct {
 	Row

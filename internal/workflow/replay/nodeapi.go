@@ -105,7 +105,7 @@ func (f *Fleet) predict(
 	return predictions, pending, nil
 }
 
-// decodeValues returns the answers of a model that is no recommender.
+// decodeValues returns the predictions of a model that is no recommender.
 func (f *Fleet) decodeValues(
 	ctx context.Context, at int, reply *inferResponse, rows int,
 ) (predictions []prediction, _ error) {
@@ -126,8 +126,8 @@ func (f *Fleet) decodeValues(
 	return predictions, nil
 }
 
-// itemsToRequest returns the number of items to ask for, so that enough are left without those that a
-// customer has bought in this period. A request cannot exclude items row by row.
+// itemsToRequest returns the number of items to ask for, so that enough are left without those that
+// a customer has bought in this period. A request cannot exclude items row by row.
 func itemsToRequest(queries []query) int {
 	const most = 100 // that a node offers
 	spare := 0
@@ -137,8 +137,10 @@ func itemsToRequest(queries []query) int {
 	return min(topK+spare, most)
 }
 
-// recommendations returns the answers of a recommender.
-func (r *inferResponse) recommendations(queries []query, repeats bool) (predictions []prediction, _ error) {
+// recommendations returns the predictions of a recommender.
+func (r *inferResponse) recommendations(
+	queries []query, repeats bool,
+) (predictions []prediction, _ error) {
 	var items []string
 	if err := r.decodeScored(&items); err != nil {
 		return nil, err
@@ -150,12 +152,14 @@ func (r *inferResponse) recommendations(queries []query, repeats bool) (predicti
 		if !repeats {
 			own = slices.DeleteFunc(own, queries[len(predictions)].boughtThisPeriod)
 		}
-		predictions = append(predictions, prediction{items: slices.Clone(own[:min(len(own), topK)])})
+		top := slices.Clone(own[:min(len(own), topK)])
+		predictions = append(predictions, prediction{items: top})
 	}
 	return predictions, nil
 }
 
-// servedClasses returns the classes of the release that a node serves; nil unless the label has classes.
+// servedClasses returns the classes of the release that a node serves; nil unless the label has
+// classes.
 func (f *Fleet) servedClasses(ctx context.Context, at int) ([]string, error) {
 	if f.table.schema.LabelColumn().Kind != schemas.Category {
 		return nil, nil

@@ -26,7 +26,7 @@ const Day = 24 * time.Hour
 // Config says how to play a file.
 type Config struct {
 	Job      *choirv1.SubmitJobRequest // of a job that AdaptJob has changed
-	Encoders map[string][]byte         // converted files of the encoders that the job names, by digest
+	Encoders map[string][]byte         // files of the job's encoders, by digest
 	// scored rows arrive as feedback on their predictions, instead of as imports
 	Feedback     bool
 	Coordinators int           // 0 means 1

@@ -94,7 +94,8 @@ func TestEachPeriodIsScoredBeforeItsRowsArrive(t *testing.T) {
 			if math.Abs(before.Served[key]-before.First[key]) > 1e-5 ||
 				!(before.Served[key] < .7*before.Baseline[key]) ||
 				!(after.Served[key] > 1.5*after.Baseline[key]) {
-				t.Errorf("%s: %v on day 2, and %v on day 3", c.label, before.Formatted(key), after.Formatted(key))
+				t.Errorf("%s: %v on day 2, and %v on day 3", c.label, before.Formatted(key),
+					after.Formatted(key))
 			}
 			var page strings.Builder
 			must(t, r.WriteHTML(&page))

@@ -26,7 +26,7 @@ func (r *Result) Summary() string {
 		format.Count(r.Nodes, "node"))
 }
 
-// BaselineDescription says what the trivial answer is.
+// BaselineDescription says what the baseline is.
 func (r *Result) BaselineDescription() string {
 	if r.kind == schemas.ID {
 		return "the most popular items so far"
@@ -63,8 +63,8 @@ func (r *Result) Failures() (lines []string) {
 	return lines
 }
 
-// CalibrationWarning warns if a private job's served answers are wrong on average; otherwise it is
-// empty.
+// CalibrationWarning warns if a private job's served predictions are wrong on average; otherwise it
+// is empty.
 func (r *Result) CalibrationWarning() string {
 	if x, known := r.Served[ratio.key]; known {
 		return metricfmt.Miscalibrated(x)
@@ -72,7 +72,7 @@ func (r *Result) CalibrationWarning() string {
 	return ""
 }
 
-// MetricTitles names the figures.
+// MetricTitles names the metrics.
 func (r *Result) MetricTitles() (titles []string) {
 	for _, f := range r.metrics {
 		titles = append(titles, f.title)
@@ -80,7 +80,7 @@ func (r *Result) MetricTitles() (titles []string) {
 	return titles
 }
 
-// MetricRows returns a line for each way to answer: its name, and its figures.
+// MetricRows returns a line for each source of predictions: its name, and its metrics.
 func (r *Result) MetricRows() (lines [][]string) {
 	for i, of := range r.bySource() {
 		line := []string{sourceNames[i]}
@@ -96,7 +96,7 @@ var sourceNames = [3]string{"served", "first model", "trivial answer"}
 
 func (s *Scores) bySource() [3]Metrics { return [3]Metrics{s.Served, s.First, s.Baseline} }
 
-// Formatted returns a figure of each way to answer, for people.
+// Formatted returns a metric of each source of predictions, for people.
 func (s *Scores) Formatted(metric string) (texts []string) {
 	for _, of := range s.bySource() {
 		texts = append(texts, of.format(metric))
@@ -104,7 +104,7 @@ func (s *Scores) Formatted(metric string) (texts []string) {
 	return texts
 }
 
-// format writes a figure with about four digits.
+// format writes a metric with about four digits.
 func (f Metrics) format(key string) string {
 	x, known := f[key]
 	if !known {
@@ -131,7 +131,7 @@ func (r *Result) WriteHTML(w io.Writer) error {
 	return page.Write(w, map[string]any{"R": r, "Charts": charts})
 }
 
-// chart draws a figure by period. A release is marked at the first period that it could answer.
+// chart draws a metric by period. A release is marked at the first period that it could serve.
 func (r *Result) chart(f metric) plot.Chart {
 	c := plot.Chart{Title: f.title + " by period", XLabel: r.axisLabel, Lines: make([]plot.Line, 3),
 		Ticks: plot.Ticks{Name: "new release"}}

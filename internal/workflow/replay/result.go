@@ -12,7 +12,7 @@ type Result struct {
 	NodesBy      string `json:"nodes_by,omitempty"`
 	Feedback     bool   `json:"feedback"`
 	Seed         uint64 `json:"seed"`
-	Metric       string `json:"metric"` // key of the main figure, such as log_loss
+	Metric       string `json:"metric"` // key of the main metric, such as log_loss
 
 	FirstRows int      `json:"first_rows"` // before the first scored period
 	FirstRun  Activity `json:"first_run"`  // which learnt from them
@@ -40,7 +40,7 @@ type Period struct {
 	x float64
 }
 
-// Scores compares three ways to answer the same rows.
+// Scores compares three sources of predictions for the same rows.
 type Scores struct {
 	Rows int `json:"rows"`
 	// rows that do not count, because a recommender without repeats never offers their item
@@ -73,10 +73,11 @@ func (s *Scores) add(by *scorer, queries []query, labels []string, served, first
 	}
 }
 
-// summarise computes the figures.
+// summarise computes the metrics.
 func (s *Scores) summarise(by *scorer) {
 	s.Rows = len(s.served) + s.Repeated
-	s.Served, s.First, s.Baseline = by.metrics(s.served), by.metrics(s.first), by.metrics(s.baseline)
+	s.Served, s.First = by.metrics(s.served), by.metrics(s.first)
+	s.Baseline = by.metrics(s.baseline)
 }
 
 func (p *Player) result(f *File, c Config) *Result {

@@ -20,10 +20,10 @@ type prediction struct {
 	items   []string // the best first
 }
 
-// topK is the number of items in a recommender's answer.
+// topK is the number of items in a recommender's prediction.
 const topK = 10
 
-// isScoredOutput reports whether an output of a prediction has its answer.
+// isScoredOutput reports whether a model output is the one that is scored.
 func isScoredOutput(output string) bool {
 	return output == "probability" || output == "probabilities" || output == "value" ||
 		output == "items"
@@ -46,10 +46,11 @@ type columns struct {
 	ranks                        []int
 }
 
-// Metrics has the figures of some answers by their keys. One that the rows do not give is absent.
+// Metrics has the metrics of some predictions by their keys. One that the rows do not give is
+// absent.
 type Metrics map[string]float64
 
-// metric is a kind of figure.
+// metric has the key, title and formula of a metric.
 type metric struct {
 	key, title string
 	of         func(columns) float64
@@ -80,14 +81,14 @@ func ofRanks(f func(ranks []int, k int) float64, k int) func(columns) float64 {
 	return func(c columns) float64 { return f(c.ranks, k) }
 }
 
-// scorer marks answers. It also gives the trivial one: the mean of the labels that have arrived,
+// scorer scores predictions. It also gives the baseline: the mean of the labels that have arrived,
 // the shares of their classes, or the most popular items.
 type scorer struct {
 	kind        schemas.Kind
 	rows, sum   float64
 	counts      map[string]float64 // of classes or items
 	classes     []string           // the keys of counts, the most frequent first
-	calibration bool               // the figures include the mean answer over the mean label
+	calibration bool               // the metrics include the mea prediction over the mean label
 	repeats     bool               // a recommender also offers what a customer has
 }
 
@@ -100,7 +101,7 @@ func newScorer(s *schemas.Schema) (*scorer, error) {
 	return &scorer{kind: kind, counts: map[string]float64{}}, nil
 }
 
-// reported returns the kinds of figures.
+// reported returns the metrics of the label, and the calibration if it is wanted.
 func (s *scorer) reported() []metric {
 	if s.calibration {
 		return append(slices.Clip(metricsByKind[s.kind]), ratio)

@@ -17,12 +17,15 @@ func TestFiguresByHand(t *testing.T) {
 		want        Metrics
 	}{
 		// one pair is in order and one is tied
-		{schemas.Boolean, []string{"TRUE", "FALSE", "TRUE"}, []prediction{one(.8), one(.5), one(.5)},
+		{schemas.Boolean, []string{"TRUE", "FALSE", "TRUE"},
+			[]prediction{one(.8), one(.5), one(.5)},
 			Metrics{"log_loss": -math.Log(.8*.5*.5) / 3, "auc": .75}},
-		{schemas.Boolean, []string{"TRUE"}, []prediction{one(0)}, Metrics{"log_loss": math.Log(1e6)}},
+		{schemas.Boolean, []string{"TRUE"}, []prediction{one(0)},
+			Metrics{"log_loss": math.Log(1e6)}},
 		{schemas.Category, []string{"a", "b", "new"}, []prediction{abc, abc, abc},
 			Metrics{"log_loss": -math.Log(.5*.25*1e-6) / 3, "accuracy": 1. / 3}},
-		{schemas.Numeric, []string{"1", "10"}, []prediction{one(2), one(3)}, Metrics{"rmse": 5, "mae": 4}},
+		{schemas.Numeric, []string{"1", "10"}, []prediction{one(2), one(3)},
+			Metrics{"rmse": 5, "mae": 4}},
 	} {
 		s, scores := &scorer{kind: c.kind, counts: map[string]float64{}}, Scores{}
 		s.observe(c.labels)

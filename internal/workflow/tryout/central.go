@@ -47,7 +47,8 @@ func (t *trial) runLocal(ctx context.Context, i int) error {
 		return err
 	}
 	s := scorer{m.task, t.data, m.Network.Outputs()}
-	t.local[i] = &localResult{s.test(n, modelPredictor(p, nil)), s.validation(n, modelPredictor(p, nil)),
+	predict := modelPredictor(p, nil)
+	t.local[i] = &localResult{s.test(n, predict), s.validation(n, predict),
 		loss.Append(nil, own.ValidationRows, own.ValidationHas), loss.MinEffect()}
 	return nil
 }

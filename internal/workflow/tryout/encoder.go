@@ -39,7 +39,8 @@ func (r *Result) compareHashed(ctx context.Context, c Config, f *fleet) error {
 	for column := range vectors.Columns(c.Schema) {
 		r.englishEncoder = r.englishEncoder || hub.IsEnglish(column.Encoder)
 	}
-	r.Hashed, r.GainOverHashed = m, r.BestModel.gain(f.evaluated, r.BestModel.servedScores, m.servedScores)
+	r.Hashed = m
+	r.GainOverHashed = r.BestModel.gain(f.evaluated, r.BestModel.servedScores, m.servedScores)
 	return nil
 }
 

@@ -48,7 +48,8 @@ func loadFleet(c Config) (*fleet, error) {
 		return nil, err
 	}
 	if n := len(records); n < minRows {
-		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d", n, minRows)
+		return nil, fmt.Errorf("%d rows are too few to compare models; want at least %d",
+			n, minRows)
 	}
 	f := &fleet{series: c.findSeries(records)}
 	rng := rand.New(rand.NewPCG(c.Seed, 0))
@@ -77,12 +78,14 @@ func (c Config) shards(records []*record, rng *rand.Rand) (all []shard, err erro
 	if len(c.Files) == 1 && c.NodesBy == "" {
 		groups := atomicGroups(c.Schema, records)
 		rng.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
-		return mergeGroups(groups, min(len(groups), defaultNodes, max(2, len(records)/minRowsPerNode))), nil
+		nodes := min(len(groups), defaultNodes, max(2, len(records)/minRowsPerNode))
+		return mergeGroups(groups, nodes), nil
 	}
 	groups := groupBy(records, func(r *record) string { return r.nodeKey })
 	switch {
 	case len(groups) < 2 && len(c.Files) > 1:
-		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes", records[0].nodeKey)
+		return nil, fmt.Errorf("only %s has rows, and a federation needs two nodes",
+			records[0].nodeKey)
 	case len(groups) < 2:
 		return nil, fmt.Errorf("column %s has one value, and a federation needs two nodes", c.NodesBy)
 	case len(groups) > maxNodes && len(c.Files) == 1:
@@ -153,7 +156,7 @@ func withNodeColumn(d *dataset.Dataset, nodes []node) *dataset.Dataset {
 }
 
 // subset returns the node's part of a data set that has features. It keeps the statistics of the
-// federation, so that the figures of all nodes add up.
+// federation, so that the metrics of all nodes add up.
 func (n *node) subset(d *dataset.Dataset) *dataset.Dataset {
 	return &dataset.Dataset{Schema: d.Schema, Statistics: d.Statistics, Tables: d.Tables,
 		Train: pickExamples(d.Train, n.train), TrainRows: pick(d.TrainRows, n.train),

@@ -58,8 +58,8 @@ const (
 // gain compares two models' scores on the test rows of some nodes, with a 95 % interval that allows
 // for dependent rows. It returns nil if the rows do not give the metric.
 func (s scorer) gain(nodes []node, with, without []scores) *Gain {
-	figures := metricsOf(s.task, with...)
-	g := &Gain{Value: figures.advantage(metricsOf(s.task, without...)), decimals: figures.decimals()}
+	own := metricsOf(s.task, with...)
+	g := &Gain{Value: own.advantage(metricsOf(s.task, without...)), decimals: own.decimals()}
 	if math.IsNaN(g.Value) {
 		return nil
 	}

@@ -32,7 +32,8 @@ func scored(t *testing.T, c Config) (*fleet, scorer) {
 // sheetsOf measures an answer on each node.
 func sheetsOf(f *fleet, s scorer, predict func(node int, row schemas.Row) float64) (all []scores) {
 	for i := range f.evaluated {
-		all = append(all, s.test(&f.evaluated[i], func(_ int, rows []schemas.Row, _, out []float32) {
+		n := &f.evaluated[i]
+		all = append(all, s.test(n, func(_ int, rows []schemas.Row, _, out []float32) {
 			for k, row := range rows {
 				out[k] = float32(predict(i, row))
 			}

@@ -30,7 +30,8 @@ func (m *Model) importance(nodes []node, seed uint64) (all []Importance) {
 		return c.Name == s.Label || !c.Feature()
 	})
 	rng := rand.New(rand.NewPCG(seed, 1))
-	share := float64(min(maxRowsPerColumn, maxShuffledRows/len(columns))) / float64(len(m.data.TestRows))
+	sampleSize := min(maxRowsPerColumn, maxShuffledRows/len(columns))
+	share := float64(sampleSize) / float64(len(m.data.TestRows))
 	samples := make([][]schemas.Row, len(nodes))
 	for i, n := range nodes {
 		rows := pick(m.data.TestRows, n.test)
@@ -71,8 +72,8 @@ type Leak struct {
 }
 
 const (
-	// A model that goes this share of the way from a constant answer to a perfect one is suspect.
-	// That is an AUC of 0.98, or a 25th of the RMSE.
+	// A model that goes this share of the way from a constant prediction to a perfect one is
+	// suspect. That is an AUC of 0.98, or a 25th of the RMSE.
 	suspectSkill = .96
 	// So is one that goes this share, if it loses nearly all of that without one column.
 	dependentSkill, dependentShare = .9, .8

@@ -13,15 +13,15 @@ type localModels struct {
 	perNode []scores // on the test rows
 }
 
-// minSwitchZScore is the number of standard errors by which a node's validation rows must prefer a model
-// to the one that suits most nodes. A small node that always followed its own few rows would often
-// choose badly, and alone would look weak.
+// minSwitchZScore is the number of standard errors by which a node's validation rows must prefer a
+// model to the one that suits most nodes. A small node that always followed its own few rows would
+// often choose badly, and local training would look weak.
 const minSwitchZScore = 1
 
-// bestLocal returns the best that nodes reach alone. Each node chooses its model on the validation
-// rows. Joining must also beat each single kind of model and the trivial answer, so one of these
-// takes over if it does better over all nodes. Thus the test rows can only count against joining,
-// and never choose for a single node.
+// bestLocal returns the nodes' best local models. Each node chooses its model on the validation
+// rows. The federated model must also beat each single kind of model and the baseline, so one of
+// these takes over if it does better over all nodes. Thus the test rows can only count against
+// federation, and never choose for a single node.
 func (r *Result) bestLocal(trivial []scores) localModels {
 	best := r.selectLocal()
 	consider := func(name string, perNode []scores) {

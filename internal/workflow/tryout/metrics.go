@@ -16,9 +16,9 @@ type Metrics struct {
 	values []int64 // in millionths; nil without examples
 }
 
-// metricsOf returns the figures of several nodes together. Those that rank rows against each other
-// are the mean of the nodes' own, weighted by their rows: no answer is ever ranked against that of
-// another node.
+// metricsOf returns the metrics of several nodes together. Those that rank rows against each other
+// are the mean of the nodes' own, weighted by their rows: no prediction is ever ranked against that
+// of another node.
 func metricsOf(t task.Task, perNode ...scores) Metrics {
 	var all model.Evaluation
 	for _, s := range perNode {
@@ -46,7 +46,7 @@ func weightedNodeMean(t task.Task, perNode []scores, figure int) int64 {
 	return (sum + rows/2) / rows
 }
 
-// advantage returns by how much the first figure is better than that of others, or NaN.
+// advantage returns by how much the primary metric is better than that of others, or NaN.
 func (f Metrics) advantage(others Metrics) float64 {
 	if f.kinds[0].Lower {
 		f, others = others, f
@@ -54,10 +54,10 @@ func (f Metrics) advantage(others Metrics) float64 {
 	return roundToMillionths(f.primary() - others.primary())
 }
 
-// roundToMillionths rounds to the precision of figures.
+// roundToMillionths rounds to the precision of metrics.
 func roundToMillionths(x float64) float64 { return math.Round(x*1e6) / 1e6 }
 
-// primary returns the figure by which models are compared, or NaN if the rows do not give it.
+// primary returns the metric by which models are compared, or NaN if the rows do not give it.
 func (f Metrics) primary() float64 {
 	if f.values == nil || f.values[0] == task.Unknown {
 		return math.NaN()
@@ -65,7 +65,7 @@ func (f Metrics) primary() float64 {
 	return float64(f.values[0]) / 1e6
 }
 
-// String formats the figure by which models are compared.
+// String formats the metric by which models are compared.
 func (f Metrics) String() string {
 	if math.IsNaN(f.primary()) {
 		return "-"
@@ -73,7 +73,7 @@ func (f Metrics) String() string {
 	return fmt.Sprintf("%.*f", f.decimals(), f.primary())
 }
 
-// decimals is the number of decimals that show the first figure.
+// decimals is the number of decimals that show the primary metric.
 func (f Metrics) decimals() int {
 	switch v := f.primary(); {
 	case v >= 100:
@@ -84,7 +84,7 @@ func (f Metrics) decimals() int {
 	return 4
 }
 
-// MarshalJSON writes the known figures by their keys.
+// MarshalJSON writes the known metrics by their keys.
 func (f Metrics) MarshalJSON() ([]byte, error) {
 	byKey := map[string]float64{}
 	for i, v := range f.values {
@@ -103,31 +103,33 @@ func (t *trial) evaluate(labelTask task.Task) *Model {
 		scorer:         scorer{labelTask, t.data, shared.Network.Outputs()},
 		federatedCurve: t.federated.Validation, pooledCurve: t.pooled.curve, local: t.local}
 	p, pooledPredictor := shared.Predictor(), t.pooled.Predictor()
-	var alone, pooled, validation []scores
+	var local, pooled, validation []scores
 	for i := range t.nodes {
 		n := &t.nodes[i]
 		served, unchosen := modelPredictor(p, nil), modelPredictor(p, nil)
-		with := m.test(n, served)
-		m.sharedScores = append(m.sharedScores, with)
-		if mine := t.personal[i]; mine != nil {
+		tested := m.test(n, served)
+		m.sharedScores = append(m.sharedScores, tested)
+		if own := t.personal[i]; own != nil {
 			m.personalised = true
-			served = modelPredictor(p, mine.Adjust)
-			unchosen = modelPredictor(p, mine.AdjustCrossValidated)
-			with = m.test(n, served)
+			served = modelPredictor(p, own.Adjust)
+			unchosen = modelPredictor(p, own.AdjustCrossValidated)
+			tested = m.test(n, served)
 		}
 		if m.local[i] == nil {
-			trivial := m.constant(n.trainVal)
-			m.local[i] = &localResult{test: m.test(n, trivial), validation: m.validation(n, trivial)}
+			baseline := m.constant(n.trainVal)
+			m.local[i] = &localResult{test: m.test(n, baseline),
+				validation: m.validation(n, baseline)}
 		}
-		m.predictors, m.servedScores = append(m.predictors, served), append(m.servedScores, with)
-		alone = append(alone, m.local[i].test)
+		m.predictors, m.servedScores = append(m.predictors, served), append(m.servedScores, tested)
+		local = append(local, m.local[i].test)
 		validation = append(validation, m.validation(n, unchosen))
 		pooled = append(pooled, m.test(n, modelPredictor(pooledPredictor, nil)))
 		m.Nodes = append(m.Nodes, Node{Name: n.name, Rows: len(n.train), TestRows: len(n.test),
-			Federated: metricsOf(labelTask, with), Local: metricsOf(labelTask, alone[i])})
+			Federated: metricsOf(labelTask, tested), Local: metricsOf(labelTask, local[i])})
 	}
-	m.Federated, m.Shared = metricsOf(labelTask, m.servedScores...), metricsOf(labelTask, m.sharedScores...)
-	m.Local, m.Pooled = metricsOf(labelTask, alone...), metricsOf(labelTask, pooled...)
+	m.Federated = metricsOf(labelTask, m.servedScores...)
+	m.Shared = metricsOf(labelTask, m.sharedScores...)
+	m.Local, m.Pooled = metricsOf(labelTask, local...), metricsOf(labelTask, pooled...)
 	m.Validation = metricsOf(labelTask, validation...)
 	return m
 }

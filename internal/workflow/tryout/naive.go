@@ -7,8 +7,8 @@ import (
 	"choir.example/internal/eval"
 )
 
-// baselineScores measures the answer that needs no model, on each node. For series it is their recent
-// means. Otherwise it ignores the row, and follows from the node's own older rows.
+// baselineScores measures the prediction that needs no model, on each node. For series it is their
+// recent means. Otherwise it ignores the row, and follows from the node's own older rows.
 func (s scorer) baselineScores(f *fleet) (perNode []scores) {
 	var histories [][]float64
 	if f.series != nil {
@@ -33,13 +33,17 @@ func (f *fleet) trainVal() (all []*record) {
 	return all
 }
 
-// recentMeans answers the test rows of a node. A series without older rows gets another answer.
-func (s scorer) recentMeans(n *node, histories [][]float64, window int, other rowPredictor) rowPredictor {
+// recentMeans predicts the test rows of a node. A series without older rows gets another
+// prediction.
+func (s scorer) recentMeans(
+	n *node, histories [][]float64, window int, other rowPredictor,
+) rowPredictor {
 	return func(at int, rows []schemas.Row, x, outputs []float32) {
 		other(at, rows, x, outputs)
 		for i, r := range n.testRecords[at:][:len(rows)] {
 			if r.series < len(histories) && len(histories[r.series]) > 0 {
-				copy(outputs[i*s.outputs:], s.encodeLabel(r.row, recentMean(histories[r.series], window)))
+				mean := recentMean(histories[r.series], window)
+				copy(outputs[i*s.outputs:], s.encodeLabel(r.row, mean))
 			}
 		}
 	}
@@ -53,8 +57,8 @@ func (s scorer) encodeLabel(like schemas.Row, value float64) []float32 {
 	return slices.Repeat(y, s.outputs)
 }
 
-// constant returns the best answer that ignores the row: the mean of a number, or else the share of
-// each class or item among some records.
+// constant returns the best prediction that ignores the row: the mean of a number, or else the
+// share of each class or item among some records.
 func (s scorer) constant(records []*record) rowPredictor {
 	var baseline eval.Baseline
 	kind, label := s.data.LabelKind(), s.data.Schema.LabelPlace()
@@ -84,7 +88,7 @@ func (s scorer) constant(records []*record) rowPredictor {
 	}
 }
 
-// BaselineDescription describes the trivial answer.
+// BaselineDescription describes the baseline.
 func (r *Result) BaselineDescription() string {
 	switch {
 	case r.Series != nil:

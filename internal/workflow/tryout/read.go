@@ -76,10 +76,11 @@ func (c Config) readColumn(name string, records []*record) ([]string, error) {
 	for i, file := range c.Files {
 		byLine[i] = map[int]string{}
 		err := c.open(file, func(f io.Reader, format readers.Format, how readers.CSV) error {
-			return format.ColumnOf(f, file.Path, c.Schema, how, name, func(line int, text string) error {
+			add := func(line int, text string) error {
 				byLine[i][line] = text
 				return nil
-			})
+			}
+			return format.ColumnOf(f, file.Path, c.Schema, how, name, add)
 		})
 		if err != nil {
 			return nil, err

@@ -10,10 +10,10 @@ import (
 )
 
 // An rowPredictor writes the outputs for a batch of rows with the features x. The batch begins at a
-// place among all rows that are asked.
+// place among all rows to predict.
 type rowPredictor func(at int, rows []schemas.Row, x, outputs []float32)
 
-// modelPredictor returns the answers of a model. adjust makes them personal, and may be nil.
+// modelPredictor returns the predictions of a model. adjust makes them personal, and may be nil.
 func modelPredictor(p task.Predictor, adjust func([]schemas.Row, []float32)) rowPredictor {
 	return func(_ int, rows []schemas.Row, x, outputs []float32) {
 		p.Predict(x, outputs)
@@ -23,13 +23,13 @@ func modelPredictor(p task.Predictor, adjust func([]schemas.Row, []float32)) row
 	}
 }
 
-// scores says how good the answers for the rows of one node are.
+// scores says how good the predictions for the rows of one node are.
 type scores struct {
 	sums model.Evaluation
 	rows []eval.RowScore
 }
 
-// scorer measures answers for the rows of a data set that has statistics.
+// scorer measures predictions for the rows of a data set that has statistics.
 type scorer struct {
 	task    task.Task
 	data    *dataset.Dataset
@@ -45,7 +45,7 @@ func (s scorer) validation(n *node, predict rowPredictor) scores {
 		pick(s.data.ValidationHas, n.validation), predict)
 }
 
-// score measures the answers for some rows. For has see task.LeaveOut.
+// score measures the predictions for some rows. For has see task.LeaveOut.
 func (s scorer) score(rows []schemas.Row, has [][]int32, predict rowPredictor) (sh scores) {
 	stats, width := s.data.Statistics, s.data.Schema.Features()
 	batch := min(len(rows), family.ChunkRows(max(width, s.outputs)))

@@ -62,6 +62,7 @@ func TestTheRecentMeanIsTheTrivialAnswerOfASeries(t *testing.T) {
 	want := math.Sqrt((13*14*27 - 3*4*7) / 6 / 10.)
 	if math.Abs(r.Baseline.primary()-want) > .001 || r.Outcome != baselineWins ||
 		r.BestModel.ImprovedNodes() != "0 of 2" {
-		t.Errorf("trivial %v, want %.4f; %s gain; %s", r.Baseline, want, r.BestModel.ImprovedNodes(), r.Verdict())
+		t.Errorf("trivial %v, want %.4f; %s gain; %s", r.Baseline, want,
+			r.BestModel.ImprovedNodes(), r.Verdict())
 	}
 }

@@ -40,7 +40,8 @@ func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 		if cuts == nil {
 			n.trainVal, n.testRecords = holdOut(s, h.records, rng)
 		} else {
-			n.trainVal, n.testRecords = partitionRecords(h.records, func(r *record) bool { return r.time >= cuts[i] })
+			isNewest := func(r *record) bool { return r.time >= cuts[i] }
+			n.trainVal, n.testRecords = partitionRecords(h.records, isNewest)
 		}
 		train, validation := holdOut(s, n.trainVal, rng)
 		if len(train) == 0 || len(n.testRecords) == 0 {
@@ -49,7 +50,8 @@ func (f *fleet) splitRows(s *schemas.Schema, shards []shard, rng *rand.Rand) {
 		if len(train) == 0 {
 			continue
 		}
-		n.train, n.validation = appendRows(&d.TrainRows, train), appendRows(&d.ValidationRows, validation)
+		n.train = appendRows(&d.TrainRows, train)
+		n.validation = appendRows(&d.ValidationRows, validation)
 		n.test = appendRows(&d.TestRows, n.testRecords)
 		appendRows(&all, h.records)
 		f.nodes = append(f.nodes, n)
@@ -97,9 +99,9 @@ func holdOut(s *schemas.Schema, records []*record, rng *rand.Rand) (kept, taken 
 	return partitionRecords(records, func(r *record) bool { return aside[r] })
 }
 
-// timeCutoffs returns for each node the time from which its rows are for testing, or nil if times cannot
-// divide the rows. All nodes have the same, so that no node's model learns from the time that it is
-// tested on. Only if most nodes' rows lie on one side of it, each gets its own.
+// timeCutoffs returns for each node the time from which its rows are for testing, or nil if times
+// cannot divide the rows. All nodes have the same, so that no node's model learns from the time
+// that it is tested on. Only if most nodes' rows lie on one side of it, each gets its own.
 func (t *Split) timeCutoffs(s *schemas.Schema, shards []shard) (cuts []float64) {
 	at := slices.IndexFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	if at < 0 {
@@ -181,8 +183,8 @@ func (c calendar) format(t float64) string {
 	}
 }
 
-// holdoutCutoff returns the time from which about one in holdoutEvery of some sorted times lie, or NaN if there
-// is none. Equal times stay on one side, and so do whole days if they can.
+// holdoutCutoff returns the time from which about one in holdoutEvery of some sorted times lie, or
+// NaN if there is none. Equal times stay on one side, and so do whole days if they can.
 func (c calendar) holdoutCutoff(times []float64) float64 {
 	cut, share := nearestCutoff(times, c.startOfDay)
 	if share >= .1 && share <= .3 {
@@ -195,12 +197,13 @@ func (c calendar) holdoutCutoff(times []float64) float64 {
 	return math.NaN()
 }
 
-// nearestCutoff returns the start of the period from which the share of the times is nearest to one in
-// holdoutEvery, and that share.
+// nearestCutoff returns the start of the period from which the share of the times is nearest to one
+// in holdoutEvery, and that share.
 func nearestCutoff(times []float64, start func(float64) float64) (cut, share float64) {
 	for i := 1; i < len(times); i++ {
 		from, newer := start(times[i]), float64(len(times)-i)/float64(len(times))
-		if from > times[i-1] && (share == 0 || math.Abs(newer-1./holdoutEvery) < math.Abs(share-1./holdoutEvery)) {
+		closer := math.Abs(newer-1./holdoutEvery) < math.Abs(share-1./holdoutEvery)
+		if from > times[i-1] && (share == 0 || closer) {
 			cut, share = from, newer
 		}
 	}

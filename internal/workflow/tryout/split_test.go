@@ -52,7 +52,8 @@ func TestTheNewestRowsAreForTesting(t *testing.T) {
 			Split{}, 60},
 		"one time": {func(int, int) string { return day(0) }, Split{}, 60},
 	} {
-		f, err := loadFleet(chain(t, schema, "at,x,y", []int{100, 100, 100}, func(shop, i int) string {
+		rows := []int{100, 100, 100}
+		f, err := loadFleet(chain(t, schema, "at,x,y", rows, func(shop, i int) string {
 			return fmt.Sprintf("%s,%d,%v", c.at(shop, i), i, i%3 == 0)
 		}))
 		if err != nil {
@@ -60,8 +61,8 @@ func TestTheNewestRowsAreForTesting(t *testing.T) {
 		}
 		c.want.Column = "at"
 		if !reflect.DeepEqual(f.testSplit, c.want) || len(f.data.TestRows) != c.tested {
-			t.Errorf("%s: %+v with %d rows, want %+v with %d", name, f.testSplit, len(f.data.TestRows),
-				c.want, c.tested)
+			t.Errorf("%s: %+v with %d rows, want %+v with %d", name, f.testSplit,
+				len(f.data.TestRows), c.want, c.tested)
 		}
 		for _, n := range f.evaluated {
 			if c.want.Newest && slices.Max(timesOf(n.trainVal)) >= timesOf(n.testRecords)[0] {

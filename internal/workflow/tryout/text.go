@@ -32,7 +32,8 @@ func (r *Result) SplitNotes() (all []string) {
 			"times to set the newest rows aside.", t.Column))
 	}
 	if r.Split.RowsWithoutTime > 0 {
-		all = append(all, fmt.Sprintf("Rows without a time count as older: %d.", r.Split.RowsWithoutTime))
+		all = append(all, fmt.Sprintf("Rows without a time count as older: %d.",
+			r.Split.RowsWithoutTime))
 	}
 	if s := r.Series; s != nil {
 		all = append(all, fmt.Sprintf("The rows are series%s. A series' recent mean is that of its "+
@@ -75,7 +76,7 @@ func (r *Result) Title() string {
 
 func (r *Result) metricTitle() string { return r.task.Figures()[0].Title }
 
-// SharedNote gives the figures of the shared models, if nodes would serve personal ones.
+// SharedNote gives the metrics of the shared models, if nodes would serve personal ones.
 func (r *Result) SharedNote() string {
 	var each []string
 	for _, m := range r.Models {

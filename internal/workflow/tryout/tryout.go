@@ -33,7 +33,7 @@ type Config struct {
 	Encode func([]schemas.Row) error
 	// Skipped is called for each file with skipped rows or validation warnings. It may be nil.
 	Skipped func(validate.Skipped)
-	// Progress is called after each training and federated round, never concurrently. It may be nil.
+	// Progress is called after each training and round, never concurrently. It may be nil.
 	Progress func(model string, done, runs, round int)
 }
 
@@ -97,11 +97,11 @@ type Result struct {
 // Model is the outcome for one model. Its metrics are measured on the test rows.
 type Model struct {
 	Name string `json:"name"`
-	// what nodes would serve: each test row is answered by the personal model of its node, if the job
-	// has any
+	// what nodes would serve: each test row is predicted by the personal model of its node, if the
+	// job has any
 	Federated Metrics `json:"federated"`
 	Shared    Metrics `json:"shared"` // of the released model as it is
-	// each test row is answered by the model of its own node
+	// each test row is predicted by the model of its own node
 	Local         Metrics  `json:"alone"`
 	Pooled        Metrics  `json:"pooled"`
 	Validation    Metrics  `json:"validation"` // as Federated, on the validation rows
@@ -131,7 +131,7 @@ type Node struct {
 	TestRows  int     `json:"test_rows"`
 	Federated Metrics `json:"federated"`
 	Local     Metrics `json:"alone"` // of the same kind of model
-	// of the node's best model alone, which BestLocalModel names
+	// of the node's best local model, which BestLocalModel names
 	BestLocal      Metrics `json:"best_alone"`
 	BestLocalModel string  `json:"best_alone_model"`
 	// of Federated over BestLocal; nil if the test rows do not give the metric
@@ -165,7 +165,8 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 			err = fmt.Errorf("%s: %w", one.name, err)
 			failures, r.Failed = append(failures, err), append(r.Failed, err.Error())
 			continue
-		case r.BestModel == nil || task.Better(m.task, m.Validation.values, r.BestModel.Validation.values):
+		case r.BestModel == nil ||
+			task.Better(m.task, m.Validation.values, r.BestModel.Validation.values):
 			r.BestModel, r.Best, r.task = m, m.Name, m.task
 		}
 		r.Models = append(r.Models, m)

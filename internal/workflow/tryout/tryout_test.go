@@ -26,7 +26,8 @@ func config(t *testing.T, schema, header string, rows int, row func(i int) strin
 		text = fmt.Appendln(text, row(i))
 	}
 	file, s := filepath.Join(dir, "rows.csv"), &schemas.Schema{}
-	err := errors.Join(os.WriteFile(file, text, 0o600), yamlfile.Decode("schema", []byte(schema), s))
+	err := errors.Join(os.WriteFile(file, text, 0o600),
+		yamlfile.Decode("schema", []byte(schema), s))
 	s.Complete()
 	if err := errors.Join(err, s.Validate()); err != nil {
 		t.Fatal(err)
@@ -146,7 +147,8 @@ func TestALabelWithoutCauseBeatsNothing(t *testing.T) {
 	tier.Long.Require(t)
 	t.Parallel()
 	r := run(t, parcels(t, 60, func(float64, int) float64 { return 3 }))
-	if err := r.WriteHTML(io.Discard); err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
+	err := r.WriteHTML(io.Discard)
+	if err != nil || !strings.HasPrefix(r.Verdict(), "No model beats") {
 		t.Error(r.Verdict(), err)
 	}
 }

@@ -15,12 +15,12 @@ const (
 	betterForSome    Outcome = "pays_for_some" // over all rows, but for at most half of the nodes
 	inconclusive     Outcome = "too_close"
 	federationWorse  Outcome = "does_not_pay"
-	baselineWins     Outcome = "trivial" // no model clearly beats the trivial answer
+	baselineWins     Outcome = "trivial" // no model clearly beats the baseline
 	tooFewRows       Outcome = "too_few_rows"
 )
 
-// compare compares the trained models with the best that nodes reach alone, and with the trivial
-// answer.
+// compare compares the trained models with the nodes' best local models, and with the
+// baseline prediction.
 func (r *Result) compare(f *fleet) {
 	best, nodes := r.BestModel, f.evaluated
 	trivial := best.baselineScores(f)
@@ -43,7 +43,8 @@ func (r *Result) compare(f *fleet) {
 	r.Gain = best.gain(nodes, best.servedScores, alone.perNode)
 	r.GainOverBaseline = best.gain(nodes, best.servedScores, trivial)
 	r.Outcome = r.outcome(useful)
-	r.lacksNodeColumn = !hasNodeColumn(f) && best.gain(nodes, best.servedScores, best.sharedScores).clearlyAbove()
+	r.lacksNodeColumn = !hasNodeColumn(f) &&
+		best.gain(nodes, best.servedScores, best.sharedScores).clearlyAbove()
 	r.Importance = best.importance(nodes, r.Seed)
 	r.Leak = r.detectLeak(nodes)
 }
@@ -68,7 +69,7 @@ func hasNodeColumn(f *fleet) bool {
 	})
 }
 
-// outcome decides. useful says whether some model clearly beats the trivial answer.
+// outcome decides. useful says whether some model clearly beats the baseline.
 func (r *Result) outcome(useful bool) Outcome {
 	switch improved, evaluated := r.BestModel.countImproved(); {
 	case r.Gain == nil || r.Gain.Low == nil:
@@ -85,7 +86,7 @@ func (r *Result) outcome(useful bool) Outcome {
 	return federationBetter
 }
 
-// Verdict says whether joining pays, and why.
+// Verdict says whether federation improves on local training, and why.
 func (r *Result) Verdict() string {
 	if r.Outcome == baselineWins || r.Outcome == tooFewRows {
 		return r.Headline() + ". " + r.Reason()
@@ -93,7 +94,7 @@ func (r *Result) Verdict() string {
 	return r.Headline() + ": " + r.Reason()
 }
 
-// Headline says whether joining pays, in a few words.
+// Headline says whether federation improves on local training, in a few words.
 func (r *Result) Headline() string {
 	switch r.Outcome {
 	case tooFewRows:
@@ -114,7 +115,7 @@ func (r *Result) Headline() string {
 	return "Joining pays on these rows"
 }
 
-// Reason gives the figures behind the answer.
+// Reason gives the metrics behind the headline.
 func (r *Result) Reason() string {
 	together := fmt.Sprintf("%s %v together (%s)", r.metricTitle(), r.BestModel.Federated, r.Best)
 	against := func(rival string, g *Gain) string {

@@ -27,9 +27,11 @@ func TestOutcomes(t *testing.T) {
 		{below, below, false, 0, baselineWins}, {nil, nil, false, 0, tooFewRows},
 		{&Gain{Value: 1}, &Gain{Value: 1}, false, 4, tooFewRows},
 	} {
-		r := &Result{Gain: c.gain, GainOverBaseline: c.overTrivial, BestModel: &Model{Nodes: []Node{{}}}}
+		r := &Result{Gain: c.gain, GainOverBaseline: c.overTrivial,
+			BestModel: &Model{Nodes: []Node{{}}}}
 		for n := range 4 {
-			r.BestModel.Nodes = append(r.BestModel.Nodes, Node{Gain: around, Improves: n < c.improved})
+			r.BestModel.Nodes = append(r.BestModel.Nodes,
+				Node{Gain: around, Improves: n < c.improved})
 		}
 		if got := r.outcome(c.useful); got != c.want {
 			t.Errorf("case %d: %s, want %s", i, got, c.want)
@@ -85,7 +87,8 @@ func TestAnHonestColumnMattersMostAndAllFiguresAgree(t *testing.T) {
 			t.Errorf("%s alone has %v, the best alone %v", m.Name, m.Local, r.BestLocal)
 		}
 		for i, n := range m.Nodes {
-			if rival := r.BestModel.Nodes[i].BestLocal; n.Improves != (n.Federated.advantage(rival) > 0) {
+			rival := r.BestModel.Nodes[i].BestLocal
+			if n.Improves != (n.Federated.advantage(rival) > 0) {
 				t.Errorf("%s: %+v against %v", m.Name, n, rival)
 			}
 		}

@@ -38,7 +38,8 @@ func (f *Files) Detach(file []byte) (head []byte, _ error) {
 	return head, nil
 }
 
-// CheckComplete returns an error unless there is the encoder of each column of a model file's schema.
+// CheckComplete returns an error unless there is the encoder of each column of a model file's
+// schema.
 func (f Files) CheckComplete(s *schemas.Schema) error {
 	for c := range vectors.Columns(s) {
 		if f.Bytes[c.Digest] == nil {

@@ -78,8 +78,8 @@ func indexName(folder string) string {
 	return hex.EncodeToString(sum[:16]) + ".folder"
 }
 
-// fingerprint hashes the sizes and times of the files that a conversion may read, and of this program.
-// Another program may convert in another way.
+// fingerprint hashes the sizes and times of the files that a conversion may read, and of this
+// program. Another program may convert in another way.
 func fingerprint(folder string) string {
 	h := sha256.New()
 	add := func(path string) {

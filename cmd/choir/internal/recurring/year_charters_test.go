@@ -31,7 +31,8 @@ func pricesCharters(t *testing.T) {
 		schema, job := readJob(t, yearSchema("car, bus"),
 			"rounds: 2\narchitecture: {name: linear}\nlocal: {epochs: 20, learning_rate: 0.05}\n"+
 				"compression: {codec: none}") // the codec needs more rounds for such precision
-		p, err := replay.NewPlayer(testseed.Context(t), schema, yearNodes[:shops], replay.Config{Job: job})
+		p, err := replay.NewPlayer(testseed.Context(t), schema, yearNodes[:shops],
+			replay.Config{Job: job})
 		must(t, err)
 		defer func() { must(t, p.Close()) }()
 		y := &year{Player: p}

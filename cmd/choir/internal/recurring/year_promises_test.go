@@ -149,8 +149,8 @@ func (y *year) namesCents(t *testing.T) {
 func (y *year) retries(t *testing.T) {
 	failed, next := y.days[badLine].night, y.days[badLine+1].night
 	if !failed.Failed || !strings.Contains(failed.Reason, "fail") {
-		t.Errorf("after the bad line the job has %d failed runs, and says %q", failed.Status.FailedRuns,
-			failed.Reason)
+		t.Errorf("after the bad line the job has %d failed runs, and says %q",
+			failed.Status.FailedRuns, failed.Reason)
 	}
 	if next.Rounds == 0 || next.Failed {
 		t.Errorf("the next night has %d rounds, and the job says %q", next.Rounds, next.Reason)

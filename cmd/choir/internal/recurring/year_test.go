@@ -1,5 +1,5 @@
-// Package recurring has end-to-end tests of recurring jobs. They run a replay.Fleet in virtual time,
-// and operate it with the real commands.
+// Package recurring has end-to-end tests of recurring jobs. They run a replay.Fleet in virtual
+// time, and operate it with the real commands.
 package recurring
 
 import (

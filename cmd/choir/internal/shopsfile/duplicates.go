@@ -10,8 +10,8 @@ import (
 	"choir.example/internal/usererr"
 )
 
-// checkDuplicates returns an error if two paths lead to the same file, or to the same bytes. Two shops
-// with the same rows would each be tested on what the other has trained on.
+// checkDuplicates returns an error if two paths lead to the same file, or to the same bytes. Two
+// shops with the same rows would each be tested on what the other has trained on.
 func checkDuplicates(files []string) error {
 	var seen []fs.FileInfo
 	sums := digestCache{}

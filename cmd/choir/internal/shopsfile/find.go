@@ -89,10 +89,12 @@ func findInFolder(dir string, oneTable bool) (files, skipped []string, err error
 		return []string{dir}, nil, nil
 	}
 	return nil, nil, usererr.WithHint(fmt.Errorf("%s has no file of rows", dir),
-		"a folder counts its files that end in "+strings.Join(tableExtensions, ", ")+"; name others one by one")
+		"a folder counts its files that end in "+strings.Join(tableExtensions, ", ")+
+			"; name others one by one")
 }
 
-// listFolder returns the files and subfolders that may hold data. What choir has written holds none.
+// listFolder returns the files and subfolders that may hold data. What choir has written holds
+// none.
 func listFolder(dir string) (files, folders []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -131,9 +133,9 @@ func selectTables(all []string) (files, skipped []string) {
 	return files, skipped
 }
 
-// isParquetDataset reports whether a folder is one table of Parquet parts: its writer has marked it, its
-// subfolders are partitions such as shop=a, or its files are numbered. With anyNames it is enough
-// that it has Parquet files and no other tables.
+// isParquetDataset reports whether a folder is one table of Parquet parts: its writer has marked
+// it, its subfolders are partitions such as shop=a, or its files are numbered. With anyNames it is
+// enough that it has Parquet files and no other tables.
 func isParquetDataset(dir string, anyNames bool) bool {
 	marked, numbered, parts, others := false, true, false, false
 	// whoever reads the folder reports its errors

@@ -47,7 +47,8 @@ func TestFindInAFolder(t *testing.T) {
 		oneTable              bool
 	}{
 		{files: "a.csv b.XLSX c.csv.gz .d.csv ~$b.xlsx README.txt notes.txt old.xls job.yaml " +
-			"chain/job.yaml chain/schema.yaml chain/scored.csv", shops: "a b c", skipped: "notes.txt old.xls"},
+			"chain/job.yaml chain/schema.yaml chain/scored.csv",
+			shops: "a b c", skipped: "notes.txt old.xls"},
 		{files: "a.txt b.txt readme.txt", shops: "a b"},
 		{files: "a.csv archive/a.csv", shops: "a", skipped: "archive"},
 		{files: "a/orders.csv b/orders.csv", shops: "a-orders b-orders"},

@@ -17,8 +17,8 @@ const maxNameLength = 40
 
 var (
 	invalidNameChars = regexp.MustCompile(`[^a-z0-9_]+`)
-	ligatures        = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d",
-		"ı", "i")
+	ligatures        = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o",
+		"ł", "l", "đ", "d", "ı", "i")
 )
 
 // slug returns a text in the characters of names. Latin letters lose their accents. Letters of
@@ -46,9 +46,9 @@ func ModelName(label string) string {
 	return cmp.Or(name, "model")
 }
 
-// nameShops returns a shop for each file, with a name that no other has. That is the file's name. If
-// files share it, their folders or else their extensions tell them apart. A file whose name is in
-// another script, or that is still like another, gets its number.
+// nameShops returns a shop for each file, with a name that no other has. That is the file's name.
+// If files share it, their folders or else their extensions tell them apart. A file whose name is
+// in another script, or that is still like another, gets its number.
 func nameShops(files []string) []Shop {
 	namers := []func(path string) string{
 		stem,
@@ -65,7 +65,8 @@ func nameShops(files []string) []Shop {
 			}
 		}
 		for i, name := range names {
-			if own, _ := slug(stem(files[i])); own != "" && count[name] == 1 && !nameTaken(shops, name) {
+			own, _ := slug(stem(files[i]))
+			if own != "" && count[name] == 1 && !nameTaken(shops, name) {
 				shops[i].Name = name
 			}
 		}
@@ -97,7 +98,8 @@ func stem(path string) string {
 	name := filepath.Base(path)
 	for range 2 {
 		ext := strings.ToLower(filepath.Ext(name))
-		if ext == ".gz" || slices.Contains(tableExtensions, ext) || slices.Contains(fallbackExtensions, ext) {
+		if ext == ".gz" || slices.Contains(tableExtensions, ext) ||
+			slices.Contains(fallbackExtensions, ext) {
 			name = name[:len(name)-len(ext)]
 		}
 	}

@@ -68,7 +68,8 @@ func (c *replayCommand) Run(ctx context.Context, t *cli.Terminal) (err error) {
 	case c.Job != "" && c.Model != "":
 		return usererr.Usage("both --job and --model say what to train", "leave out one of them")
 	case c.Nodes != nil && (*c.Nodes < 2 || *c.Nodes > replay.MaxNodes):
-		return usererr.Usage(fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MaxNodes), "")
+		return usererr.Usage(
+			fmt.Sprintf("--nodes is %d, want 2 to %d", *c.Nodes, replay.MaxNodes), "")
 	case c.Coordinators < 1 || c.Coordinators > 7:
 		return usererr.Usage(fmt.Sprintf("--coordinators is %d, want 1 to 7", c.Coordinators), "")
 	}

@@ -114,7 +114,8 @@ func (c *Command) findShops(t *cli.Terminal) ([]shopsfile.Shop, error) {
 			"leave it out, and each file is a node; or join the files into one")
 	}
 	for _, path := range skipped {
-		fmt.Fprintf(t.Err, "note: %s is left out; if it is a shop, name it too\n", relativeToWorkDir(path))
+		fmt.Fprintf(t.Err, "note: %s is left out; if it is a shop, name it too\n",
+			relativeToWorkDir(path))
 	}
 	for i := range shops {
 		shops[i].File = relativeToWorkDir(shops[i].File)
@@ -139,8 +140,8 @@ func printShopNames(t *cli.Terminal, shops []shopsfile.Shop) {
 	}
 }
 
-// relativeToWorkDir returns a path from the working directory if it lies below that, so that files and output
-// can be moved together.
+// relativeToWorkDir returns a path from the working directory if it lies below that, so that files
+// and output can be moved together.
 func relativeToWorkDir(path string) string {
 	workDir, err := os.Getwd()
 	if err != nil {
