@@ -1,205 +1,181 @@
 package store
 
 import (
-	"bufio"
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
-	"choir.example/internal/encoding/canon"
+	"choir.example/internal/usererr"
 	"choir.example/privacy/seal"
 )
 
-// A backup is one age file. Its plaintext is backupMagic and then the stream of a table, which is
-// frames. A frame is a letter, the length of its body as a uvarint, and the body. The frames are
-// the schema; the named values; for each import its record and blocks; and last the number of rows.
-// A later version adds to a backup by values, which this one keeps unread. A backup has none of the
-// keys that seal the store: a restored store gets new ones.
-const (
-	backupMagic = "choir backup 2\n"
-	frameSchema = 'S'
-	frameValue  = 'V' // name and bytes
-	frameImport = 'I'
-	frameBlock  = 'B' // place, marks and plaintext, in the shape of the schema
-	frameEnd    = 'E'
-	maxFrame    = 64 << 20
-)
+// SetLedger makes all backups and restores of the tables carry a ledger. Call it before the first.
+func (t *Tables) SetLedger(l Ledger) { t.forgetting.ledger = l }
 
-// Backup writes schema, imports, rows and feedback as one age file. It leaves out the node's
-// identity. An interrupted backup lacks its end, and Restore refuses it. progress may be nil; it
-// receives numbers of rows.
-func (s *Store) Backup(
-	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
-) error {
-	sn := s.Snapshot()
-	defer sn.Close()
-	return sn.backup(ctx, w, lock, progress)
+// Backup writes all tables as one age file, or only the named one. It refuses to leave out a table
+// that cannot be opened. See Store.Backup.
+func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
+	return t.backup(ctx, name, w, lock, func(*Snapshot) error { return nil })
 }
 
-func (sn *Snapshot) backup(
-	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
-) (err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("back up %s: %w", sn.s.path, diskError(err))
-		}
-	}()
-	if sn.Schema() == nil {
-		return fmt.Errorf("%w, and no rows", ErrNoSchema)
-	}
-	sealed, err := seal.SealStream(w, lock)
-	if err != nil {
-		return err
-	}
-	if err := sn.writeBackup(ctx, sealed, progress); err != nil {
-		return err
-	}
-	return sealed.Close()
-}
-
-// writeBackup writes the plaintext of a backup.
-func (sn *Snapshot) writeBackup(
-	ctx context.Context, plain io.Writer, progress func(done, rows int64),
+// BackupSound is Backup without the damaged blocks. It first reads all rows, and calls lacks for
+// each import that has such blocks.
+func (t *Tables) BackupSound(
+	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
-	if _, err := io.WriteString(plain, backupMagic); err != nil {
-		return err
-	}
-	done, all := int64(0), sn.rows()
-	return sn.writeTable(ctx, plain, func(rows int64) {
-		done += rows
-		if progress != nil {
-			progress(done, all)
+	return t.backup(ctx, name, w, lock, func(sn *Snapshot) error {
+		lost, err := sn.skipDamaged(ctx)
+		for _, l := range lost {
+			lacks(l)
 		}
+		return err
 	})
 }
 
-// rows returns the number of rows, with hidden ones.
-func (sn *Snapshot) rows() (n int64) {
-	for _, r := range sn.state.imports {
-		n += int64(r.Rows + r.Hidden)
-	}
-	return n
-}
-
-// writeTable writes the stream of a table. It tells progress how many rows each block has added.
-func (sn *Snapshot) writeTable(ctx context.Context, w io.Writer, progress func(rows int64)) error {
-	if sn.Schema() == nil {
-		return fmt.Errorf("%w, and no rows", ErrNoSchema)
-	}
-	out := newFrameWriter(w)
-	out.write(frameSchema, sn.Schema().Encode())
-	err := sn.writeValues(out)
-	if err == nil {
-		err = sn.writeImports(ctx, out, progress)
-	}
-	if errors.Is(err, ErrErased) {
-		return fmt.Errorf("%w; start the backup again", err)
-	}
-	if errors.As(err, new(*rowError)) {
-		return fmt.Errorf("%w, and a backup with --skip-damaged leaves the rest out", err)
+// backup calls prepare with the snapshot of each table before it writes.
+func (t *Tables) backup(
+	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*Snapshot) error,
+) error {
+	all, err := t.All()
+	alone := name != "" || len(t.tables()) < 2
+	if alone {
+		all = []*Store{nil}
+		all[0], err = t.Find(name)
+	} else if err != nil {
+		err = fmt.Errorf("repair or drop the damaged tables, or back up the others one by one: %w", err)
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("back up %s: %w", t.dir, err)
 	}
-	out.write(frameEnd, binary.AppendUvarint(nil, uint64(sn.rows())))
-	return errors.Join(out.err, out.w.Flush())
-}
-
-// inBackups reports whether backups have the value of a name.
-func inBackups(name string) bool {
-	return !strings.HasPrefix(name, localPrefix) && !strings.HasPrefix(name, shapePrefix)
-}
-
-func (sn *Snapshot) writeValues(out *frameWriter) error {
-	if lost := sn.s.forgetting.lostStones; lost != nil {
-		return lost
-	}
-	// An erasure that finished after the snapshot was taken has ended it.
-	if stones := sn.s.forgetting.tombstones(); len(stones) > 0 {
-		out.writeValue(tombstonesValue, stones.Encode())
-	}
-	if err := sn.s.forgetting.writeLedger(out); err != nil {
-		return err
-	}
-	for _, v := range sn.state.values {
-		if !inBackups(v.name) {
-			continue
+	var snapshots []*Snapshot
+	for _, s := range all {
+		sn := s.Snapshot()
+		defer sn.Close()
+		if err := prepare(sn); err != nil {
+			return fmt.Errorf("back up %s: %w", s.path, err)
 		}
-		b, err := v.read(nil, sn.readBlob)
-		if errors.Is(err, errDamaged) {
-			b, err = v.read(nil, sn.s.readFlipped)
-		}
-		if err != nil {
-			return err
-		}
-		out.writeValue(v.name, b)
+		snapshots = append(snapshots, sn)
 	}
-	return out.err
-}
-
-func (sn *Snapshot) writeImports(
-	ctx context.Context, out *frameWriter, progress func(rows int64),
-) error {
-	var rows Batch
-	blocks := sn.state.inOrder()
-	for _, r := range sn.state.imports {
-		out.write(frameImport, r.encode())
-		for ; len(blocks) > 0 && blocks[0].owner == r.ID; blocks = blocks[1:] {
-			b := blocks[0]
-			if err := sn.read(b, &rows); err != nil {
-				return err
-			}
-			if b.shape != sn.state.shape.id {
-				rows.encode(sn.state.shape)
-			}
-			var head canon.Writer
-			head.Uint(b.place)
-			head.Bytes(b.marks)
-			out.write(frameBlock, head.Buf, rows.plain)
-			if err := errors.Join(out.err, ctx.Err()); err != nil {
-				return err
-			}
-			progress(int64(b.rows()))
-		}
+	if alone {
+		return snapshots[0].backup(ctx, w, lock, nil)
+	}
+	sealed, err := seal.SealStream(w, lock)
+	if err == nil {
+		err = t.writeTables(ctx, newFrameWriter(sealed), snapshots)
+	}
+	if err == nil {
+		err = sealed.Close()
+	}
+	if err != nil {
+		return fmt.Errorf("back up %s: %w", t.dir, diskError(err))
 	}
 	return nil
 }
 
-// frameWriter writes a backup. It keeps the first error.
-type frameWriter struct {
-	w   *bufio.Writer
-	err error
-}
-
-func newFrameWriter(w io.Writer) *frameWriter {
-	return &frameWriter{w: bufio.NewWriterSize(w, 1<<16)}
-}
-
-func (f *frameWriter) text(s string) {
-	if f.err == nil {
-		_, f.err = f.w.WriteString(s)
+// Restore restores all tables of a backup, or only the named one, and returns their imports. Here
+// these tables must have no rows; other tables stay as they are. It restores everything or nothing,
+// even if the process dies. See Store.Restore.
+func (t *Tables) Restore(
+	ctx context.Context, name string, r io.Reader, unlock seal.Unlock,
+) ([]Import, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	empty := !slices.ContainsFunc(t.tables(), (*slot).hasRows)
+	b, err := openTableBackup(newInput(ctx, r, &Source{}, 0), unlock)
+	if err == nil {
+		err = t.restore(b, name)
 	}
-}
-
-func (f *frameWriter) writeValue(name string, b []byte) {
-	var head canon.Writer
-	head.String(name)
-	f.write(frameValue, head.Buf, b)
-}
-
-// write writes a frame whose body is the parts.
-func (f *frameWriter) write(kind byte, parts ...[]byte) {
-	size := 0
-	for _, part := range parts {
-		size += len(part)
+	if err != nil {
+		return nil, fmt.Errorf("restore %s: %w; nothing was restored", t.dir, err)
 	}
-	f.text(string(binary.AppendUvarint([]byte{kind}, uint64(size))))
-	for _, part := range parts {
-		if f.err == nil {
-			_, f.err = f.w.Write(part)
+	imports := []Import{}
+	for _, name := range b.wanted {
+		imports = append(imports, t.named(name).store.List()...)
+	}
+	if len(b.wanted) == 1 {
+		b.latest = b.wanted[0]
+	}
+	if empty && len(t.tables()) > 1 {
+		_ = t.setLatest(b.latest) // without it, commands only need the name of a table
+	}
+	return imports, nil
+}
+
+// restore restores the wanted tables. The caller holds mu.
+func (t *Tables) restore(b *tableBackup, only string) error {
+	b.wanted = b.names
+	if only != "" {
+		b.wanted = []string{only}
+		if !slices.Contains(b.names, only) {
+			return usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
+				strings.Join(b.names, ", ")), ErrNoTable)
 		}
 	}
+	var empty []*slot // tables here with the wanted names
+	for _, name := range b.wanted {
+		switch s := cmp.Or(t.named(name), t.nameless()); {
+		case s == nil:
+		case s.store == nil:
+			return fmt.Errorf("repair or drop the damaged table %s first: %w", s.name(), s.err)
+		case s.hasRows():
+			return fmt.Errorf("table %s: %w", short(name), ErrHoldsRows)
+		default:
+			empty = append(empty, s)
+		}
+	}
+	if s := cmp.Or(t.named(b.wanted[0]), t.unused()); s != nil && len(b.wanted) == 1 {
+		return restoreOne(b, s.store)
+	}
+	return t.restoreAnew(b, empty)
+}
+
+// restoreAnew restores tables into new stores, which then take the place of empty ones all at once.
+func (t *Tables) restoreAnew(b *tableBackup, empty []*slot) (err error) {
+	fresh, err := t.beginTables()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, fresh.abort()) }()
+	var ledger []byte // the last table has the latest
+	err = b.each(func(name string, plain io.Reader) error {
+		s, err := fresh.add(name)
+		if err != nil {
+			return err
+		}
+		c, err := s.beginRestore()
+		if err != nil {
+			return err
+		}
+		defer c.abort()
+		if err := c.readNamed(name, plain); err != nil {
+			return err
+		}
+		ledger = c.ledger
+		var emptied *Store
+		if old := t.named(name); old != nil {
+			emptied = old.store
+		}
+		return c.commitRestore(emptied)
+	})
+	if err != nil {
+		return err
+	}
+	for _, s := range empty { // no row may arrive there from now on
+		c, err := s.store.beginRestore()
+		if err == nil {
+			defer c.abort()
+			err = c.lockEmpty()
+		}
+		if err != nil {
+			return fmt.Errorf("table %s: %w", short(s.name()), err)
+		}
+	}
+	if err := t.forgetting.inherit(ledger); err != nil {
+		return err
+	}
+	return fresh.commit(empty...)
 }

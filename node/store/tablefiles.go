@@ -246,3 +246,13 @@ func (t *Tables) loadLatest() {
 func (t *Tables) latestFile() sealedfile.File {
 	return sealedfile.In(filepath.Join(t.dir, TablesDir), latestFile, t.key.Sub("tables"))
 }
+
+// noteMissingFirst tells the owner if the first table is about to start empty, although its keys
+// show that there was one.
+func noteMissingFirst(dir string) {
+	_, rows := os.Lstat(filepath.Join(dir, FileName))
+	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))
+	if errors.Is(rows, fs.ErrNotExist) && keys == nil {
+		sealedfile.RecordRepair(dir, FileName, "was missing, so its table is gone; restore a backup, or import again")
+	}
+}

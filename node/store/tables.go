@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -433,4 +434,71 @@ func (t *Tables) Close() (err error) {
 		}
 	}
 	return errors.Join(err, t.unlock())
+}
+
+// ReadAs returns the settings with which the table reads a file: how, and what it remembers.
+func (t Table) ReadAs(how data.CSV) data.CSV {
+	how.Earlier = &t.Dialect
+	return how
+}
+
+// SetServed tells the tables where to find the schemas of the releases that the node serves. They
+// ask only until a table has its first file. Call it before the tables are used.
+func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
+
+// DryRun returns what SetSchema and then an import would do, or why they would fail, and changes
+// nothing. With a nil schema the table keeps its own. With labels the file is that of ImportIDX.
+func (t *Tables) DryRun(
+	ctx context.Context, name string, schema *schemas.Schema, file, labels io.Reader, src Source,
+) (done Imported, err error) {
+	load := func(s *Store, schema *schemas.Schema) (err error) {
+		src.dry = &dryRun{schema: schema}
+		if labels != nil {
+			done, err = s.ImportIDX(ctx, file, labels, src)
+		} else {
+			done, err = s.Import(ctx, file, src)
+		}
+		if !done.Already {
+			done.Import = Import{}
+		}
+		return err
+	}
+	var table *Store
+	if schema == nil {
+		table, err = t.Find(name)
+	} else {
+		table, schema, err = t.wouldSet(name, schema, load)
+	}
+	if err == nil && table != nil {
+		err = load(table, schema)
+	}
+	return done, err
+}
+
+// wouldSet returns the table that SetSchema would give a schema, and that schema. If there is none
+// yet, it calls load with a table that nobody else sees, and removes that again.
+func (t *Tables) wouldSet(
+	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
+) (_ *Store, _ *schemas.Schema, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	known, schema, err := t.target(name, schema)
+	if err != nil {
+		return nil, nil, err
+	}
+	if known = cmp.Or(known, t.unused()); known != nil {
+		table, err := known.open()
+		return table, schema, err
+	}
+	fresh, err := t.beginTables()
+	if err != nil {
+		return nil, nil, err
+	}
+	table, err := fresh.add(schema.Name)
+	if err == nil {
+		t.mu.Unlock() // a pipe may be slow, and this table is never committed
+		err = load(table, schema)
+		t.mu.Lock()
+	}
+	return nil, nil, errors.Join(err, fresh.abort())
 }

@@ -1,0 +1,174 @@
+package store
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/validate"
+	"choir.example/internal/reasons"
+)
+
+// FeedbackID is the id of the import that holds all feedback.
+const FeedbackID = "feedback"
+
+// recoveredName is the file of an import whose record was lost.
+const recoveredName = "recovered"
+
+// Import describes an imported file, or all feedback.
+type Import struct {
+	ID     string `json:"id"`     // for Delete
+	File   string `json:"file"`   // name of the file
+	Digest string `json:"sha256"` // of the file's bytes and its filter, in hex; empty for feedback
+	Schema string `json:"schema"` // digest of the schema, in hex
+	// of the import; for feedback, of the newest example
+	Time       time.Time `json:"time"`
+	Rows       int       `json:"rows"`              // in the store
+	Train      int       `json:"train"`             // of Rows
+	Validation int       `json:"validation"`        // of Rows
+	Held       int       `json:"held"`              // of Rows
+	Skipped    int       `json:"skipped,omitempty"` // bad rows, which were left out
+}
+
+// record is the directory's entry for an import.
+type record struct {
+	Import
+	Shares Shares `json:"shares"`
+	// counts imports from 1; rows are read in this order
+	Order    uint64 `json:"order"`
+	Feedback bool   `json:"feedback,omitempty"` // the import that holds outcomes of predictions
+	Open     bool   `json:"open,omitempty"`     // it takes rows as they happen
+	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
+	// the part of each row follows from its key alone, or in feedback from its prediction
+	ByKey bool `json:"by_key,omitempty"`
+	// Rows that damage took. The record stays even without rows: it gives those that come back their
+	// first day, and so keeps them from a second privacy budget.
+	Lost int `json:"lost,omitempty"`
+	// it lacks rows of its sheet, because other imports of the workbook had them
+	Partial bool `json:"partial,omitempty"`
+	// only of a workbook with several sheets
+	Forms sheetForms `json:"forms,omitzero"`
+	reviewed
+	readWith
+}
+
+// reviewed is what a record keeps of the review of its file. It holds no value of a row.
+type reviewed struct {
+	Notes   validate.Notes `json:"notes,omitempty"`
+	Doubts  []string       `json:"doubts,omitempty"`  // those with which its rows were stored
+	Doubted int64          `json:"doubted,omitempty"` // when, in seconds since 1970
+
+	Pending map[string]validate.Pending `json:"pending,omitempty"` // what would end Doubts, by column
+	// one for each of Doubts; versions before protocol 5 store none
+	Codes []reasons.Warning `json:"doubt_codes,omitempty"`
+}
+
+// readWith says with which settings a file was read. It is zero without any, and for the imports of
+// earlier releases. The sheet is known only once the file is open.
+type readWith struct {
+	Settings string `json:"settings,omitempty"` // a digest, because they may name values
+	// a digest of the name of the sheet, if the file is a workbook with several
+	Sheet string `json:"sheet,omitempty"`
+}
+
+// sheetForms says how a sheet was read. Unlike flags, it includes what the table remembered then.
+type sheetForms struct {
+	Numbers string `json:"numbers,omitempty"`
+	Dates   string `json:"dates,omitempty"`
+	Zone    string `json:"zone,omitempty"`  // of times that name none
+	Hours   string `json:"hours,omitempty"` // the table's zone
+}
+
+func (r *record) slot() string  { return string(slotImport) + r.ID }
+func (r *record) content() blob { return blob{} }
+
+func (r *record) encode() []byte {
+	c := *r
+	if c.Time = c.Time.UTC(); c.Time.Year() < 0 || c.Time.Year() > 9999 { // JSON has no such times
+		c.Time = time.Time{}
+	}
+	b, err := json.Marshal(c)
+	if err != nil {
+		panic(err) // only the time can fail
+	}
+	return b
+}
+
+// addRows adds the rows of a block to the counts, or with a sign of -1 takes them away.
+func (r *record) addRows(b *block, sign int) {
+	r.Train += sign * int(b.counts[Train.code()])
+	r.Validation += sign * int(b.counts[Validation.code()])
+	r.Held += sign * int(b.counts[Held.code()])
+	r.Rows, r.Hidden = r.Rows+sign*b.visible(), r.Hidden+sign*int(b.hidden)
+}
+
+// clearCounts makes the record one without rows.
+func (r *record) clearCounts() { r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0 }
+
+// part returns the part of row n of the file, counted from 1.
+func (r *record) part(n int) Part { return r.Shares.part(r.Digest, n) }
+
+// in returns the number of rows in a part.
+func (r *record) in(part Part) int {
+	switch part {
+	case Train:
+		return r.Train
+	case Validation:
+		return r.Validation
+	case Held:
+		return r.Held
+	}
+	return 0
+}
+
+// public returns the description for the owner.
+func (r *record) public() Import {
+	i := r.Import
+	if r.Feedback {
+		i.ID = FeedbackID
+	}
+	return i
+}
+
+// ownImport returns the change's copy of a record, which the caller may edit; nil if there is none.
+func (c *change) ownImport(id string) *record {
+	if r, changed := c.imports[id]; changed {
+		return r
+	}
+	r := c.base.state.byID(id)
+	if r == nil {
+		return nil
+	}
+	own := *r
+	c.imports[id] = &own
+	return &own
+}
+
+// allImports returns the imports as the change has left them, oldest first. Their counts are those
+// before the change.
+func (c *change) allImports() []*record {
+	all := make([]*record, 0, len(c.base.state.imports)+len(c.added))
+	for _, r := range c.base.state.imports {
+		if own, changed := c.imports[r.ID]; changed {
+			r = own
+		}
+		if r != nil {
+			all = append(all, r)
+		}
+	}
+	return append(all, c.added...)
+}
+
+// dropImport removes an import with its rows.
+func (c *change) dropImport(id string) {
+	if c.base.state.byID(id) != nil { // its time may be the only record of its arrival
+		c.keepImportLog()
+	}
+	for _, b := range c.blocks() {
+		if b.owner == id {
+			c.drop(b.place)
+		}
+	}
+	c.imports[id] = nil
+	c.added = slices.DeleteFunc(c.added, func(r *record) bool { return r.ID == id })
+}

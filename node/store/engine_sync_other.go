@@ -1,0 +1,10 @@
+//go:build !linux
+
+package store
+
+import (
+	"os"
+)
+
+// syncData makes the bytes of a file durable.
+func syncData(f *os.File) error { return f.Sync() }

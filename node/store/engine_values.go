@@ -1,0 +1,122 @@
+package store
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/encoding/canon"
+)
+
+// value is some bytes that the store keeps under a name, beside its rows. A change writes values
+// and rows together. Backups carry all values, also those that this version does not know, except
+// those whose name starts with localPrefix.
+type value struct {
+	name   string
+	id     uint64 // of its slot, which must not show the name
+	inline []byte // a small value; others have a body
+	body   blob
+}
+
+const (
+	localPrefix = "~"
+	inlineBytes = 128
+	maxValue    = 32 << 20 // fits a frame of a backup
+)
+
+func (v *value) slot() string  { return numberedSlot(slotValue, v.id) }
+func (v *value) content() blob { return v.body }
+
+func (v *value) encode() []byte {
+	var w canon.Writer
+	w.String(v.name)
+	w.Bool(v.body.id != 0)
+	if v.body.id != 0 {
+		v.body.encode(&w)
+	} else {
+		w.Bytes(v.inline)
+	}
+	return w.Buf
+}
+
+func decodeValue(id uint64, plain []byte) (*value, error) {
+	r := canon.NewReader(plain)
+	v := &value{name: r.String(), id: id}
+	if r.Bool() {
+		v.body = decodeBlob(r)
+	} else {
+		v.inline = bytes.Clone(r.Bytes())
+	}
+	return v, r.Close()
+}
+
+// read returns a copy of the bytes. It is nil only if v is.
+func (v *value) read(dst []byte, from blobReader) ([]byte, error) {
+	switch {
+	case v == nil:
+		return nil, nil
+	case v.body.id == 0:
+		return append([]byte{}, v.inline...), nil
+	}
+	b, err := from(dst, v.body)
+	if isUnsealed(err) {
+		return nil, withCure(damagef("its part %q: %v", v.name, err))
+	}
+	return b, err
+}
+
+// names returns the sorted names of values that have a prefix.
+func (s *Store) names(prefix string) []string { return s.state.Load().names(prefix) }
+
+// value returns the value of a name, nil if there is none.
+func (s *Store) value(name string) ([]byte, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	return sn.state.value(name).read(nil, s.readBlob)
+}
+
+// value returns the value of a name as the change has left it, nil if there is none.
+func (c *change) value(name string) ([]byte, error) {
+	return c.findValue(name).read(nil, c.readBlob)
+}
+
+func (c *change) findValue(name string) *value {
+	if v, changed := c.values[name]; changed {
+		return v
+	}
+	return c.base.state.value(name)
+}
+
+// put sets a value to a copy of b.
+func (c *change) put(name string, b []byte) (err error) {
+	if len(b) > maxValue {
+		return fmt.Errorf("part %q of the store has %d bytes, want at most %d", name, len(b), maxValue)
+	}
+	v := &value{name: name, id: c.s.lastBlob.Add(1)}
+	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) { // reading rows needs shapes
+		v.inline = bytes.Clone(b)
+	} else if v.body, err = c.stage(b); err != nil {
+		return err
+	}
+	c.remove(name)
+	c.values[name] = v
+	return nil
+}
+
+// remove removes a value, if there is one.
+func (c *change) remove(name string) {
+	if v := c.values[name]; v != nil {
+		c.unstage(v.body)
+	}
+	c.values[name] = nil
+}
+
+// putJSON sets a value to the JSON of v.
+func (c *change) putJSON(name string, v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return c.put(name, b)
+}

@@ -1,0 +1,308 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/keyindex"
+)
+
+// Appended is the result of Append.
+type Appended struct {
+	Added     int          `json:"added"`     // rows
+	Replaced  int          `json:"replaced"`  // stored rows with the same key and other values
+	Unchanged int          `json:"unchanged"` // rows that the table has already
+	Already   bool         `json:"already"`   // the batch was stored before; nothing was done
+	Skipped   data.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
+
+	Expired int `json:"expired,omitempty"` // rows left out: older than Keep allows
+	Blocked int `json:"blocked,omitempty"` // rows left out: their owner was erased
+
+	Grown data.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
+
+	// the replaced rows as they were, and the replaced and added rows as they are
+	Before, After []schemas.Row `json:"-"`
+	// the store's Revision before and after the batch
+	From, To uint64          `json:"-"`
+	Schema   *schemas.Schema `json:"-"` // of Before and After
+}
+
+// ErrTokenReused says that Append had a token before, with other rows.
+var ErrTokenReused = errors.New("this idempotency key was used for other rows; " +
+	"give each batch a key of its own")
+
+// ErrTooManyRows says that a batch for Append would take too much memory.
+var ErrTooManyRows = errors.New("the batch has too many rows")
+
+// A batch has at most so many rows, and so many values in all.
+const (
+	batchRows   = 10_000
+	batchValues = 1 << 20
+)
+
+// Append adds a batch of rows as they happen: all of them, or none. They are durable when it
+// returns. All batches with one Source.Name and the same shares make one import. The batch is held
+// in memory, so it may have 10,000 rows, or 2^20 values if that is less.
+//
+// A caller may repeat itself. Keys work as in Import, except that rows from before the key are not
+// recognised. A batch is skipped if its token was used in the last seven days, except for rows that
+// Repair has dropped. In a table without a key, the batch's digest stands for an empty token.
+func (s *Store) Append(
+	ctx context.Context, r io.Reader, src Source, token string,
+) (Appended, error) {
+	src.Name, src.batch = cmp.Or(src.Name, "rows"), true
+	b := &arrivals{src: &src, token: token}
+	err := b.read(ctx, r, s)
+	if err == nil {
+		if err = b.store(ctx, s); err != nil && !errors.Is(err, ErrRepeatedKey) &&
+			!errors.Is(err, ErrTokenReused) {
+			err = usererr.WithKind(err, ErrNotStored) // the rows are not to blame
+		}
+	}
+	if err != nil {
+		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
+	}
+	return b.Appended, nil
+}
+
+// arrivals is a batch for Append.
+type arrivals struct {
+	Appended
+	src    *Source
+	token  string
+	shares Shares
+	growth *data.Growth // the rows fit its schema until they are admitted
+	digest string
+	rows   []schemas.Row
+	lines  []int
+	absent [][]int // the columns that each row does not have
+
+	timings []forget.Timing // of the rows as they were read
+	numbers []int           // of the admitted rows among those, from 1
+	first   int64           // when the batch was stored, if Already
+	arrived int64           // no row of it is stored with an earlier time
+
+	corrects bool // whether it has replaced doubted numbers
+}
+
+// read reads the rows before the change starts, so that a slow sender holds up nobody.
+func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) {
+	schema := s.Schema()
+	if schema == nil {
+		return fmt.Errorf("%w; set one first", ErrNoSchema)
+	}
+	if b.shares, err = b.src.shares(); err != nil {
+		return err
+	}
+	s.watchZones(b.src)
+	b.src.CSV.Review, b.src.CSV.Batch = s.reviewBatch(), true
+	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
+	b.growth = data.NewGrowth(schema)
+	b.Skipped, err = s.readRows(in, b.growth,
+		func(line int, row schemas.Row) error {
+			if len(b.rows) == most {
+				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, most)
+			}
+			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
+			b.timings, b.absent = append(b.timings, b.src.timing()), append(b.absent, b.growth.Absent())
+			return nil
+		})
+	if err == nil {
+		_, err = io.Copy(io.Discard, in)
+	}
+	b.digest = in.digest()
+	if err == nil && len(b.rows) == 0 {
+		return noRows(schema, b.src.Name, b.Skipped)
+	}
+	return err
+}
+
+// importName returns the name of the batch's import.
+func (b *arrivals) importName() string {
+	if b.shares == DefaultShares() {
+		return b.src.Name
+	}
+	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation, b.shares.Held)
+}
+
+func (b *arrivals) store(ctx context.Context, s *Store) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	if _, _, err := b.growth.Rebase(c.schema); err != nil {
+		return fmt.Errorf("%w; send the rows again", err)
+	}
+	b.arrived = s.now().Unix()
+	b.From, b.To = c.base.state.revision, c.base.state.revision
+	seen, err := b.openTokens(c)
+	if err != nil {
+		return err
+	}
+	if b.Already && b.confirms(c) {
+		return b.confirm(c)
+	}
+	if b.Already {
+		return b.refill(ctx, c)
+	}
+	if err := b.admit(c); err != nil || len(b.rows) == 0 {
+		return err
+	}
+	if c.schema.Keyed() {
+		err = b.merge(ctx, c)
+	} else {
+		err = b.addAll(c)
+	}
+	if err == nil && seen != nil {
+		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(c)) })
+	}
+	if err == nil && len(b.After) == 0 && b.confirms(c) {
+		return b.confirm(c)
+	}
+	if err != nil || len(b.After) == 0 && seen == nil {
+		return err
+	}
+	if len(b.After) > 0 {
+		b.To++
+		c.noteRows()
+	}
+	b.keepReview(c)
+	c.small = len(b.rows) <= smallRows
+	return c.commit()
+}
+
+// The tokens of batches are in an index of their own, with a part of the batch's digest as their
+// place.
+const (
+	tokenIndexName = localPrefix + "tokens"
+	tokenLife      = 7 * 24 * time.Hour
+)
+
+// openTokens returns the index of tokens, nil if the batch needs none. It sets Already.
+func (b *arrivals) openTokens(c *change) (*keyindex.Index, error) {
+	if b.token == "" && c.schema.Keyed() {
+		return nil, nil
+	}
+	seen, err := keyindex.Open(changeValues{c}, tokenIndexName)
+	if err != nil {
+		return nil, err
+	}
+	seen.Since = c.s.now().Add(-tokenLife).Unix()
+	own := b.entry(c)
+	old, found, err := seen.Find(own.Key)
+	b.Already, b.first = found && old.First >= seen.Since, old.First
+	if b.Already && old.Place != own.Place {
+		return nil, ErrTokenReused
+	}
+	return seen, err
+}
+
+// entry returns the batch's entry in the index of tokens. It names the import, so that the batches
+// of a deleted one can be sent again.
+func (b *arrivals) entry(c *change) keyindex.Entry {
+	id := ""
+	if r := b.ownImport(c); r != nil {
+		id = r.ID
+	}
+	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
+	digest, _ := hex.DecodeString(b.digest)
+	return keyindex.Entry{Key: keyindex.KeyOf(key[:]), Place: binary.BigEndian.Uint64(digest) >> 16,
+		First: c.s.now().Unix()}
+}
+
+// ownImport returns the import of the batch, nil if there is none yet.
+func (b *arrivals) ownImport(c *change) *record {
+	for _, r := range slices.Backward(c.allImports()) {
+		if r.Open && r.File == b.importName() {
+			return r
+		}
+	}
+	return nil
+}
+
+// addAll adds rows without a key. Their parts are dealt like those of a file.
+func (b *arrivals) addAll(c *change) error {
+	a, err := c.openImport(b.importName(), b.shares)
+	if err != nil {
+		return err
+	}
+	a.record.ByKey = false
+	for n, row := range b.rows {
+		if _, err := a.add(row, Meta{Part: b.part(n)}); err != nil {
+			return err
+		}
+	}
+	b.Added, b.After = len(b.rows), b.rows
+	return nil
+}
+
+// part returns the part of an admitted row without a key.
+func (b *arrivals) part(n int) Part { return b.shares.part(b.digest+b.token, b.numbers[n]) }
+
+// merge adds and replaces rows by their keys.
+func (b *arrivals) merge(ctx context.Context, c *change) error {
+	u := c.newUpsert(b.src)
+	defer u.close()
+	u.onlyAdds = b.Already // later batches may have replaced its rows
+	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
+	u.replaced = func(before, after schemas.Row, wasHidden bool) {
+		b.After = append(b.After, after)
+		if !wasHidden {
+			b.Before = append(b.Before, before)
+		}
+	}
+	for n, row := range b.rows {
+		if _, err := u.arrive(b.lines[n], row, b.absent[n]); err != nil {
+			return err
+		}
+	}
+	if err := u.match(ctx); err != nil {
+		return err
+	}
+	b.corrects = u.corrections.found
+	b.Added, b.Replaced, b.Unchanged = u.left(), u.counts.replaced, u.counts.unchanged
+	if b.Added == 0 {
+		return nil
+	}
+	a, err := c.openImport(b.importName(), b.shares)
+	if err != nil {
+		return err
+	}
+	a.record.ByKey = a.record.ByKey || a.record.Rows+a.record.Hidden == 0
+	for n, row := range b.rows {
+		if !u.has(n) {
+			b.After = append(b.After, row)
+		}
+	}
+	return u.addLeft(ctx, a)
+}
+
+// admit removes the rows from a batch that the gate refuses, and grows the schema for the others.
+func (b *arrivals) admit(c *change) (err error) {
+	c.schema = b.growth.Schema()
+	gate, kept := c.gate(), 0
+	for i, row := range b.rows {
+		if gate.Admit(row, b.timings[i]) {
+			b.rows[kept], b.lines[kept], b.absent[kept] = row, b.lines[i], b.absent[i]
+			kept++
+			b.numbers = append(b.numbers, i+1)
+		}
+	}
+	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
+	b.Grown, err = c.grow(b.growth, b.rows)
+	b.Schema = c.schema
+	return err
+}

@@ -1,0 +1,164 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/overlap"
+	"choir.example/node/store/internal/sorter"
+)
+
+// No erasure finds a row that lacks its owner. There are two ways out: an import gives such rows
+// their owners, and the node's owner destroys the rest. In a table with a key, upsert does the
+// former.
+
+// mayGainOwners reports whether reading the file of an import again may give its rows owners.
+func (s *Store) mayGainOwners(r *Import) bool {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	digest, owners := sn.Schema().Digest(), forget.OwnersOf(sn.Schema())
+	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
+		return false
+	}
+	return sn.importHas(r.ID, func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
+}
+
+// importHas reports whether an import has such a row, which may be hidden.
+func (sn *Snapshot) importHas(id string, such choice) bool {
+	var rows Batch
+	for _, b := range sn.state.blocks {
+		if b.owner != id || sn.read(b, &rows) != nil {
+			continue // others report damage
+		}
+		for i := range rows.Len() {
+			if such(rows.Row(i), &rows.Meta[i]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// naming gives stored rows the owners of equal rows in a file. They keep their import, split and
+// arrival. Rows that are equal but for their owners are interchangeable, so any pairing will do.
+type naming struct {
+	c      *change
+	file   *stagedRows
+	old    *record // the earlier import of the same file, which alone is compared; may be nil
+	owners forget.Owners
+	absent []string // the columns that the file lacks
+	paired marks    // the rows of the file that stored rows stand for
+}
+
+func (f *importWriter) newNaming(old *record, absent []string) *naming {
+	return &naming{c: f.c, file: &f.file, old: old, owners: forget.OwnersOf(f.c.schema),
+		absent: absent, paired: marks{}}
+}
+
+// run returns the number of stored rows that lacked an owner and now stand for rows of the file.
+func (n *naming) run(ctx context.Context) (recognised int, err error) {
+	if len(n.owners) == 0 {
+		return 0, nil
+	}
+	blocks := slices.DeleteFunc(slices.Clone(n.c.base.state.inOrder()),
+		func(b *block) bool { return n.old != nil && b.owner != n.old.ID })
+	lacks, kinds := lacking(n.c.schema), map[string]bool{}
+	err = n.c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+		// Rows with all their owners count only for the same file. Those of another one overlap.
+		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) && !kinds[string(names)] {
+			kinds[string(names)] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
+		pairs, err := n.pair(ctx, blocks, names, func(row schemas.Row, _ *Meta) bool {
+			own, _ := lacks(row)
+			return string(own) == names
+		})
+		if err != nil {
+			return 0, err
+		}
+		recognised += pairs
+	}
+	return recognised, nil
+}
+
+// pair is run for the stored rows that lack the named columns. It leaves imports alone whose rows
+// may equal those of the file by chance, and recognises nothing unless some row gains an owner.
+func (n *naming) pair(
+	ctx context.Context, blocks []*block, names string, counts choice,
+) (int, error) {
+	m := &matching{c: n.c, file: n.file.without(n.paired), absent: n.absent, blocks: blocks,
+		counts: counts, skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
+			return n.old != nil || v.Overlaps || v.Distinct && v.Equal == n.file.rows
+		}}
+	pairs, gains := n.c.newSorter(), n.c.newSorter()
+	defer pairs.Close()
+	defer gains.Close()
+	err := m.run(ctx, func(i, stored uint64) error { return pairs.Add(sorter.Record{i, stored}) })
+	if err == nil {
+		err = n.collect(pairs, names, gains)
+	}
+	if err != nil || gains.Len() == 0 && n.old == nil {
+		return 0, err
+	}
+	err = pairs.Each(func(r *sorter.Record) error {
+		n.paired.add(r[0])
+		return nil
+	})
+	if err != nil || gains.Len() == 0 {
+		return 0, err
+	}
+	return pairs.Len(), n.write(ctx, gains)
+}
+
+// collect adds to gains the stored row, the place in it and the value of each owner that it gets.
+func (n *naming) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
+	var places []int
+	for k, name := range n.owners.Names() {
+		if strings.Contains(names, "\n"+name+"\n") {
+			places = append(places, n.owners.Places()[k])
+		}
+	}
+	return pairs.Each(func(r *sorter.Record) error {
+		row, err := n.file.row(int(r[0]))
+		for _, at := range places {
+			if err == nil && !math.IsNaN(row[at]) {
+				err = gains.Add(sorter.Record{r[1], uint64(at), math.Float64bits(row[at])})
+			}
+		}
+		return err
+	})
+}
+
+// write rewrites each block once. There is at least one gain.
+func (n *naming) write(ctx context.Context, gains *sorter.Sorter) error {
+	var rows Batch
+	err := gains.Each(func(r *sorter.Record) (err error) {
+		place := r[0] >> 16
+		if rows.Len() > 0 && rows.place != place {
+			err = n.c.rewrite(&rows)
+		}
+		if rows.place != place {
+			err = cmp.Or(err, ctx.Err(), n.c.read(place, &rows))
+		}
+		if err == nil {
+			rows.Row(int(r[0] & 0xffff))[r[1]] = math.Float64frombits(r[2])
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return n.c.rewrite(&rows)
+}

@@ -1,0 +1,252 @@
+package store
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/maphash"
+	"maps"
+	"math"
+	"math/bits"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/overlap"
+)
+
+// arriving yields the rows of a file that are to be compared, with their numbers.
+type arriving func(each func(n int, row schemas.Row) error) error
+
+// matching pairs the rows of a file with stored rows that have the same values. A stored row may
+// have come without a gained column, so a missing value there equals any. Exact pairs come first.
+type matching struct {
+	c      *change
+	file   arriving
+	absent []string // the columns that the file lacks
+	blocks []*block
+	counts choice                     // the stored rows that take part
+	skips  func(*schemas.Column) bool // further columns that do not count; may be nil
+	trusts func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
+
+	verdicts []overlap.Verdict // after run, for each import
+	copies   int               // after run: stored rows that equal a row of the file, but are left
+
+	paired [2]marks // rows of the file, and stored rows; only if a further comparison follows
+}
+
+// marks is a set of numbers that lie close together.
+type marks map[uint64]uint64
+
+func (m marks) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
+func (m marks) has(n uint64) bool { return m[n/64]>>(n%64)&1 != 0 }
+
+func (m marks) count() (n int) {
+	for _, word := range m {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
+func (m marks) addAll(other marks) {
+	for k, word := range other {
+		m[k] |= word
+	}
+}
+
+// run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
+func (m *matching) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
+	gained := m.gained()
+	chosen := make([]bool, len(m.c.base.state.imports))
+	var loose []overlap.Verdict
+	if len(gained) > 0 {
+		loose, m.copies, err = m.compare(ctx, gained, m.counts, chosen, m.trusts,
+			func(_, _ uint64) error { return nil })
+	}
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(chosen, true) {
+		var copies int
+		m.verdicts, copies, err = m.compare(ctx, nil, m.counts, chosen, m.trusts, do)
+		m.copies = max(m.copies, copies)
+		return err
+	}
+	pairs, err := m.pairByKind(ctx, gained, chosen, do)
+	for i, n := range pairs {
+		v := &m.verdicts[i]
+		v.Equal, v.Overlaps = max(v.Equal, n), v.Overlaps || loose[i].Overlaps && 2*n >= loose[i].Equal
+	}
+	return err
+}
+
+// gained returns the gained columns that count.
+func (m *matching) gained() (names []string) {
+	all := m.c.gained()
+	for i := range m.c.schema.Columns {
+		if c := &m.c.schema.Columns[i]; isAmong(all, c) && m.compares(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+func (m *matching) compares(c *schemas.Column) bool {
+	return !isAmong(m.absent, c) && (m.skips == nil || !m.skips(c))
+}
+
+// isAmong reports whether a column has one of some names, or is a part of such a time.
+func isAmong(names []string, c *schemas.Column) bool {
+	return slices.Contains(names, c.Name) || c.Part != "" && slices.Contains(names, c.Of)
+}
+
+// pairByKind pairs equal rows, and then each kind of stored row without the columns that it lacks.
+// It returns the number of pairs for each import.
+func (m *matching) pairByKind(
+	ctx context.Context, gained []string, chosen []bool, do func(n, stored uint64) error,
+) (pairs []int, err error) {
+	m.paired, pairs = [2]marks{{}, {}}, make([]int, len(chosen))
+	numbers, imports := m.importNumbers(), map[uint64]int{}
+	for _, b := range m.blocks {
+		imports[b.place] = numbers[b.owner]
+	}
+	pair := func(n, stored uint64) error {
+		m.paired[0].add(n)
+		m.paired[1].add(stored)
+		pairs[imports[stored>>16]]++
+		return do(n, stored)
+	}
+	kinds := &rowKinds{shape: m.c.shape, columns: gained, seen: map[string]bool{}}
+	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *Meta) bool {
+		counts := m.counts(row, meta)
+		if counts {
+			kinds.of(row)
+		}
+		return counts
+	}, chosen, m.trusts, pair)
+	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
+		if err == nil {
+			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
+				func(row schemas.Row, meta *Meta) bool { return m.counts(row, meta) && kinds.of(row) == kind },
+				chosen, func(overlap.Verdict) bool { return false }, pair)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return pairs, nil
+}
+
+// compare compares the rows that have no pair yet, without some columns. It adds the imports that
+// it trusts to chosen, and pairs the rows of all chosen ones.
+func (m *matching) compare(
+	ctx context.Context, without []string, counts choice, chosen []bool,
+	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
+) (verdicts []overlap.Verdict, copies int, err error) {
+	h := newContent(m.c.schema,
+		func(c *schemas.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
+	h.hashed = hashedIn(m.c.schema, m.c.value)
+	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.c.s.path), len(chosen))
+	defer f.Close()
+	err = m.file(func(n int, row schemas.Row) error {
+		if m.paired[0].has(uint64(n)) {
+			return nil
+		}
+		return f.Add(overlap.File, h.hash(row), uint64(n))
+	})
+	if err == nil {
+		err = m.c.eachRow(ctx, m.blocks, func(b *block, rows *Batch, i int) error {
+			stored := b.place<<16 | uint64(i)
+			if m.paired[1].has(stored) || !counts(rows.Row(i), &rows.Meta[i]) {
+				return nil
+			}
+			return f.Add(numbers[b.owner], h.hash(rows.Row(i)), stored)
+		})
+	}
+	if err == nil {
+		verdicts, err = f.Judge()
+	}
+	for i, v := range verdicts {
+		chosen[i] = chosen[i] || trusts(v)
+	}
+	if err == nil && slices.Contains(chosen, true) {
+		copies, err = f.Pairs(chosen, do)
+	}
+	return verdicts, copies, err
+}
+
+func (m *matching) importNumbers() map[string]int {
+	numbers := map[string]int{}
+	for i, r := range m.c.base.state.imports {
+		numbers[r.ID] = i
+	}
+	return numbers
+}
+
+// rowKinds sorts stored rows by which of some columns they lack.
+type rowKinds struct {
+	shape   *shape
+	columns []string
+	seen    map[string]bool
+}
+
+// mostKinds bounds the number of comparisons. Rows of further kinds pair only exactly.
+const mostKinds = 16
+
+// of returns the names of the columns that a row lacks, each with a line end. It returns none
+// for a row of a further kind.
+func (k *rowKinds) of(row schemas.Row) (kind string) {
+	for _, name := range k.columns {
+		at := k.shape.columns[name]
+		if slices.EqualFunc(row[at[0]:][:at[1]], k.shape.blank[at[0]:][:at[1]], sameValue) {
+			kind += name + "\n"
+		}
+	}
+	if kind == "" || !k.seen[kind] && len(k.seen) >= mostKinds {
+		return ""
+	}
+	k.seen[kind] = true
+	return kind
+}
+
+// content hashes the values of rows, to compare them. Its hashes are keyed by chance, and are never
+// stored. It is not safe for concurrent use.
+type content struct {
+	places []int // of the values that count
+	seeds  [2]maphash.Seed
+	buffer []byte
+
+	hashed hashedColumns // their texts equal the hashes that older rows have
+	row    schemas.Row   // buffer
+}
+
+// newContent returns a hash of the columns that count. Gathered histories never do: they follow
+// from the other rows of a file.
+func newContent(schema *schemas.Schema, counts func(*schemas.Column) bool) *content {
+	h := &content{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+	at := 0
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		one := schemas.Schema{Columns: schema.Columns[i : i+1]}
+		for range one.Values() {
+			if (c.Kind != schemas.Sequence || c.Of == "") && counts(c) {
+				h.places = append(h.places, at)
+			}
+			at++
+		}
+	}
+	h.buffer = make([]byte, 8*len(h.places))
+	return h
+}
+
+func (h *content) hash(row schemas.Row) overlap.Hash {
+	row = h.hashed.asHashes(row, &h.row)
+	for i, at := range h.places {
+		x := row[at]
+		if math.IsNaN(x) {
+			x = math.NaN()
+		}
+		binary.LittleEndian.PutUint64(h.buffer[8*i:], math.Float64bits(x+0)) // +0 turns -0 into 0
+	}
+	return overlap.Hash{maphash.Bytes(h.seeds[0], h.buffer), maphash.Bytes(h.seeds[1], h.buffer)}
+}

@@ -1,0 +1,129 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
+	"choir.example/model/data"
+)
+
+// dialectValue is the name of the value that says how the table's files are written.
+const dialectValue = "dialect"
+
+// Dialect returns how the table's earlier files were written.
+func (s *Store) Dialect() (d data.Dialect, err error) {
+	b, err := s.value(dialectValue)
+	if err != nil || b == nil {
+		return d, err
+	}
+	return d, json.Unmarshal(b, &d)
+}
+
+// SetDialect stores how the table's files are written. It is for a file that was converted before
+// its import; see Source.Unrelated.
+func (s *Store) SetDialect(ctx context.Context, to data.Dialect) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	if err := c.editDialect(func(d *data.Dialect) { *d = to }); err != nil {
+		return err
+	}
+	return c.commit()
+}
+
+// recall adds to the settings of a source what the table remembers. A file may bring its zone only
+// to an empty table: stored rows, and requests to their models, have their hours in the old one.
+// While a release is served, only a zone that a person has named counts, and UTC does not.
+func (s *Store) recall(src *Source, served bool) (data.CSV, error) {
+	how := src.CSV
+	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
+	how.SetsZone = s.takesFirstFile(src) && (named || !served)
+	if src.Unrelated {
+		return how, nil
+	}
+	dialect, err := s.Dialect()
+	return Table{Dialect: dialect}.ReadAs(how), err
+}
+
+func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && s.state.Load().isEmpty() }
+
+// hasFile reports whether a file was imported. Feedback and batches may have brought rows before.
+func (st *state) hasFile() bool {
+	return slices.ContainsFunc(st.imports, func(r *record) bool { return !r.Feedback && !r.Open })
+}
+
+func (st *state) isEmpty() bool {
+	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.count(p) > 0 })
+}
+
+// zoneNotes says what has become of a file's zone.
+func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string {
+	switch {
+	case read.Zone != "":
+		return []string{"the table's zone is now " + read.Zone +
+			"; imports, requests and feedback take hours and days in it; " +
+			"a release takes them so outside a node only if the job's schema has that zone too"}
+	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil && how.Zone != how.Earlier.Zone &&
+		hasParts(schema):
+		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+
+			"written; choir data schema --zone %s gives it one, also for requests", how.Zone)}
+	}
+	return nil
+}
+
+// keepDialect stores what a file has said about itself. The change holds the edit lock.
+func (c *change) keepDialect(read data.Skipped) error {
+	if read.Zone != "" && c.schema.Zone() != read.Zone {
+		if !c.base.state.isEmpty() {
+			return errors.New("the table has got its first rows in the meantime; try again")
+		}
+		c.setSchema(c.schema.WithZone(read.Zone))
+	}
+	if read.Dialect == nil {
+		return nil
+	}
+	return c.editDialect(func(d *data.Dialect) { *d = *read.Dialect })
+}
+
+// leaveZone prepares a change of the schema. If that brings another zone, the one that earlier
+// files were said to be in no longer holds.
+func (c *change) leaveZone(next *schemas.Schema) error {
+	if c.schema == nil || next.Zone() == c.schema.Zone() {
+		return nil
+	}
+	return c.editDialect(func(d *data.Dialect) {
+		if d.Zone == c.schema.Zone() {
+			d.Zone = ""
+		}
+	})
+}
+
+// takeHoursAsWritten prepares a change of the schema. A table that starts without a zone takes the
+// hours of all Parquet files as a request would write them.
+func (c *change) takeHoursAsWritten(next *schemas.Schema) error {
+	if next.Zone() != "" || !hasParts(next) || !c.base.state.isEmpty() {
+		return nil
+	}
+	return c.editDialect(func(d *data.Dialect) { d.ArrowZones = true })
+}
+
+func (c *change) editDialect(edit func(*data.Dialect)) error {
+	var old data.Dialect
+	b, err := c.value(dialectValue)
+	if b != nil {
+		err = errors.Join(err, json.Unmarshal(b, &old))
+	}
+	d := old
+	edit(&d)
+	if err != nil || d == old {
+		return err
+	}
+	return c.putJSON(dialectValue, d)
+}

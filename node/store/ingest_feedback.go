@@ -1,0 +1,409 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/forget"
+)
+
+// ErrAnswered says that the store already has the outcome of a prediction.
+var ErrAnswered = errors.New("the outcome of this prediction is already known")
+
+// Outcome is what really happened for one row of a prediction.
+type Outcome struct {
+	ID string // of the prediction and its row
+	// The row with its label. A basket has it once for each item; only the labels differ.
+	Rows   []schemas.Row
+	Basket bool // further items may come later
+	// The row's time was filled in after the prediction, so a tombstone takes it as an earlier row.
+	Undated bool
+	// The row's time named no zone, so it may be a local time from before an erasure.
+	Zoneless bool
+}
+
+// Taken says what AddOutcomes has changed.
+type Taken struct {
+	Added     [][]schemas.Row // for each outcome, its new rows as they are stored
+	Given     [][]int         // for each row of Added, its index in the outcome's Rows
+	Corrected int             // number of rows that got another label or were removed
+	// all rows of the outcomes that changed, as they were and as they are
+	Before, After []schemas.Row
+	// rows that were left out: older than Keep allows, or of an erased owner
+	Expired, Blocked int
+
+	Grown  data.Grown      // what the table has taken from the rows
+	Schema *schemas.Schema // of the rows above; nil unless they needed a growth
+}
+
+// GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil. The
+// table grows only if rows are stored, and not by those that are expired or blocked.
+func (s *Store) GrowByOutcomes(
+	g *data.Growth, outcomes []Outcome, replace bool, at time.Time,
+) (Taken, error) {
+	c, err := s.edit(context.Background())
+	if err != nil {
+		return Taken{}, err
+	}
+	defer c.abort()
+	plan := &feedbackPlan{shares: c.base.state.usualShares()}
+	if outcomes, err = c.admitOutcomes(g, outcomes, &plan.Taken); err == nil {
+		plan.schema, plan.keys = c.schema, c.newFeedbackKeys()
+		defer plan.keys.close()
+		err = c.planOutcomes(plan, outcomes, replace)
+	}
+	if err == nil && len(plan.writes)+plan.Corrected > 0 {
+		c.noteRows()
+		err = c.carryOut(plan, s.forgetting.arrival(at))
+	} else {
+		plan.Grown = nil
+	}
+	if err != nil {
+		return Taken{}, fmt.Errorf("add feedback to %s: %w", s.path, err)
+	}
+	return plan.Taken, nil
+}
+
+// feedbackPlan is a change of the feedback.
+type feedbackPlan struct {
+	Taken
+	schema  *schemas.Schema
+	shares  Shares
+	keys    *feedbackKeys
+	writes  []answer
+	removed []answer
+}
+
+// answer is a row of the feedback.
+type answer struct {
+	key   digest
+	place uint64 // of its block; 0 for a new row
+	row   schemas.Row
+	meta  Meta
+}
+
+// itemKey is the key of row i of an outcome, from 0. Keys count the items instead of naming them,
+// because they are not encrypted.
+func itemKey(id string, i int) digest {
+	if i > 0 {
+		id = fmt.Sprintf("%s#%d", id, i+1)
+	}
+	return answerKey(id)
+}
+
+// admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
+// that the gate refuses has no rows.
+func (c *change) admitOutcomes(
+	g *data.Growth, outcomes []Outcome, t *Taken,
+) (_ []Outcome, err error) {
+	if c.schema == nil {
+		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
+	}
+	grows := g != nil && (g.Changed() || g.Outdated(c.schema))
+	if grows {
+		c.schema = g.Schema()
+	}
+	gate, seen := c.gate(), map[string]bool{}
+	outcomes = slices.Clone(outcomes)
+	var rows []schemas.Row
+	for i := range outcomes {
+		o := &outcomes[i]
+		if err := o.check(c.schema, seen); err != nil {
+			return nil, err
+		}
+		if !o.admit(gate) {
+			o.Rows = nil
+		}
+		rows = append(rows, o.Rows...)
+	}
+	t.Expired, t.Blocked = gate.Expired, gate.Blocked
+	if grows {
+		t.Grown, err = c.grow(g, rows)
+		t.Schema = c.schema
+	} else if g != nil {
+		t.Grown = g.Grown() // values that count as unknown
+	}
+	return outcomes, err
+}
+
+func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
+	if err := c.s.mendAnswers(); err != nil {
+		return err
+	}
+	for _, o := range outcomes {
+		if o.Rows == nil {
+			plan.Added, plan.Given = append(plan.Added, nil), append(plan.Given, nil)
+			continue
+		}
+		given := o.Rows
+		known, err := c.answersTo(o.ID, &plan.keys.rows)
+		if err == nil {
+			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
+		}
+		if err == nil {
+			err = plan.add(o, known, replace)
+		}
+		if err != nil {
+			return err
+		}
+		plan.noteGiven(given)
+	}
+	return onlyIf(!replace && len(plan.writes)+plan.Expired+plan.Blocked == 0, ErrAnswered)
+}
+
+// noteGiven finds the rows that the last outcome has added among its admitted ones. Only these can
+// be compared: in the caller's rows, a label may have another number.
+func (p *feedbackPlan) noteGiven(admitted []schemas.Row) {
+	var given []int
+	at := p.schema.LabelPlace()
+	for _, added := range p.Added[len(p.Added)-1] {
+		given = append(given,
+			slices.IndexFunc(admitted, func(r schemas.Row) bool { return r[at] == added[at] }))
+	}
+	p.Given = append(p.Given, given)
+}
+
+// check returns an error for an outcome that cannot be stored. It adds its id to seen.
+func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
+	switch {
+	case o.ID == "":
+		return errors.New("the prediction has no id")
+	case seen[o.ID]:
+		return fmt.Errorf("two outcomes for %s", o.ID)
+	case len(o.Rows) == 0 || len(o.Rows) > 1 && !o.Basket:
+		return fmt.Errorf("%d rows for %s, want one, or a basket", len(o.Rows), o.ID)
+	}
+	seen[o.ID] = true
+	for _, row := range o.Rows {
+		if err := schema.Check(row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// answersTo returns the stored rows of an outcome. rows keeps the last block between calls.
+func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
+	for {
+		a := answer{key: itemKey(id, len(known))}
+		if a.place, err = c.s.hintFor(a.key); err != nil || c.block(a.place) == nil {
+			return known, err
+		}
+		if rows.place != a.place {
+			if err := c.read(a.place, rows); err != nil {
+				return nil, err
+			}
+		}
+		i := rows.answering(a.key)
+		if i < 0 {
+			return known, nil
+		}
+		a.row, a.meta = slices.Clone(rows.Row(i)), rows.Meta[i]
+		known = append(known, a)
+	}
+}
+
+// add plans the way from the known rows of an outcome to the wanted ones.
+func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
+	at, meta := p.schema.LabelPlace(), Meta{}
+	var inputs schemas.Row
+	var labels []float64
+	if len(o.Rows) > 0 { // else other rows have their keys
+		inputs = o.Rows[0]
+	}
+	for _, a := range known {
+		inputs, meta = a.row, a.meta
+		if !replace {
+			labels = append(labels, a.row[at])
+		}
+	}
+	for _, row := range o.Rows {
+		if !slices.Contains(labels, row[at]) {
+			labels = append(labels, row[at])
+		}
+	}
+	if len(labels) > 1 && !o.Basket {
+		return ErrAnswered
+	}
+	var added, after []schemas.Row
+	corrected := p.Corrected
+	for i, label := range labels {
+		a := answer{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
+		a.row[at], after = label, append(after, a.row)
+		a.meta.Part = p.partOf(o.ID, a.row, i, known)
+		switch {
+		case i >= len(known):
+			added = append(added, a.row)
+		case known[i].row[at] != label:
+			a.place, p.Corrected = known[i].place, p.Corrected+1
+		default:
+			continue
+		}
+		p.writes = append(p.writes, a)
+	}
+	surplus := known[min(len(labels), len(known)):]
+	p.Added, p.removed = append(p.Added, added), append(p.removed, surplus...)
+	if p.Corrected += len(surplus); p.Corrected > corrected || len(added) > 0 {
+		for _, a := range known {
+			p.Before = append(p.Before, a.row)
+		}
+		p.After = append(p.After, after...)
+	}
+	return nil
+}
+
+// carryOut changes the feedback and commits.
+func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
+	c.urgent = true // an outcome cannot be sent again later, and is small
+	c.small = len(p.writes) <= smallRows
+	edits := map[uint64]map[digest]answer{} // by place; a nil row is removed
+	for _, a := range p.removed {
+		a.row = nil
+		p.writes = append(p.writes, a)
+	}
+	for _, a := range p.writes {
+		if a.place == 0 {
+			continue
+		}
+		if edits[a.place] == nil {
+			edits[a.place] = map[digest]answer{}
+		}
+		edits[a.place][a.key] = a
+	}
+	var rows Batch
+	for place, edit := range edits {
+		if err := c.correct(place, edit, &rows); err != nil {
+			return err
+		}
+	}
+	if len(p.writes) == 0 { // only rows of other imports were corrected
+		return c.commit()
+	}
+	to := c.feedback()
+	to.now, to.record.Time = at.Unix(), at.UTC()
+	for _, a := range p.writes {
+		if err := p.store(to, a); err != nil {
+			return err
+		}
+	}
+	if err := p.keys.flush(); err != nil {
+		return err
+	}
+	return c.commit()
+}
+
+// store appends a row if it is new, and adds its key to the index. The key of a corrected row is
+// new if it includes the label.
+func (p *feedbackPlan) store(to *appender, a answer) error {
+	if a.row == nil {
+		return nil
+	}
+	first, err := p.keys.first(a.row)
+	if err != nil {
+		return err
+	}
+	a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.now)
+	if a.place == 0 {
+		a.meta.answer = a.key
+		if a.place, err = to.addUnchecked(a.row, a.meta); err != nil {
+			return err
+		}
+		to.c.hints[a.key] = a.place
+	}
+	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
+}
+
+// correct replaces and removes rows of a block by their answers.
+func (c *change) correct(place uint64, edit map[digest]answer, rows *Batch) error {
+	if err := c.read(place, rows); err != nil {
+		return err
+	}
+	rows.deleteFunc(func(i int) bool {
+		a, edited := edit[rows.Meta[i].answer]
+		if a.row != nil {
+			copy(rows.Row(i), a.row)
+			rows.Meta[i].Part = a.meta.Part
+		}
+		return edited && a.row == nil
+	})
+	return c.rewrite(rows)
+}
+
+func (o *Outcome) timing() forget.Timing {
+	switch {
+	case o.Undated:
+		return forget.Undated
+	case o.Zoneless:
+		return forget.Zoneless
+	}
+	return forget.Exact
+}
+
+// admit reports whether an outcome may be stored. It gives the outcome copies of its rows, which
+// the gate may have edited.
+func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
+	o.Rows = slices.Clone(o.Rows)
+	for i := range o.Rows {
+		o.Rows[i] = slices.Clone(o.Rows[i])
+		admitted = gate.Admit(o.Rows[i], o.timing()) // they differ only in their labels
+	}
+	return admitted
+}
+
+// feedback returns the appender for the import that holds feedback, which it makes if need be.
+func (c *change) feedback() (a *appender) {
+	if r := c.base.state.feedback(); r != nil {
+		a = c.appendTo(r.ID)
+	} else {
+		a = c.newImport(FeedbackID, Shares{})
+	}
+	a.record.Feedback, a.record.ByKey, a.record.Shares = true, true, c.base.state.usualShares()
+	return a
+}
+
+// usualShares returns the shares by which most imports were split into rows to train on and rows to
+// validate on. Of equally many it takes the later ones.
+func (st *state) usualShares() Shares {
+	usual, uses := DefaultShares(), map[Shares]int{}
+	for _, r := range st.imports {
+		switch s := r.Shares; {
+		case s.Train == 0 || s.Validation == 0 || r.File == recoveredName:
+		case !r.Feedback:
+			if uses[s]++; uses[s] >= uses[usual] {
+				usual = s
+			}
+		case len(uses) == 0: // it remembers those of imports that are gone
+			usual = s
+		}
+	}
+	return usual
+}
+
+// partOf returns the part for a row of the outcome with an id. known are the outcome's stored rows,
+// and the row is to be number i among them. A stored label keeps its part, wherever a correction
+// moves it, and so does a stored row whose label is corrected. A new row is split by its key, as in
+// an import. Without one it follows the outcome's id, so a basket stays together.
+func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []answer) Part {
+	at := p.schema.LabelPlace()
+	if k := slices.IndexFunc(known, func(a answer) bool { return a.row[at] == row[at] }); k >= 0 {
+		return known[k].meta.Part
+	}
+	if i < len(known) {
+		return known[i].meta.Part
+	}
+	if p.keys.keys != nil {
+		if key, ok := rowKeyOf(p.keys.keys, row); ok {
+			return p.shares.at(key.High)
+		}
+	}
+	if len(known) > 0 {
+		return known[0].meta.Part
+	}
+	return p.shares.part(FeedbackID+"|"+id, 1)
+}

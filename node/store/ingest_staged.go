@@ -1,0 +1,141 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+)
+
+// stagedRows are the rows of a file, in the blocks of an import that is not committed yet.
+type stagedRows struct {
+	to     *appender
+	rows   int
+	places []uint64 // of the blocks
+	starts []int    // number of each block's first row, from 0
+	batch  Batch
+
+	read     int      // rows of the file, with those that the gate has refused
+	admitted []uint64 // a bit for each of them
+}
+
+// count notes the next row of the file.
+func (f *stagedRows) count(admitted bool) {
+	if f.read%64 == 0 {
+		f.admitted = append(f.admitted, 0)
+	}
+	if admitted {
+		f.admitted[f.read/64] |= 1 << (f.read % 64)
+	}
+	f.read++
+}
+
+// numbers returns a function that gives each staged row in turn its number in the file, from 1.
+// Refused rows count, so that an erasure or expiry does not change the part of any other row.
+func (f *stagedRows) numbers() func() int {
+	n := 0
+	return func() int {
+		for f.admitted[n/64]>>(n%64)&1 == 0 {
+			n++
+		}
+		n++
+		return n
+	}
+}
+
+func (f *stagedRows) add(row schemas.Row, part Part) error {
+	place, err := f.to.add(row, Meta{Part: part})
+	if n := len(f.places); n == 0 || f.places[n-1] != place {
+		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
+	}
+	f.rows++
+	return err
+}
+
+// find returns the block of row n, and the row's index there.
+func (f *stagedRows) find(n int) (place uint64, i int) {
+	at, first := slices.BinarySearch(f.starts, n)
+	if !first {
+		at--
+	}
+	return f.places[at], n - f.starts[at]
+}
+
+// row returns row n, valid until the next call.
+func (f *stagedRows) row(n int) (schemas.Row, error) {
+	place, i := f.find(n)
+	if f.batch.place != place {
+		if err := f.to.c.read(place, &f.batch); err != nil {
+			return nil, err
+		}
+	}
+	return f.batch.Row(i), nil
+}
+
+func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
+	for n := range f.rows {
+		row, err := f.row(n)
+		if err == nil {
+			err = each(n, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// without yields the rows that are not marked.
+func (f *stagedRows) without(marked marks) arriving {
+	return func(each func(n int, row schemas.Row) error) error {
+		return f.each(func(n int, row schemas.Row) error {
+			if marked.has(uint64(n)) {
+				return nil
+			}
+			return each(n, row)
+		})
+	}
+}
+
+// drop removes the marked rows.
+func (f *stagedRows) drop(marked marks) error {
+	left := stagedRows{to: f.to}
+	var rows Batch
+	for k, place := range f.places {
+		if err := f.to.c.read(place, &rows); err != nil {
+			return err
+		}
+		rows.deleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
+		if err := f.to.c.rewrite(&rows); err != nil {
+			return err
+		}
+		if rows.Len() > 0 {
+			left.places, left.starts = append(left.places, place), append(left.starts, left.rows)
+			left.rows += rows.Len()
+		}
+	}
+	*f = left
+	return nil
+}
+
+// deal gives the rows the parts that the record's shares and digest say, unless they all have one.
+// number gives each in turn its number in the file.
+func (a *appender) deal(ctx context.Context, number func() int) error {
+	var rows Batch
+	for _, b := range a.c.blocks() {
+		if b.owner != a.record.ID || b.visible()+int(b.hidden) == b.rows() {
+			continue
+		}
+		if err := cmp.Or(ctx.Err(), a.c.read(b.place, &rows)); err != nil {
+			return err
+		}
+		for i := range rows.Meta {
+			rows.Meta[i].Part = a.record.part(number())
+		}
+		if err := a.c.rewrite(&rows); err != nil {
+			return err
+		}
+	}
+	return a.err
+}

@@ -1,0 +1,97 @@
+package store
+
+import (
+	"sync"
+
+	"choir.example/internal/data/validate"
+	"choir.example/model/data"
+)
+
+// reviewFile returns the review for a file.
+func (s *Store) reviewFile() *validate.Review {
+	sn := s.Snapshot()
+	defer sn.Close()
+	past, _ := sn.past()
+	review := &validate.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil}
+	review.Newest, review.Daily = sn.newestTime()
+	return review
+}
+
+// withoutTotals returns the bad rows of a file but its totals: a day without rows has one too.
+func (src *Source) withoutTotals(skipped data.Skipped) data.Skipped {
+	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
+		skipped.Rows, skipped.First = 0, nil
+	}
+	return skipped
+}
+
+// judgeNews decides on the doubts that need the file merged, and adds to its warnings.
+func (f *importWriter) judgeNews(done *Imported) (err error) {
+	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
+	if review == nil {
+		return nil
+	}
+	var all []validate.Warning
+	if u := f.keyed; u != nil {
+		all = u.doubtKey()
+		if !u.mostlyNew() {
+			all = append(all, u.news.judge(review, asIs)...)
+		}
+		if err := u.findLines(all); err != nil {
+			return err
+		}
+	}
+	all = append(all, review.Held...)
+	for i, d := range all {
+		if place := f.src.CSV.Place; place != nil && *place != nil && d.Line > 0 {
+			all[i].Part, all[i].Line = (*place)(d.Line)
+		}
+	}
+	own := validate.Review{Strict: review.Strict}
+	warnings, err := own.Decide(f.src.Name, all, asIs)
+	review.Warned = append(review.Warned, own.Warned...)
+	done.Skipped.Warnings = append(done.Skipped.Warnings, warnings...)
+	return err
+}
+
+// stream is what the reviews of batches share, so that a single row reads no others. It is in
+// memory only, and ends with any erasure.
+type stream struct {
+	mu      sync.Mutex
+	past    map[string]*validate.History
+	recent  map[string][]float64 // replaced, never changed
+	imports int                  // number of them when past was read
+	left    int                  // rows until it is read again
+	stop    func() bool          // of waiting for an erasure
+}
+
+// reviewBatch returns the review for a batch.
+func (s *Store) reviewBatch() *validate.Review {
+	sn, m := s.Snapshot(), &s.stream
+	defer sn.Close()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.left <= 0 || m.imports != len(sn.state.imports) {
+		var read int
+		m.past, read = sn.past()
+		m.imports, m.left = len(sn.state.imports), max(recentRows, read/2)
+		if m.stop != nil {
+			m.stop()
+		}
+		m.stop = sn.AfterErase(m.forget)
+	}
+	return &validate.Review{Past: m.past, Recent: m.recent}
+}
+
+// outdate makes the next batch read the past again.
+func (m *stream) outdate() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.left = 0
+}
+
+func (m *stream) forget() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.past, m.recent, m.left = nil, nil, 0
+}

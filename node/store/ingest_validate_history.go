@@ -1,0 +1,170 @@
+package store
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/model/data"
+)
+
+// A file is compared with a sample of the table's newest rows, which is read for the purpose. So
+// the table keeps no summary that could outlive a row, and one of an earlier release needs none.
+const (
+	pastImports = 32     // about a month of nights
+	pastRows    = 12_000 // enough to know what one row in a thousand looks like
+	leastRows   = 1000   // older imports count too, until they have so many
+	recentRows  = 8      // single rows are judged together with so many before them
+
+	// doubtLife is how long a table shows a doubt: until a weekly look has seen it.
+	doubtLife = 7 * 24 * time.Hour
+)
+
+// past returns what the newest imports show of each column, and the number of rows that it read.
+func (sn *Snapshot) past() (all map[string]*validate.History, read int) {
+	schema, all := sn.Schema(), map[string]*validate.History{}
+	if schema == nil {
+		return all, 0
+	}
+	for k := range schema.Columns {
+		c := &schema.Columns[k]
+		all[c.Name] = &validate.History{}
+		if schema.Grow && c.Kind == schemas.Numeric {
+			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
+		}
+	}
+	var rows Batch
+	sample, numbers := sn.state.sample(), numberColumns(schema, sn.state.shape)
+	for _, r := range slices.Backward(sn.state.imports) {
+		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= leastRows {
+			continue
+		}
+		for name, past := range all {
+			past.StartImport(r.Notes[name])
+		}
+		for _, b := range sample[r.ID] {
+			if len(numbers) == 0 || sn.read(b, &rows) != nil { // damage must not stop an import
+				continue
+			}
+			rows.deleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
+			for name, at := range numbers {
+				for past, i := all[name], 0; i < rows.Len(); i++ {
+					past.Number(rows.Row(i)[at], rows.Meta[i].Arrived)
+				}
+			}
+			read += rows.Len()
+		}
+	}
+	return all, read
+}
+
+// numberColumns returns the places of a schema's numbers in a row, by name.
+func numberColumns(schema *schemas.Schema, sh *shape) map[string]int {
+	all := map[string]int{}
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" {
+			all[c.Name] = sh.columns[c.Name][0]
+		}
+	}
+	return all
+}
+
+// sample chooses blocks by import: of the newest imports, and spread over all their rows, because a
+// file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
+// confirmed file is always among them.
+func (st *state) sample() map[string][]*block {
+	of := map[string][]*block{}
+	for _, b := range st.blocks {
+		if b.visible() > 0 {
+			of[b.owner] = append(of[b.owner], b)
+		}
+	}
+	var newest []*record
+	rows, blocks := 0, 0
+	for i, r := range slices.Backward(st.imports) {
+		if !r.Open && len(st.imports)-i > pastImports && rows >= leastRows {
+			continue
+		}
+		if r.Open || r.Feedback {
+			of[r.ID] = of[r.ID][max(0, len(of[r.ID])-pastRows/1024):]
+		}
+		for _, b := range of[r.ID] {
+			rows, blocks = rows+b.visible(), blocks+1
+		}
+		newest = append(newest, r)
+	}
+	// wide rows have smaller blocks, and cost as much
+	every := max(1, rows/pastRows, blocks/(2*pastImports))
+	sample, n := map[string][]*block{}, 0
+	for _, r := range newest {
+		for i, b := range of[r.ID] {
+			if n%every == 0 || i == len(of[r.ID])-1 && r.confirmed() {
+				sample[r.ID] = append(sample[r.ID], b)
+			}
+			n++
+		}
+	}
+	return sample
+}
+
+func (r *reviewed) confirmed() bool {
+	for _, note := range r.Notes {
+		if note.Confirmed || note.Since > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// newestTime returns the latest time in the last block of rows; zero if there is none. daily says
+// that this block, or the last of one of the imports before, has another day within a few weeks.
+func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
+	blocks := sn.state.inOrder()
+	if len(blocks) == 0 {
+		return newest, false
+	}
+	last := blocks[len(blocks)-1]
+	times := sn.times(last)
+	if len(times) == 0 {
+		return newest, false
+	}
+	newest = slices.MaxFunc(times, time.Time.Compare)
+	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour // summer time begins with a short day
+	otherDay := func(t time.Time) bool {
+		apart := newest.Sub(t).Abs()
+		return apart >= day && apart < weeks
+	}
+	daily = slices.ContainsFunc(times, otherDay)
+	owner, left := last.owner, 25 // a day may come as a file for each hour
+	for _, b := range slices.Backward(blocks) {
+		if daily || left == 0 {
+			break
+		}
+		if b.owner != owner {
+			daily, owner, left = slices.ContainsFunc(sn.times(b), otherDay), b.owner, left-1
+		}
+	}
+	return newest, daily
+}
+
+// times returns the times of a block's visible rows.
+func (sn *Snapshot) times(b *block) (all []time.Time) {
+	schema := sn.Schema()
+	if schema == nil {
+		return nil
+	}
+	k := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	var rows Batch
+	if k < 0 || sn.read(b, &rows) != nil { // damage must not stop an import
+		return nil
+	}
+	at := sn.state.shape.columns[schema.Columns[k].Name][0]
+	for i := range rows.Len() {
+		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
+			all = append(all, data.TimeOf(x))
+		}
+	}
+	return all
+}

@@ -1,0 +1,261 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/reasons"
+)
+
+// splitWarnings returns the record's warnings that do not match, with their codes, and the codes
+// of those that do. numbers has the table's numeric columns.
+func (r *reviewed) splitWarnings(
+	numbers map[string]int, matches func(reasons.Warning) bool,
+) (texts []string, codes, matched []reasons.Warning) {
+	for i, text := range r.Doubts {
+		var w reasons.Warning
+		if len(r.Codes) == len(r.Doubts) {
+			w = r.Codes[i]
+		} else {
+			w = reasons.DecodeWarning(text, maps.Keys(numbers))
+		}
+		if matches(w) {
+			matched = append(matched, w)
+		} else {
+			texts, codes = append(texts, text), append(codes, w)
+		}
+	}
+	return texts, codes, matched
+}
+
+// shows reports whether the doubts are recent enough to be shown.
+func (r *reviewed) shows(now time.Time) bool { return now.Sub(time.Unix(r.Doubted, 0)) < doubtLife }
+
+// keepReview writes the results of a file's review into its record. That is nil if the file has
+// only replaced rows; the newest import then stands for it.
+func (c *change) keepReview(r *record, src *Source) {
+	review := src.CSV.Review
+	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
+		return
+	}
+	c.settle(review)
+	c.s.stream.outdate()
+	notes := maps.Clone(review.Notes)
+	if all := c.allImports(); r == nil && len(all) > 0 {
+		maps.DeleteFunc(notes, func(_ string, note validate.Note) bool { return note.Absent })
+		r = c.ownImport(all[len(all)-1].ID)
+	}
+	if r == nil {
+		return
+	}
+	r.Notes = merged(r.Notes, notes)
+	r.keepDoubts(src, c.s.now())
+}
+
+func merged(old, later validate.Notes) validate.Notes {
+	all := validate.Notes{}
+	maps.Copy(all, old)
+	maps.Copy(all, later)
+	return all
+}
+
+// settle confirms the stored jumps that are like those which a review has confirmed.
+func (c *change) settle(review *validate.Review) {
+	for _, r := range c.allImports() {
+		if len(r.Doubts) == 0 {
+			continue
+		}
+		left, codes, settled := r.splitWarnings(numberColumns(c.schema, c.shape), review.Confirms)
+		notes := validate.Notes{}
+		for _, w := range settled {
+			note := r.Notes[w.Column]
+			note.Confirmed = note.Jumped
+			if r.Open {
+				note.Since = r.Doubted
+			}
+			notes[w.Column] = note
+		}
+		if len(notes) > 0 {
+			r = c.ownImport(r.ID)
+			r.Doubts, r.Codes = left, codes
+			r.Notes, r.Pending = merged(r.Notes, notes), maps.Clone(r.Pending)
+			for column := range notes {
+				delete(r.Pending, column)
+			}
+		}
+	}
+}
+
+// keepDoubts replaces the doubts of a record, if a review has any.
+func (r *reviewed) keepDoubts(src *Source, now time.Time) {
+	const most = 3 // a record is written again with each single row
+	var kept []string
+	var codes []reasons.Warning
+	pending := map[string]validate.Pending{}
+	for _, d := range src.CSV.Review.Warned {
+		if d.Kind == validate.Notation || len(kept) == most { // those quote values
+			continue
+		}
+		d.Hint = ""
+		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
+		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
+			if r.shows(now) && old.Small == p.Small { // earlier batches are still wrong
+				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
+			}
+			pending[d.Column] = p
+		}
+	}
+	if kept != nil {
+		r.Doubts, r.Codes, r.Doubted, r.Pending = kept, codes, now.Unix(), pending
+	}
+}
+
+// confirm ends the doubts about an import whose file has come again, and is said to be right.
+func (s *Store) confirm(ctx context.Context, id string) error {
+	c, err := s.edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	r := c.ownImport(id)
+	if r == nil || r.Doubts == nil {
+		return nil
+	}
+	r.reviewed = reviewed{Notes: maps.Clone(r.Notes)}
+	for name, note := range r.Notes {
+		note.Confirmed = note.Jumped
+		r.Notes[name] = note
+	}
+	return c.commit()
+}
+
+// doubts returns the doubts with which rows were stored lately.
+func (s *Store) doubts() (all []string) {
+	for _, r := range s.state.Load().imports {
+		at := time.Unix(r.Doubted, 0).UTC()
+		if !r.shows(s.now()) || r.Rows == 0 {
+			continue
+		}
+		for _, text := range r.Doubts {
+			all = append(all, "import "+r.public().ID+" of "+at.Format(time.DateOnly)+": "+text)
+		}
+	}
+	return all
+}
+
+// confirms reports whether a batch that has come again answers doubts. Lost rows come back first.
+func (b *arrivals) confirms(c *change) bool {
+	r := b.ownImport(c)
+	return b.src.CSV.AsIs && r != nil && len(r.Doubts) > 0 && r.Lost == 0
+}
+
+// confirm ends the doubts about the batch's import, and lets later rows be like the batch.
+func (b *arrivals) confirm(c *change) error {
+	r, review := c.ownImport(b.ownImport(c).ID), b.src.CSV.Review
+	r.reviewed = reviewed{Notes: r.Notes.With(review.Notes, cmp.Or(b.first, r.Doubted))}
+	if err := c.commit(); err != nil {
+		return err
+	}
+	c.s.stream.outdate()
+	return nil
+}
+
+// keepReview writes the results of a batch's review into its import, and notes its last rows.
+func (b *arrivals) keepReview(c *change) {
+	review, m := b.src.CSV.Review, &c.s.stream
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c.settle(review)
+	if b.corrects { // the sample of the past has the wrong numbers
+		m.left = 0
+	}
+	if r := b.ownImport(c); r != nil && len(b.After) > 0 {
+		notes := r.Notes.With(review.Notes, b.arrived)
+		changed := !maps.Equal(notes, r.Notes)
+		if changed {
+			m.left = 0
+		}
+		if changed || len(review.Warned) > 0 {
+			r = c.ownImport(r.ID)
+			r.Notes = notes
+			r.keepDoubts(b.src, time.Unix(b.arrived, 0))
+		}
+	}
+	recent := map[string][]float64{}
+	for name, at := range numberColumns(c.schema, c.shape) {
+		values := slices.Clone(m.recent[name])
+		for _, row := range b.After[max(0, len(b.After)-recentRows):] {
+			if math.Abs(row[at]) > 0 {
+				values = append(values, row[at])
+			}
+		}
+		recent[name] = values[max(0, len(values)-recentRows):]
+	}
+	m.recent, m.left = recent, m.left-len(b.After)
+}
+
+// corrections ends the doubts about stored rows that a change replaces by corrected ones.
+type corrections struct {
+	c       *change
+	doubted []string       // ids of the imports that show doubts about numbers, newest first
+	places  map[string]int // of the numbers in a row
+	found   bool           // whether a number was corrected
+}
+
+// newCorrections needs a change that holds the lock.
+func (c *change) newCorrections() corrections {
+	k := corrections{c: c}
+	for _, r := range slices.Backward(c.allImports()) {
+		if len(r.Pending) > 0 && r.shows(c.s.now()) {
+			k.doubted, k.places = append(k.doubted, r.ID), numberColumns(c.schema, c.shape)
+		}
+	}
+	return k
+}
+
+// see takes a replaced row of the block at a place. The row counts for the doubt of its own import
+// or else for the newest one, since a doubted file may have replaced the rows of other imports.
+func (k *corrections) see(place uint64, before, after schemas.Row) {
+	for name, at := range k.places {
+		if sameValue(before[at], after[at]) {
+			continue
+		}
+		var found *record
+		for _, id := range k.doubted {
+			r := k.c.ownImport(id)
+			if r.Pending[name].Corrects(before[at], after[at]) &&
+				(found == nil || id == k.c.block(place).owner) {
+				found = r
+			}
+		}
+		if found != nil {
+			found.correct(name, k.places)
+			k.found = true
+		}
+	}
+}
+
+// correct counts a corrected number, and ends the column's doubt after the last. Older states
+// share the maps and the list, so it replaces them.
+func (r *reviewed) correct(column string, numbers map[string]int) {
+	r.Pending = maps.Clone(r.Pending)
+	p := r.Pending[column]
+	p.Mended++
+	r.Pending[column] = p
+	if !p.Ended() {
+		return
+	}
+	delete(r.Pending, column)
+	r.Doubts, r.Codes, _ = r.splitWarnings(numbers,
+		func(w reasons.Warning) bool { return w.Column == column })
+	if note := r.Notes[column]; note.Jumped && !note.Confirmed {
+		note.Jumped, note.Part = false, false
+		r.Notes = merged(r.Notes, validate.Notes{column: note})
+	}
+}

@@ -1,0 +1,219 @@
+package store
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/canon"
+	"choir.example/privacy/seal"
+)
+
+// The plaintext of a backup of several tables is tablesMagic and then frames: the name of each
+// table; named sections about the whole node; frameEnd; and for each table the plaintext of its own
+// backup, in pieces of which the last is empty. A restore refuses a section that it does not know.
+// A backup of one table is that of its Store.
+const (
+	tablesMagic  = "choir tables 1\n"
+	frameTable   = 'T'
+	frameSection = 'N' // name and bytes
+	framePiece   = 'P'
+
+	sectionLatest = "latest" // see Find
+)
+
+func (t *Tables) writeTables(ctx context.Context, out *frameWriter, snapshots []*Snapshot) error {
+	out.text(tablesMagic)
+	for _, sn := range snapshots {
+		out.write(frameTable, []byte(sn.Schema().Name))
+	}
+	var latest canon.Writer
+	latest.String(sectionLatest)
+	latest.String(*t.latest.Load())
+	out.write(frameSection, latest.Buf)
+	out.write(frameEnd)
+	for _, sn := range snapshots {
+		out.write(framePiece, []byte(backupMagic))
+		if err := sn.writeTable(ctx, pieceWriter{out}, func(int64) {}); err != nil {
+			return fmt.Errorf("table %s: %w", short(sn.Schema().Name), err)
+		}
+		out.write(framePiece)
+	}
+	for _, sn := range snapshots { // no table may keep a customer whom a later one has lost
+		if err := sn.Err(); err != nil {
+			return fmt.Errorf("table %s: %w; start the backup again", short(sn.Schema().Name), err)
+		}
+	}
+	if out.err != nil {
+		return out.err
+	}
+	return out.w.Flush()
+}
+
+// pieceWriter writes the pieces of a table.
+type pieceWriter struct{ out *frameWriter }
+
+func (p pieceWriter) Write(b []byte) (int, error) {
+	if len(b) > 0 {
+		p.out.write(framePiece, b)
+	}
+	return len(b), p.out.err
+}
+
+// tableBackup is a backup whose tables have not been read yet.
+type tableBackup struct {
+	in            *bufio.Reader
+	names, wanted []string
+	latest        string
+	single        io.Reader // the plaintext, if it is the backup of a Store
+}
+
+func openTableBackup(r io.Reader, unlock seal.Unlock) (*tableBackup, error) {
+	plain, err := seal.OpenStream(r, unlock)
+	if err != nil {
+		return nil, backupError(err)
+	}
+	b := &tableBackup{in: bufio.NewReader(plain)}
+	magic := make([]byte, len(tablesMagic))
+	_, err = io.ReadFull(b.in, magic)
+	switch string(magic) {
+	case tablesMagic:
+		return b, b.readHead()
+	case backupMagic, oldBackupMagic:
+		return b, b.readSchema(string(magic))
+	}
+	return nil, errors.Join(ErrNoBackup, onlyIf(errors.Is(err, seal.ErrSealed), backupError(err)))
+}
+
+// readSchema finds the name of the only table.
+func (b *tableBackup) readSchema(magic string) error {
+	var body []byte
+	kind, err := readFrame(b.in, &body)
+	if err != nil || kind != frameSchema {
+		return malformed(err)
+	}
+	schema, err := schemas.ParseSchema(body)
+	if err != nil {
+		return err
+	}
+	var head bytes.Buffer
+	again := newFrameWriter(&head)
+	again.write(frameSchema, body)
+	b.names, b.single = []string{schema.Name}, io.MultiReader(strings.NewReader(magic), &head, b.in)
+	return again.w.Flush()
+}
+
+// malformed returns the error about a frame that could not be read, or is not the expected one.
+func malformed(err error) error {
+	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return ErrDamagedBackup
+	}
+	return backupError(err)
+}
+
+// readHead reads the names of the tables, and the sections.
+func (b *tableBackup) readHead() error {
+	var body []byte
+	for {
+		switch kind, err := readFrame(b.in, &body); {
+		case err != nil:
+			return malformed(err)
+		case kind == frameTable && len(body) > 0 && !slices.Contains(b.names, string(body)):
+			b.names = append(b.names, string(body))
+		case kind == frameSection:
+			r := canon.NewReader(body)
+			if name := r.String(); name != sectionLatest {
+				return fmt.Errorf("the backup has a section %q; use the newer choir that made it",
+					short(name))
+			}
+			b.latest = r.String()
+		case kind == frameEnd && len(b.names) > 0:
+			return nil
+		default:
+			return malformed(nil)
+		}
+	}
+}
+
+// each calls read with the plaintext of each wanted table. It reads the whole backup.
+func (b *tableBackup) each(read func(name string, plain io.Reader) error) error {
+	if b.single != nil {
+		return read(b.names[0], b.single)
+	}
+	for i, name := range b.names {
+		var err error
+		pieces := &pieceReader{in: b.in, last: i == len(b.names)-1}
+		if slices.Contains(b.wanted, name) {
+			err = read(name, pieces)
+		} else {
+			_, err = io.Copy(io.Discard, pieces)
+		}
+		if err != nil {
+			return fmt.Errorf("table %s: %w", short(name), cmp.Or(pieces.err, err))
+		}
+	}
+	return nil
+}
+
+// pieceReader reads the pieces of a table.
+type pieceReader struct {
+	in         *bufio.Reader
+	last, done bool // of the backup's tables; it has read the empty piece
+	piece, buf []byte
+	err        error
+}
+
+func (p *pieceReader) Read(b []byte) (int, error) {
+	if len(p.piece) == 0 && !p.done && p.err == nil {
+		p.err = p.next()
+	}
+	if p.err != nil || p.done {
+		return 0, cmp.Or(p.err, io.EOF)
+	}
+	n := copy(b, p.piece)
+	p.piece = p.piece[n:]
+	return n, nil
+}
+
+func (p *pieceReader) next() error {
+	if kind, err := readFrame(p.in, &p.buf); err != nil || kind != framePiece {
+		return malformed(err)
+	}
+	if p.piece, p.done = p.buf, len(p.buf) == 0; p.done && p.last {
+		if _, err := p.in.ReadByte(); err != io.EOF {
+			return malformed(err)
+		}
+	}
+	return nil
+}
+
+// restoreOne restores one table into a store that is in use.
+func restoreOne(b *tableBackup, s *Store) error {
+	c, err := s.beginRestore()
+	if err != nil {
+		return err
+	}
+	defer c.abort()
+	if err := b.each(c.readNamed); err != nil {
+		return err
+	}
+	if err := s.forgetting.inherit(c.ledger); err != nil {
+		return err
+	}
+	return c.commitRestore(s)
+}
+
+// readNamed is readBackup for a table whose name is known.
+func (c *change) readNamed(name string, plain io.Reader) error {
+	if err := c.readBackup(plain); err != nil {
+		return err
+	}
+	return onlyIf(c.schema.Name != name, ErrDamagedBackup)
+}

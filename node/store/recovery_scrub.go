@@ -1,0 +1,82 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"choir.example/internal/platform/pause"
+)
+
+// scrubRate is how many bytes a second Scrub reads.
+const scrubRate = 4 << 20
+
+// Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
+// wait for a few rows at most.
+func (s *Store) Scrub(ctx context.Context) error {
+	var rows Batch
+	pace := &slowReader{ctx: ctx}
+	for _, b := range s.state.Load().blocks {
+		if err := s.scrubBlock(b.place, &rows); err != nil {
+			return err
+		}
+		if err := pace.wait(len(rows.plain)); err != nil {
+			return err
+		}
+	}
+	err := s.scrubPages(ctx)
+	if err == nil && ctx.Err() == nil {
+		if err = s.scrubDirectory(pace); !errors.Is(err, errDamaged) {
+			return cmp.Or(ctx.Err(), err)
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		s.damages.stopWriting(err)
+	}
+	return ctx.Err()
+}
+
+// scrubDirectory reads the values, and what the next start will need.
+func (s *Store) scrubDirectory(pace *slowReader) error {
+	for _, name := range s.names("") {
+		b, err := s.value(name)
+		if errors.Is(err, errDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back
+			err = s.dropValue(pace.ctx, name)
+		}
+		if err := errors.Join(err, pace.wait(len(b))); err != nil {
+			return err
+		}
+	}
+	if err := s.lockEdits(pace.ctx); err != nil {
+		return err
+	}
+	defer func() { <-s.edits }()
+	return s.checkDirectory()
+}
+
+// slowReader reads at most scrubRate bytes a second.
+type slowReader struct {
+	ctx  context.Context
+	f    io.ReaderAt
+	read int // bytes since the last pause
+}
+
+func (r *slowReader) ReadAt(b []byte, at int64) (int, error) {
+	if err := r.wait(len(b)); err != nil {
+		return 0, err
+	}
+	return r.f.ReadAt(b, at)
+}
+
+// wait counts bytes, and pauses now and then.
+func (r *slowReader) wait(bytes int) error {
+	if r.read += bytes; r.read < scrubRate/8 {
+		return r.ctx.Err()
+	}
+	took := time.Duration(r.read) * time.Second / scrubRate
+	r.read = 0
+	return pause.For(r.ctx, took)
+}

@@ -1,0 +1,138 @@
+package store
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/model/data"
+)
+
+// A table with Grow has values that no person has seen. So it keeps a record of what people have
+// set. The record stays if Grow is taken away.
+
+const declaredName = "declared schema"
+
+// declared is what people have set as a table's schema.
+type declared struct {
+	Schema  *schemas.Schema `json:"schema"`  // all of it together
+	Digests []string        `json:"digests"` // of each schema, as a job has it
+}
+
+// declared returns nil if the table has never had Grow, or the record is damaged. The next schema
+// that is set then starts a new one.
+func (s *Store) declared() *declared {
+	d := &declared{}
+	if b, _ := s.value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
+		return nil
+	}
+	return d
+}
+
+func jobDigest(schema *schemas.Schema) string {
+	return fmt.Sprintf("%x", withoutDigests(schema).WithoutKeys().Digest())
+}
+
+// with returns the record with one more schema. d may be nil.
+func (d *declared) with(schema *schemas.Schema) *declared {
+	digest := jobDigest(schema)
+	switch {
+	case d == nil:
+		return &declared{schema, []string{digest}}
+	case slices.Contains(d.Digests, digest):
+		return d
+	}
+	joined, _ := schema.Join(d.Schema)
+	return &declared{joined, append(slices.Clip(d.Digests), digest)}
+}
+
+// equal reports whether two records, which may be nil, are of the same schemas.
+func (d *declared) equal(other *declared) bool {
+	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
+}
+
+// Declares reports whether a table that has grown has been given a job's schema by its owner, or
+// the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
+func (s *Store) Declares(job *schemas.Schema) bool {
+	own, d := s.Schema(), s.declared()
+	switch {
+	case d == nil:
+		return own.Grow && schemas.NewTerms(own, job).Keep()
+	case slices.Contains(d.Digests, jobDigest(job)):
+		return true
+	}
+	d.Schema.Grow = own.Grow
+	return own.Grow && schemas.NewTerms(d.Schema, job).Keep() && !widensIDs(job, d.Schema)
+}
+
+// widensIDs reports whether a job has a wider range for a numbered id that its rows need. A series
+// of such jobs would count the rows of each range that the table has grown by.
+func widensIDs(job, set *schemas.Schema) bool {
+	known := columnsOf(set)
+	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
+		was := known[c.Name]
+		return was != nil && c.Kind == schemas.ID && len(c.Categories) == 0 &&
+			(c.Required || c.Name == job.Label) && (c.Min < was.Min || c.Max > was.Max)
+	})
+}
+
+// DeclaredSchema returns the table's schema with only the words and ranges that people have set. It
+// is nil if the store has no schema.
+func (s *Store) DeclaredSchema() *schemas.Schema {
+	own, d := s.Schema(), s.declared()
+	if own == nil || d == nil {
+		return own
+	}
+	out, set := *d.wordsOf(own), columnsOf(d.Schema)
+	out.Columns = slices.Clone(out.Columns)
+	for i := range out.Columns {
+		if c := &out.Columns[i]; len(c.Categories) == 0 && set[c.Name] != nil {
+			c.Min, c.Max = set[c.Name].Min, set[c.Name].Max
+		}
+	}
+	return &out
+}
+
+// wordsOf returns a table's schema without the words that came with rows.
+func (d *declared) wordsOf(own *schemas.Schema) *schemas.Schema {
+	set, _ := data.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil }) // no rows
+	return set
+}
+
+// SchemaToShare returns the table's schema without the rare and personal values that came with its
+// rows; see data.ToShare. It is nil if the store has no schema.
+func (s *Store) SchemaToShare() (*schemas.Schema, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	own, set := sn.Schema(), &schemas.Schema{}
+	if d := s.declared(); d != nil {
+		set = d.Schema
+	} else if own == nil || !own.Grow {
+		return own, nil
+	}
+	shared, err := data.ToShare(own, set, func(each func(schemas.Row)) error {
+		return sn.Scan(func(row schemas.Row, _ *Meta) error {
+			each(row)
+			return nil
+		})
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read rows of %s: %w", s.path, err)
+	}
+	return shared, nil
+}
+
+// withoutDigests returns a schema as a table has it. A table names an encoder only as a hint. With
+// a digest it would take a vector in place of a text.
+func withoutDigests(schema *schemas.Schema) *schemas.Schema {
+	if !keepsTexts(schema) {
+		return schema
+	}
+	own := *schema
+	own.Columns = slices.Clone(own.Columns)
+	for i := range own.Columns {
+		own.Columns[i].Digest, own.Columns[i].Dim = "", 0
+	}
+	return &own
+}

@@ -1,0 +1,201 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"choir.example/internal/data/schemas"
+)
+
+// Rows decrypts all rows of a part, in the order of import. Histories are gathered from the rows of
+// all parts and imports. Its errors name rows by number and contain no values.
+func (s *Store) Rows(part Part) ([]schemas.Row, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	return sn.rowsIn(sn.Schema(), nil, part)
+}
+
+// rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
+// before it gathers histories, so that these hold the newest known items, as in predictions.
+func (sn *Snapshot) rowsIn(schema *schemas.Schema, terms *schemas.Terms, part Part) ([]schemas.Row, error) {
+	gathers := schema != nil && schema.Gathers()
+	var mine []bool
+	err := part.check()
+	var rows []schemas.Row
+	if err == nil {
+		rows, err = sn.copyRows(func(i int) bool { return gathers || sn.CountIn(i, part) > 0 },
+			func(m *Meta) bool {
+				if m.Part == part || gathers {
+					mine = append(mine, m.Part == part)
+				}
+				return m.Part == part || gathers
+			})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s rows of %s: %w", part, sn.s.path, err)
+	}
+	if terms != nil {
+		convert(rows, terms, schema, func(i int) { mine[i] = false })
+	}
+	if gathers {
+		schema.Gather(rows)
+	}
+	kept := rows[:0]
+	for i, row := range rows {
+		if mine[i] {
+			kept = append(kept, row)
+		}
+	}
+	return slices.Clip(kept), nil
+}
+
+// convert turns rows into those of another schema, in their own memory if that is large enough. It
+// calls invalid for each row that then lacks the label or a required value.
+func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, invalid func(i int)) {
+	out := make(schemas.Row, to.Values())
+	for i, row := range rows {
+		if !terms.Into(out, row) {
+			invalid(i)
+		}
+		rows[i] = slices.Clip(append(row[:0], out...))
+	}
+}
+
+// copyRows returns the wanted rows of the wanted blocks. A nil function wants all.
+func (sn *Snapshot) copyRows(block func(i int) bool, row func(*Meta) bool) ([]schemas.Row, error) {
+	rows := []schemas.Row{}
+	var batch Batch
+	for i := range sn.Blocks() {
+		if block != nil && !block(i) {
+			continue
+		}
+		if err := sn.Read(i, &batch); err != nil {
+			return nil, err
+		}
+		if row != nil {
+			batch.deleteFunc(func(k int) bool { return !row(&batch.Meta[k]) })
+		}
+		for values := range slices.Chunk(slices.Clone(batch.values), batch.width) {
+			rows = append(rows, values)
+		}
+	}
+	return rows, nil
+}
+
+// Count returns the number of rows in a part.
+func (s *Store) Count(part Part) (n int, err error) {
+	if err := part.check(); err != nil {
+		return 0, fmt.Errorf("count %s rows of %s: %w", part, s.path, err)
+	}
+	return s.state.Load().count(part), nil
+}
+
+// counts caches how many rows fit an older schema.
+type counts struct {
+	mu      sync.Mutex
+	imports uint64         // revision of the store when the rows were counted
+	known   map[string]int // by part and schema
+}
+
+// terms translates the store's rows to another schema. It returns nil for the store's own schema.
+func (sn *Snapshot) terms(schema *schemas.Schema) (*schemas.Terms, error) {
+	own := sn.Schema()
+	switch {
+	case own == nil:
+		return nil, ErrNoSchema
+	case own.Digest() == schema.Digest():
+		return nil, nil
+	}
+	if why := Misfit(own, schema); why != "" {
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name,
+			why)
+	}
+	return schemas.NewTerms(own, schema), nil
+}
+
+// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
+// Misfit and data.Terms. Values that the other schema does not know are missing. Rows that would
+// then lack the label or a required value are left out.
+func (s *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	terms, err := sn.terms(schema)
+	if err != nil {
+		return nil, err
+	}
+	return sn.rowsIn(schema, terms, part)
+}
+
+// CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be
+// left out, and then once until they change.
+func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	terms, err := sn.terms(schema)
+	if err != nil {
+		return 0, err
+	}
+	if terms == nil || terms.Keep() {
+		return s.Count(part)
+	}
+	digest := schema.Digest()
+	key := string(part) + string(digest[:])
+	s.counts.mu.Lock()
+	defer s.counts.mu.Unlock()
+	if now := sn.Revision(); s.counts.known == nil || s.counts.imports != now {
+		s.counts.imports, s.counts.known = now, map[string]int{}
+	}
+	if n, known := s.counts.known[key]; known {
+		return n, nil
+	}
+	n, converted, err := 0, make(schemas.Row, schema.Values()), part.check()
+	if err == nil {
+		err = sn.Scan(func(row schemas.Row, m *Meta) error {
+			if m.Part == part && terms.Into(converted, row) {
+				n++
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read %s rows of %s: %w", part, s.path, err)
+	}
+	s.counts.known[key] = n
+	return n, nil
+}
+
+// Holdings returns which items each owner has by the rows of all parts, in terms of a schema. It is
+// nil unless the schema is that of a recommender. An unrelated store has no owners.
+func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
+	return s.NewestHoldings(schema, 0)
+}
+
+// NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
+// one block of rows at a time.
+func (s *Store) NewestHoldings(schema *schemas.Schema, most int) (*schemas.Holdings, error) {
+	sn := s.snapshot(true)
+	defer sn.Close()
+	h, own := schemas.NewHoldings(schema, nil), sn.Schema()
+	if h == nil || own == nil {
+		return h, nil
+	}
+	terms, converted := schemas.NewTerms(own, schema), make(schemas.Row, schema.Values())
+	if !terms.Related() {
+		return h, nil
+	}
+	skip := 0
+	if most > 0 {
+		skip = sn.Count(Train) + sn.Count(Validation) + sn.Count(Held) - most
+	}
+	if err := sn.Scan(func(row schemas.Row, _ *Meta) error {
+		if skip--; skip < 0 {
+			terms.Into(converted, row) // a row that lacks other values still tells an item
+			h.Add(converted)
+		}
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read rows of %s: %w", s.path, err)
+	}
+	return h, nil
+}
