@@ -17,11 +17,11 @@ import (
 // A sound store above 2 GiB opens on 64 bits. On 32 bits it is too large, and never damaged.
 func TestLargeStoreIsNotDamaged(t *testing.T) {
 	wantTooLarge := func(err error) {
-		if !errors.Is(err, ErrTooLarge) || strings.Contains(err.Error(), "remove") || !isOutside(err) {
+		if !errors.Is(err, ErrTooLarge) || strings.Contains(err.Error(), "remove") || !isSystemError(err) {
 			t.Errorf("%v, want a store that is too large", err)
 		}
 	}
-	wantTooLarge(openError(FileName, syscall.ENOMEM))
+	wantTooLarge(OpenError(FileName, syscall.ENOMEM))
 	for _, size := range []int64{2100 << 20, 4100 << 20} {
 		dir := t.TempDir()
 		s := toyStore(t, dir, 10)
@@ -40,8 +40,8 @@ func TestLargeStoreIsNotDamaged(t *testing.T) {
 // A store refuses rows beyond its limit and keeps the others. Deleting makes room again.
 func TestStoreDoesNotOutgrowTheMachine(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 5000)
-	must(t, s.view(func(tx *bbolt.Tx) error {
-		s.largest = tx.Size() - int64(tx.DB().Stats().FreeAlloc) + 20<<10
+	must(t, s.view(func(btx *bbolt.Tx) error {
+		s.maxSize = btx.Size() - int64(btx.DB().Stats().FreeAlloc) + 20<<10
 		return nil
 	}))
 	if _, err := importAs(t, s, Train, nodetest.CSV(4000), "more.csv"); !errors.Is(err, ErrTooLarge) {
@@ -53,7 +53,7 @@ func TestStoreDoesNotOutgrowTheMachine(t *testing.T) {
 	}
 	importCSV(t, s, Train, nodetest.CSV(4000))
 	rows, err := s.Rows(Train)
-	s.largest = 1
+	s.maxSize = 1
 	if err == nil {
 		err = s.AddExample("id", rows[0], time.Now())
 	}

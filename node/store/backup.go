@@ -14,7 +14,7 @@ import (
 )
 
 // SetLedger makes all backups and restores of the tables carry a ledger. Call it before the first.
-func (t *Tables) SetLedger(l Ledger) { t.forgetting.ledger = l }
+func (t *Tables) SetLedger(l Ledger) { t.policy.ledger = l }
 
 // Backup writes all tables as one age file, or only the named one. It refuses to leave out a table
 // that cannot be opened. See Store.Backup.
@@ -71,7 +71,7 @@ func (t *Tables) backup(
 		err = sealed.Close()
 	}
 	if err != nil {
-		return fmt.Errorf("back up %s: %w", t.dir, diskError(err))
+		return fmt.Errorf("back up %s: %w", t.dir, DiskError(err))
 	}
 	return nil
 }
@@ -85,7 +85,7 @@ func (t *Tables) Restore(
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	empty := !slices.ContainsFunc(t.tables(), (*slot).hasRows)
-	b, err := openTableBackup(newInput(ctx, r, &Source{}, 0), unlock)
+	b, err := OpenArchive(NewInput(ctx, r, &Source{}, 0), unlock)
 	if err == nil {
 		err = t.restore(b, name)
 	}
@@ -97,22 +97,22 @@ func (t *Tables) Restore(
 		imports = append(imports, t.named(name).store.List()...)
 	}
 	if len(b.wanted) == 1 {
-		b.latest = b.wanted[0]
+		b.Latest = b.wanted[0]
 	}
 	if empty && len(t.tables()) > 1 {
-		_ = t.setLatest(b.latest) // without it, commands only need the name of a table
+		_ = t.setLatest(b.Latest) // without it, commands only need the name of a table
 	}
 	return imports, nil
 }
 
 // restore restores the wanted tables. The caller holds mu.
-func (t *Tables) restore(b *tableBackup, only string) error {
-	b.wanted = b.names
+func (t *Tables) restore(b *Archive, only string) error {
+	b.wanted = b.Names
 	if only != "" {
 		b.wanted = []string{only}
-		if !slices.Contains(b.names, only) {
-			return usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", short(only),
-				strings.Join(b.names, ", ")), ErrNoTable)
+		if !slices.Contains(b.Names, only) {
+			return usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", ShortName(only),
+				strings.Join(b.Names, ", ")), ErrNoTable)
 		}
 	}
 	var empty []*slot // tables here with the wanted names
@@ -122,7 +122,7 @@ func (t *Tables) restore(b *tableBackup, only string) error {
 		case s.store == nil:
 			return fmt.Errorf("repair or drop the damaged table %s first: %w", s.name(), s.err)
 		case s.hasRows():
-			return fmt.Errorf("table %s: %w", short(name), ErrHoldsRows)
+			return fmt.Errorf("table %s: %w", ShortName(name), ErrHoldsRows)
 		default:
 			empty = append(empty, s)
 		}
@@ -130,51 +130,51 @@ func (t *Tables) restore(b *tableBackup, only string) error {
 	if s := cmp.Or(t.named(b.wanted[0]), t.unused()); s != nil && len(b.wanted) == 1 {
 		return restoreOne(b, s.store)
 	}
-	return t.restoreAnew(b, empty)
+	return t.restoreIntoNew(b, empty)
 }
 
-// restoreAnew restores tables into new stores, which then take the place of empty ones all at once.
-func (t *Tables) restoreAnew(b *tableBackup, empty []*slot) (err error) {
+// restoreIntoNew restores tables into new stores, which then take the place of empty ones all at once.
+func (t *Tables) restoreIntoNew(b *Archive, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
 	var ledger []byte // the last table has the latest
-	err = b.each(func(name string, plain io.Reader) error {
+	err = b.Each(func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
 			return err
 		}
-		c, err := s.beginRestore()
+		tx, err := s.beginRestore()
 		if err != nil {
 			return err
 		}
-		defer c.abort()
-		if err := c.readNamed(name, plain); err != nil {
+		defer tx.Abort()
+		if err := tx.readNamed(name, plain); err != nil {
 			return err
 		}
-		ledger = c.ledger
+		ledger = tx.ledger
 		var emptied *Store
 		if old := t.named(name); old != nil {
 			emptied = old.store
 		}
-		return c.commitRestore(emptied)
+		return tx.commitRestore(emptied)
 	})
 	if err != nil {
 		return err
 	}
 	for _, s := range empty { // no row may arrive there from now on
-		c, err := s.store.beginRestore()
+		tx, err := s.store.beginRestore()
 		if err == nil {
-			defer c.abort()
-			err = c.lockEmpty()
+			defer tx.Abort()
+			err = tx.lockEmpty()
 		}
 		if err != nil {
-			return fmt.Errorf("table %s: %w", short(s.name()), err)
+			return fmt.Errorf("table %s: %w", ShortName(s.name()), err)
 		}
 	}
-	if err := t.forgetting.inherit(ledger); err != nil {
+	if err := t.policy.inherit(ledger); err != nil {
 		return err
 	}
 	return fresh.commit(empty...)

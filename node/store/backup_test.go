@@ -66,16 +66,16 @@ func TestBackupBringsEverythingBack(t *testing.T) {
 	s := fullStore(t)
 	lock, unlock := nodetest.LockPair(t)
 	var out bytes.Buffer
-	var told []int64
+	var reported []int64
 	err := s.Backup(t.Context(), &out, lock, func(done, rows int64) {
-		told = append(told, done,
+		reported = append(reported, done,
 			rows)
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := len(told); n < 6 || told[n-1] != 2513 || told[n-2] != 2513 {
-		t.Errorf("told %v", told)
+	if n := len(reported); n < 6 || reported[n-1] != 2513 || reported[n-2] != 2513 {
+		t.Errorf("told %v", reported)
 	}
 	for _, secret := range []string{"a.csv", "income"} {
 		if bytes.Contains(out.Bytes(), []byte(secret)) {

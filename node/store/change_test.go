@@ -17,22 +17,22 @@ import (
 )
 
 // commitEdit runs f in a change, and commits it.
-func commitEdit(t testing.TB, s *Store, f func(c *change) error) error {
+func commitEdit(t testing.TB, s *Store, f func(tx *change) error) error {
 	t.Helper()
-	c, err := s.edit(t.Context())
+	tx, err := s.Edit(t.Context())
 	must(t, err)
-	defer c.abort()
-	if err := f(c); err != nil {
+	defer tx.Abort()
+	if err := f(tx); err != nil {
 		return err
 	}
-	return c.commit()
+	return tx.Commit()
 }
 
 // editBlocks reads each block and stores it by store after edit.
-func editBlocks(c *change, edit func(*Batch), store func(*Batch) error) error {
+func editBlocks(tx *change, edit func(*Batch), store func(*Batch) error) error {
 	var rows Batch
-	for _, b := range c.blocks() {
-		if err := c.read(b.place, &rows); err != nil {
+	for _, b := range tx.Blocks() {
+		if err := tx.Read(b.Place, &rows); err != nil {
 			return err
 		}
 		edit(&rows)
@@ -44,17 +44,17 @@ func editBlocks(c *change, edit func(*Batch), store func(*Batch) error) error {
 }
 
 // dropRows drops the rows that match.
-func dropRows(c *change, match func(schemas.Row, *Meta) bool) error {
-	return editBlocks(c, func(b *Batch) {
+func dropRows(tx *change, match func(schemas.Row, *Meta) bool) error {
+	return editBlocks(tx, func(b *Batch) {
 		b.deleteFunc(func(i int) bool { return match(b.Row(i), &b.Meta[i]) })
-	}, c.rewrite)
+	}, tx.Rewrite)
 }
 
 // appendRows adds n rows of the toy schema to an open import. Their incomes count from first.
-func appendRows(c *change, name string, first, n int) error {
-	to, err := c.openImport(name, DefaultShares())
+func appendRows(tx *change, name string, first, n int) error {
+	to, err := tx.OpenImport(name, DefaultShares())
 	for i := first; i < first+n && err == nil; i++ {
-		_, err = to.add(schemas.Row{1, float64(i), 0, 1, 1},
+		_, err = to.Add(schemas.Row{1, float64(i), 0, 1, 1},
 			Meta{Part: Parts()[i%3], Arrived: int64(i) + 1})
 	}
 	return err
@@ -112,7 +112,7 @@ func (m *listModel) each(f func(*listed)) {
 }
 
 // step does one random thing to a change and to the model.
-func (m *listModel) step(c *change, rng *rand.Rand) error {
+func (m *listModel) step(tx *change, rng *rand.Rand) error {
 	from, every := rng.IntN(m.next+1), 1+rng.IntN(3)
 	hit := func(income float64) bool {
 		n := int(income) - from
@@ -124,7 +124,7 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 				f(&r.age, &r.meta)
 			}
 		})
-		return editBlocks(c, func(b *Batch) {
+		return editBlocks(tx, func(b *Batch) {
 			for i := range b.Meta {
 				if hit(b.Row(i)[1]) {
 					f(&b.Row(i)[0], &b.Meta[i])
@@ -138,22 +138,22 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 			m.imports[k] = slices.DeleteFunc(m.imports[k], func(r listed) bool { return hit(r.income) })
 		}
 		if x == 0 {
-			c.destroy()
+			tx.Destroy()
 		}
-		return dropRows(c, func(row schemas.Row, _ *Meta) bool { return hit(row[1]) })
+		return dropRows(tx, func(row schemas.Row, _ *Meta) bool { return hit(row[1]) })
 	case 1:
-		return edit(func(age *float64, m *Meta) { *age, m.Arrived = float64(x)/3, 7 }, c.rewrite)
+		return edit(func(age *float64, m *Meta) { *age, m.Arrived = float64(x)/3, 7 }, tx.Rewrite)
 	case 2:
-		return edit(func(_ *float64, m *Meta) { m.Hidden = uint8(x) }, c.hide)
+		return edit(func(_ *float64, m *Meta) { m.Hidden = uint8(x) }, tx.Hide)
 	case 3:
 		name := fmt.Sprint("v", x)
 		m.values[name] = bytes.Repeat([]byte{byte(from)}, 100*rng.IntN(3))
 		if every == 1 {
 			delete(m.values, name)
-			c.remove(name)
+			tx.RemoveValue(name)
 			return nil
 		}
-		return c.put(name, m.values[name])
+		return tx.PutValue(name, m.values[name])
 	}
 	k, n := rng.IntN(2), []int{1, 100, 1300}[rng.IntN(3)]
 	for i := m.next; i < m.next+n; i++ {
@@ -161,7 +161,7 @@ func (m *listModel) step(c *change, rng *rand.Rand) error {
 			Meta{Part: Parts()[i%3], Arrived: int64(i) + 1, FirstSeen: int64(i) + 1}})
 	}
 	m.next += n
-	return appendRows(c, fmt.Sprint(k), m.next-n, n)
+	return appendRows(tx, fmt.Sprint(k), m.next-n, n)
 }
 
 // Random appends, rewrites, marks and values, with aborts, restarts and restores between them, give
@@ -171,15 +171,15 @@ func TestChangesAgainstAList(t *testing.T) {
 	const seed = 3
 	s, rng := toyStore(t, t.TempDir(), 0), rand.New(rand.NewPCG(seed, 0))
 	lock, unlock := nodetest.LockPair(t)
-	must(t, commitEdit(t, s, func(c *change) error {
-		return errors.Join(appendRows(c, "0", 0, 0), appendRows(c, "1", 0, 0))
+	must(t, commitEdit(t, s, func(tx *change) error {
+		return errors.Join(appendRows(tx, "0", 0, 0), appendRows(tx, "1", 0, 0))
 	}))
 	m, errAborted, survived := &listModel{values: map[string][]byte{}}, errors.New("aborted"), 0
 	for step := range 60 {
 		before, next := s.Snapshot(), m.clone()
-		err := commitEdit(t, s, func(c *change) error {
+		err := commitEdit(t, s, func(tx *change) error {
 			for range 1 + rng.IntN(3) {
-				must(t, next.step(c, rng))
+				must(t, next.step(tx, rng))
 			}
 			return onlyIf(step%7 == 6, errAborted)
 		})
@@ -205,7 +205,7 @@ func TestChangesAgainstAList(t *testing.T) {
 		}
 		now, values := s.Snapshot(), map[string][]byte{}
 		for _, name := range s.names("v") {
-			values[name], err = s.value(name)
+			values[name], err = s.Value(name)
 			must(t, err)
 		}
 		if !slices.Equal(listOf(t, now), m.visible()) ||
@@ -229,17 +229,17 @@ func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
 	must(t, s.Close())
 	outcomes := map[int]int{}
 	atEachWrite(t, dir, s.box, func(s *Store) error {
-		return commitEdit(t, s, func(c *change) error {
-			c.destroy()
+		return commitEdit(t, s, func(tx *change) error {
+			tx.Destroy()
 			n := 0
-			if err := dropRows(c, func(schemas.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
+			if err := dropRows(tx, func(schemas.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
 				return err
 			}
-			_, err := c.newImport("new", DefaultShares()).add(make(schemas.Row, 129), Meta{Part: Train})
-			return errors.Join(err, c.put("value", make([]byte, 1000)))
+			_, err := tx.NewImport("new", DefaultShares()).Add(make(schemas.Row, 129), Meta{Part: Train})
+			return errors.Join(err, tx.PutValue("value", make([]byte, 1000)))
 		})
 	}, func(after *Store, done bool) {
-		value, err := after.value("value")
+		value, err := after.Value("value")
 		must(t, err)
 		rows, imports := 5000, 1
 		if value != nil || done {
@@ -263,12 +263,12 @@ func TestSmallAppendsDoNotPileUp(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	var old *Snapshot
 	for i := range 50 {
-		must(t, commitEdit(t, s, func(c *change) error { return appendRows(c, "http", 100*i, 100) }))
+		must(t, commitEdit(t, s, func(tx *change) error { return appendRows(tx, "http", 100*i, 100) }))
 		if i == 2 {
 			old = s.Snapshot()
 		}
 	}
-	if blocks, blobs := len(s.state.Load().blocks), countKeys(t, s, bucketBlobs); blocks != 5 ||
+	if blocks, blobs := len(s.state.Load().Blocks), countKeys(t, s, bucketBlobs); blocks != 5 ||
 		blobs > blocks+2 {
 		t.Errorf("5,000 rows are in %d blocks and %d blobs, want 5 and at most 7", blocks, blobs)
 	}
@@ -282,26 +282,26 @@ func TestSmallAppendsDoNotPileUp(t *testing.T) {
 func TestSnapshotEndsWithErasure(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 10)
 	mark := func(hidden uint8) error {
-		return commitEdit(t, s, func(c *change) error {
-			return editBlocks(c, func(b *Batch) { b.Meta[3].Hidden = hidden }, c.hide)
+		return commitEdit(t, s, func(tx *change) error {
+			return editBlocks(tx, func(b *Batch) { b.Meta[3].Hidden = hidden }, tx.Hide)
 		})
 	}
 	ends := func(how func() error) {
 		t.Helper()
-		sn, closed, told := s.Snapshot(), s.Snapshot(), make(chan struct{})
+		sn, closed, reported := s.Snapshot(), s.Snapshot(), make(chan struct{})
 		defer sn.Close()
-		closed.AfterErase(func() { close(told) })
+		closed.AfterErase(func() { close(reported) })
 		closed.Close()
 		must(t, how())
 		if err := sn.Read(0, &Batch{}); !errors.Is(err, ErrErased) || closed.Err() != ErrErased {
 			t.Fatalf("%v, and %v after Close", err, closed.Err())
 		}
-		<-told
+		<-reported
 	}
-	body := s.state.Load().blocks[0].body
+	body := s.state.Load().Blocks[0].body
 	ends(func() error { return mark(1) })
 	wantCount(t, s, Train, 9)
-	if s.state.Load().blocks[0].body != body || s.List()[0].Rows != 9 {
+	if s.state.Load().Blocks[0].body != body || s.List()[0].Rows != 9 {
 		t.Errorf("hiding has rewritten the block, or the list is %+v", s.List())
 	}
 	must(t, mark(0))
@@ -332,8 +332,8 @@ func TestOlderBlocksAreWidened(t *testing.T) {
 	check(restored)
 	s = reopen(t, s)
 	check(s)
-	must(t, commitEdit(t, s, func(c *change) error {
-		return editBlocks(c, func(*Batch) {}, c.rewrite)
+	must(t, commitEdit(t, s, func(tx *change) error {
+		return editBlocks(tx, func(*Batch) {}, tx.Rewrite)
 	}))
 	check(s)
 }
@@ -352,17 +352,17 @@ func TestAnswersFollowTheirRows(t *testing.T) {
 		return len(slices.Concat(taken.Added...))
 	}
 	answer(1, 0, 3)
-	answer(2, 3, 3+2*fewHints)
-	all := 3 + 2*fewHints + answer(3, 5000, 5005)
-	for at, gone := range map[int64]int{1: 3, 2: 2 * fewHints} {
-		must(t, commitEdit(t, s, func(c *change) error {
-			return dropRows(c, func(_ schemas.Row, m *Meta) bool { return m.Arrived == at })
+	answer(2, 3, 3+2*maxDroppedHints)
+	all := 3 + 2*maxDroppedHints + answer(3, 5000, 5005)
+	for at, gone := range map[int64]int{1: 3, 2: 2 * maxDroppedHints} {
+		must(t, commitEdit(t, s, func(tx *change) error {
+			return dropRows(tx, func(_ schemas.Row, m *Meta) bool { return m.Arrived == at })
 		}))
-		if n := countKeys(t, s, bucketAnswers); n != all-gone {
+		if n := countKeys(t, s, bucketFeedback); n != all-gone {
 			t.Errorf("%d predictions are listed, want %d", n, all-gone)
 		}
 		s = reopen(t, s)
-		if added := answer(9, 0, 3+2*fewHints) + answer(9, 5000, 5005); added != gone {
+		if added := answer(9, 0, 3+2*maxDroppedHints) + answer(9, 5000, 5005); added != gone {
 			t.Errorf("%d predictions took an outcome again, want %d", added, gone)
 		}
 	}
@@ -370,7 +370,7 @@ func TestAnswersFollowTheirRows(t *testing.T) {
 
 // A scan allocates for each block, and not for each row.
 func TestScanDoesNotAllocateByRow(t *testing.T) {
-	sn := toyStore(t, t.TempDir(), 4*blockRows).Snapshot()
+	sn := toyStore(t, t.TempDir(), 4*MaxBlockRows).Snapshot()
 	defer sn.Close()
 	var rows Batch
 	if n := testing.AllocsPerRun(5, func() { must(t, sn.Read(2, &rows)) }); n > 40 {
@@ -387,8 +387,8 @@ func TestColumnsKeepEveryBit(t *testing.T) {
 		for _, y := range edges {
 			in := Batch{width: 2}
 			in.add(schemas.Row{x, 3}, Meta{Part: Held, Arrived: -62135596800, FirstSeen: 1<<32 + 1})
-			in.add(schemas.Row{y, x}, Meta{Part: Train, answer: digest{2}})
-			must(t, out.decode(in.encode(&shape{}), 2, nil))
+			in.add(schemas.Row{y, x}, Meta{Part: Train, feedbackKey: FeedbackKey{2}})
+			must(t, out.decode(in.encode(&Shape{}), 2, nil))
 			if !slices.Equal(in.Meta, out.Meta) || !slices.EqualFunc(in.values, out.values,
 				func(a, b float64) bool { return math.Float64bits(orMissing(a)) == math.Float64bits(b) }) {
 				t.Fatalf("%v became %v, %+v", in.values, out.values, out.Meta)

@@ -17,9 +17,9 @@ import (
 
 // The start of an id is enough if it is unique and has at least four characters.
 func TestDeleteByStartOfID(t *testing.T) {
-	a, b := &record{Import: Import{ID: "abcdef01"}}, &record{Import: Import{ID: "abcdee02"}}
-	s := &state{imports: []*record{a, b}}
-	for id, want := range map[string]*record{"abcd": nil, "abc": nil, "": nil, "abcdef": a,
+	a, b := &ImportRecord{Import: Import{ID: "abcdef01"}}, &ImportRecord{Import: Import{ID: "abcdee02"}}
+	s := &State{Imports: []*ImportRecord{a, b}}
+	for id, want := range map[string]*ImportRecord{"abcd": nil, "abc": nil, "": nil, "abcdef": a,
 		"abcdee02": b, "abcdef011": nil} {
 		if got := s.find(id); got != want {
 			t.Errorf("%q finds %v, want %v", id, got, want)
@@ -124,9 +124,9 @@ func opened(t *testing.T, path string, boxes []*seal.Box) map[string]int {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true})
 	must(t, err)
 	defer db.Close()
-	st := &state{}
-	must(t, db.View(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketDirectory).ForEach(func(slot, sealed []byte) error {
+	st := &State{}
+	must(t, db.View(func(btx *bbolt.Tx) error {
+		return btx.Bucket(bucketDirectory).ForEach(func(slot, sealed []byte) error {
 			for _, b := range boxes {
 				if plain, err := b.Open(entryPlace(string(slot)), sealed); err == nil {
 					return st.load(string(slot), plain)
@@ -136,8 +136,8 @@ func opened(t *testing.T, path string, boxes []*seal.Box) map[string]int {
 		})
 	}))
 	n := map[string]int{}
-	for _, b := range st.blocks {
-		n[b.owner] += b.rows()
+	for _, b := range st.Blocks {
+		n[b.ImportID] += b.Len()
 	}
 	return n
 }
@@ -228,15 +228,15 @@ func TestRemovedStoreIsMadeAnew(t *testing.T) {
 
 // If a part of the file is unexpectedly empty, that is damage and not a deletion.
 func TestMissingContentsAreFound(t *testing.T) {
-	for name, change := range map[string]func(tx *bbolt.Tx) error{
-		"no imports":     func(tx *bbolt.Tx) error { return empty(tx, bucketDirectory) },
-		"no meta":        func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketMeta) },
-		"no rows":        func(tx *bbolt.Tx) error { return tx.DeleteBucket(bucketBlobs) },
-		"nothing at all": func(tx *bbolt.Tx) error { return dropAll(tx) },
-		"no root":        func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Delete(metaRoot) },
-		"no schema":      func(tx *bbolt.Tx) error { return tx.Bucket(bucketMeta).Delete(metaSchema) },
-		"imports swapped": func(tx *bbolt.Tx) error {
-			return tx.Bucket(bucketDirectory).Put([]byte("iffffffff"), []byte("x"))
+	for name, change := range map[string]func(btx *bbolt.Tx) error{
+		"no imports":     func(btx *bbolt.Tx) error { return empty(btx, bucketDirectory) },
+		"no meta":        func(btx *bbolt.Tx) error { return btx.DeleteBucket(bucketMeta) },
+		"no rows":        func(btx *bbolt.Tx) error { return btx.DeleteBucket(bucketBlobs) },
+		"nothing at all": func(btx *bbolt.Tx) error { return dropAll(btx) },
+		"no root":        func(btx *bbolt.Tx) error { return btx.Bucket(bucketMeta).Delete(metaRoot) },
+		"no schema":      func(btx *bbolt.Tx) error { return btx.Bucket(bucketMeta).Delete(metaSchema) },
+		"imports swapped": func(btx *bbolt.Tx) error {
+			return btx.Bucket(bucketDirectory).Put([]byte("iffffffff"), []byte("x"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestMissingContentsAreFound(t *testing.T) {
 			}
 			raw(t, dir, change)
 			_, err := openIn(dir)
-			nodetest.WantError(t, err, "damaged", damageCure)
+			nodetest.WantError(t, err, "damaged", RepairHint)
 			keys, err := openKeyFile(filepath.Join(dir, "store.keys"), remainingBoxes(t, dir)[1])
 			if err != nil || len(keys.keys) != 2 {
 				t.Errorf("%d keys are left, %v", len(keys.keys), err)
@@ -255,17 +255,17 @@ func TestMissingContentsAreFound(t *testing.T) {
 	}
 }
 
-func empty(tx *bbolt.Tx, name []byte) error {
-	if err := tx.DeleteBucket(name); err != nil {
+func empty(btx *bbolt.Tx, name []byte) error {
+	if err := btx.DeleteBucket(name); err != nil {
 		return err
 	}
-	_, err := tx.CreateBucket(name)
+	_, err := btx.CreateBucket(name)
 	return err
 }
 
-func dropAll(tx *bbolt.Tx) error {
+func dropAll(btx *bbolt.Tx) error {
 	for _, name := range buckets {
-		if err := tx.DeleteBucket(name); err != nil {
+		if err := btx.DeleteBucket(name); err != nil {
 			return err
 		}
 	}

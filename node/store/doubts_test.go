@@ -144,7 +144,7 @@ func TestTableWithoutGrowthShowsItsDoubts(t *testing.T) {
 		t.Errorf("confirmed: %+v; shown: %s", done, f.shown())
 	}
 	f.passes(f.file(100, "a", "", 100), false)
-	f.now = f.now.Add(doubtLife)
+	f.now = f.now.Add(warningLife)
 	if f.shown() != "" {
 		t.Errorf("a week later: %s", f.shown())
 	}
@@ -174,7 +174,7 @@ func TestSingleRowsAreJudged(t *testing.T) {
 		}
 		f.erase("a")
 		synctest.Wait()
-		if m := &f.named("t").stream; m.past != nil || m.recent != nil {
+		if m := &f.named("t").batchHistory; m.past != nil || m.recent != nil {
 			t.Error("erased values stay in memory")
 		}
 	})

@@ -13,7 +13,7 @@ type Meta struct {
 	FirstSeen int64 // when it first got a row with this key; without a key, Arrived
 	Hidden    uint8 // a bit for each reason to hide the row; a Snapshot shows no such row
 
-	answer digest // of the prediction that a row of feedback answers; zero for other rows
+	feedbackKey FeedbackKey // of the prediction that a row of feedback answers; zero for other rows
 }
 
 // Batch holds the rows of one block. The zero value is ready for use. A read reuses its memory, so
@@ -21,11 +21,11 @@ type Meta struct {
 type Batch struct {
 	Meta []Meta // one for each row
 
-	values []float64 // row after row
-	width  int       // values in a row
-	place  uint64    // of the block that was read
-	blob   uint64    // that block's version
-	gone   []digest  // answers of the rows that deleteFunc has removed
+	values      []float64     // row after row
+	width       int           // values in a row
+	place       uint64        // of the block that was read
+	blob        uint64        // that block's version
+	removedKeys []FeedbackKey // answers of the rows that deleteFunc has removed
 
 	plain    []byte // buffers
 	column   []float64
@@ -42,7 +42,7 @@ func (b *Batch) Row(i int) schemas.Row { return b.values[i*b.width : (i+1)*b.wid
 func (b *Batch) resize(rows, width int) {
 	b.Meta = slices.Grow(b.Meta[:0], rows)[:rows]
 	b.values = slices.Grow(b.values[:0], rows*width)[:rows*width]
-	b.width, b.gone = width, b.gone[:0]
+	b.width, b.removedKeys = width, b.removedKeys[:0]
 }
 
 // add appends a copy of a row.
@@ -56,8 +56,8 @@ func (b *Batch) deleteFunc(del func(i int) bool) {
 	kept := 0
 	for i := range b.Meta {
 		if del(i) {
-			if answer := b.Meta[i].answer; answer != (digest{}) {
-				b.gone = append(b.gone, answer)
+			if answer := b.Meta[i].feedbackKey; answer != (FeedbackKey{}) {
+				b.removedKeys = append(b.removedKeys, answer)
 			}
 			continue
 		}
@@ -71,6 +71,6 @@ func (b *Batch) deleteFunc(del func(i int) bool) {
 }
 
 // answering returns the index of the row with an answer, -1 if there is none.
-func (b *Batch) answering(d digest) int {
-	return slices.IndexFunc(b.Meta, func(m Meta) bool { return m.answer == d })
+func (b *Batch) answering(d FeedbackKey) int {
+	return slices.IndexFunc(b.Meta, func(m Meta) bool { return m.feedbackKey == d })
 }

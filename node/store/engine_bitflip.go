@@ -8,9 +8,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// mostFlipped is the length of the longest bytes in which a flipped bit is searched for. The time
+// maxFlippedBytes is the length of the longest bytes in which a flipped bit is searched for. The time
 // grows with its square: a page of the index of keys has 16 kB, and takes a second.
-const mostFlipped = 64 << 10
+const maxFlippedBytes = 64 << 10
 
 // flipBack flips each bit of b in turn until sound returns true, and reports whether it did.
 // Otherwise b is as before.
@@ -30,7 +30,7 @@ func flipBack(b []byte, sound func() bool) bool {
 // openFlipped opens sealed bytes in which one bit has flipped. The seal tells which one. It is for
 // the small parts on which many rows depend.
 func openFlipped(box *seal.Box, place, sealed []byte) (plain []byte, ok bool) {
-	if len(sealed) > mostFlipped || bytes.Contains(sealed, make([]byte, 16)) { // wiped
+	if len(sealed) > maxFlippedBytes || bytes.Contains(sealed, make([]byte, 16)) { // wiped
 		return nil, false
 	}
 	sealed, room := bytes.Clone(sealed), make([]byte, 0, len(sealed))
@@ -51,10 +51,10 @@ func openMaybeFlipped(box *seal.Box, place, sealed []byte, flipped bool) ([]byte
 }
 
 // readFlipped is readBlob for a blob in which a bit has flipped.
-func (s *Store) readFlipped(dst []byte, b blob) ([]byte, error) {
+func (db *Store) readFlipped(dst []byte, b blob) ([]byte, error) {
 	var sealed []byte
-	err := s.view(func(tx *bbolt.Tx) error {
-		if in := tx.Bucket(bucketBlobs).Bucket(numberKey(b.id)); in != nil {
+	err := db.view(func(btx *bbolt.Tx) error {
+		if in := btx.Bucket(bucketBlobs).Bucket(numberKey(b.id)); in != nil {
 			sealed = bytes.Clone(in.Get(blobKey))
 		}
 		return nil
@@ -62,12 +62,12 @@ func (s *Store) readFlipped(dst []byte, b blob) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	box, err := s.box.Under(b.key[:])
+	box, err := db.box.Under(b.key[:])
 	if err != nil {
 		return nil, err
 	}
 	if plain, ok := openFlipped(box, blobPlace(b.id), sealed); ok {
 		return append(dst, plain...), nil
 	}
-	return s.unsealBlob(dst, b, sealed)
+	return db.unsealBlob(dst, b, sealed)
 }

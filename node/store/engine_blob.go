@@ -43,9 +43,9 @@ func decodeBlob(r *canon.Reader) blob {
 }
 
 // sealBlob seals bytes under a new key.
-func (s *Store) sealBlob(plain []byte) (blob, []byte, error) {
-	b := blob{id: s.lastBlob.Add(1), key: [keyBytes]byte(s.box.NewKey())}
-	box, err := s.box.Under(b.key[:])
+func (db *Store) sealBlob(plain []byte) (blob, []byte, error) {
+	b := blob{id: db.lastBlob.Add(1), key: [keyBytes]byte(db.box.NewKey())}
+	box, err := db.box.Under(b.key[:])
 	if err != nil {
 		return blob{}, nil, err
 	}
@@ -53,8 +53,8 @@ func (s *Store) sealBlob(plain []byte) (blob, []byte, error) {
 }
 
 // unsealBlob appends the plaintext of a blob to dst.
-func (s *Store) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
-	box, err := s.box.Under(b.key[:])
+func (db *Store) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
+	box, err := db.box.Under(b.key[:])
 	if err != nil {
 		return nil, err
 	}
@@ -66,35 +66,35 @@ const mappedBytes = 4 << 20
 
 // readBlob appends the plaintext of a blob to dst. If the blob is damaged or missing, the error is
 // seal.ErrSealed.
-func (s *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
-	if sealed := s.unsavedBlob(b.id); sealed != nil {
-		return s.unsealBlob(dst, b, sealed)
+func (db *Store) readBlob(dst []byte, b blob) (plain []byte, err error) {
+	if sealed := db.unsavedBlob(b.id); sealed != nil {
+		return db.unsealBlob(dst, b, sealed)
 	}
-	err = s.view(func(tx *bbolt.Tx) error {
-		in := tx.Bucket(bucketBlobs).Bucket(numberKey(b.id))
+	err = db.view(func(btx *bbolt.Tx) error {
+		in := btx.Bucket(bucketBlobs).Bucket(numberKey(b.id))
 		if in == nil {
 			return seal.ErrSealed
 		}
-		plain, err = s.unsealBlob(dst, b, in.Get(blobKey))
+		plain, err = db.unsealBlob(dst, b, in.Get(blobKey))
 		return err
 	})
-	if err == nil && s.mapped.Add(int64(len(plain)-len(dst))) >= mappedBytes {
-		s.mapped.Store(0)
-		s.releasePages()
+	if err == nil && db.mapped.Add(int64(len(plain)-len(dst))) >= mappedBytes {
+		db.mapped.Store(0)
+		db.releasePages()
 	}
 	return plain, err
 }
 
 // releasePages is releaseMapping outside of a transaction.
-func (s *Store) releasePages() {
-	_ = s.view(func(tx *bbolt.Tx) error {
-		releaseMapping(tx)
+func (db *Store) releasePages() {
+	_ = db.view(func(btx *bbolt.Tx) error {
+		releaseMapping(btx)
 		return nil
 	})
 }
 
-func putBlob(tx *bbolt.Tx, id uint64, sealed []byte) error {
-	all := tx.Bucket(bucketBlobs)
+func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
+	all := btx.Bucket(bucketBlobs)
 	all.FillPercent = 0.95 // blobs are written in the order of their ids
 	in, err := all.CreateBucket(numberKey(id))
 	if err != nil {
@@ -104,15 +104,15 @@ func putBlob(tx *bbolt.Tx, id uint64, sealed []byte) error {
 }
 
 // deleteBlobs deletes blobs from the file. It ignores missing ones.
-func deleteBlobs(tx *bbolt.Tx, ids []uint64) error {
+func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
 	const faultAround = 64 << 10 // bytes that Linux maps when bbolt reads a blob's first page
 	for i, id := range ids {
-		err := tx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
+		err := btx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
 		if err != nil && !errors.Is(err, berrors.ErrBucketNotFound) {
 			return err
 		}
 		if (i+1)%(mappedBytes/faultAround) == 0 {
-			releaseMapping(tx)
+			releaseMapping(btx)
 		}
 	}
 	return nil
@@ -122,30 +122,30 @@ func deleteBlobs(tx *bbolt.Tx, ids []uint64) error {
 type retiredBlob struct{ id, born, died uint64 }
 
 // retire lists blobs for deletion.
-func (s *Store) retire(blobs ...retiredBlob) {
-	s.pins.Lock()
-	defer s.pins.Unlock()
-	s.retired = append(s.retired, blobs...)
+func (db *Store) retire(blobs ...retiredBlob) {
+	db.pins.Lock()
+	defer db.pins.Unlock()
+	db.retired = append(db.retired, blobs...)
 }
 
 // takeGarbage takes at most n blobs off the list of retired ones that neither a snapshot nor the
 // file's own state needs. The caller deletes them, or calls retireUnused. It drops such blobs that
 // are only in memory.
-func (s *Store) takeGarbage(n int) (ids []uint64) {
-	s.pins.Lock()
-	defer s.pins.Unlock()
-	s.retired = slices.DeleteFunc(s.retired, func(r retiredBlob) bool {
-		unsaved := s.unsaved[r.id] != nil
-		if len(ids) == n && !unsaved || r.born <= s.saved && s.saved < r.died {
+func (db *Store) takeGarbage(n int) (ids []uint64) {
+	db.pins.Lock()
+	defer db.pins.Unlock()
+	db.retired = slices.DeleteFunc(db.retired, func(r retiredBlob) bool {
+		unsaved := db.unsaved[r.id] != nil
+		if len(ids) == n && !unsaved || r.born <= db.saved && db.saved < r.died {
 			return false
 		}
-		for sn := range s.snapshots {
+		for sn := range db.snapshots {
 			if r.born <= sn.state.version && sn.state.version < r.died {
 				return false
 			}
 		}
 		if unsaved {
-			delete(s.unsaved, r.id)
+			delete(db.unsaved, r.id)
 		} else {
 			ids = append(ids, r.id)
 		}
@@ -155,9 +155,9 @@ func (s *Store) takeGarbage(n int) (ids []uint64) {
 }
 
 // retireUnused lists blobs for deletion that no snapshot has.
-func (s *Store) retireUnused(ids []uint64) {
+func (db *Store) retireUnused(ids []uint64) {
 	for _, id := range ids {
-		s.retire(retiredBlob{id: id})
+		db.retire(retiredBlob{id: id})
 	}
 }
 
@@ -169,24 +169,24 @@ const (
 
 // collect deletes the blobs that nobody needs, if there are at least so many, and gives disk space
 // back. What does not fit on a full disk is left for later.
-func (s *Store) collect(least int) error {
-	ids := s.takeGarbage(manyBlobs)
-	if len(ids) < least {
-		s.retireUnused(ids)
+func (db *Store) collect(minimum int) error {
+	ids := db.takeGarbage(manyBlobs)
+	if len(ids) < minimum {
+		db.retireUnused(ids)
 		return nil
 	}
-	for ; len(ids) > 0; ids = s.takeGarbage(manyBlobs) {
-		if err := s.update(func(tx *bbolt.Tx) error { return deleteBlobs(tx, ids) }); err != nil {
-			s.retireUnused(ids)
+	for ; len(ids) > 0; ids = db.takeGarbage(manyBlobs) {
+		if err := db.update(func(btx *bbolt.Tx) error { return deleteBlobs(btx, ids) }); err != nil {
+			db.retireUnused(ids)
 			return onlyIf(!IsDiskFull(err), err)
 		}
 	}
-	return s.shrink()
+	return db.shrink()
 }
 
 // checkBlobs returns an error if a blob of a state is missing, and retires all other blobs: an
 // interruption left them.
-func (s *Store) checkBlobs(tx *bbolt.Tx, st *state) error {
+func (db *Store) checkBlobs(btx *bbolt.Tx, st *State) error {
 	var needed, unused []uint64
 	for e := range st.entries() {
 		if id := e.content().id; id != 0 {
@@ -194,7 +194,7 @@ func (s *Store) checkBlobs(tx *bbolt.Tx, st *state) error {
 		}
 	}
 	slices.Sort(needed)
-	err := tx.Bucket(bucketBlobs).ForEach(func(k, v []byte) error {
+	err := btx.Bucket(bucketBlobs).ForEach(func(k, v []byte) error {
 		if len(k) != 8 || v != nil {
 			return damagef("a block has a malformed name")
 		}
@@ -204,12 +204,12 @@ func (s *Store) checkBlobs(tx *bbolt.Tx, st *state) error {
 		} else {
 			unused = append(unused, id)
 		}
-		s.lastBlob.Store(max(s.lastBlob.Load(), id))
+		db.lastBlob.Store(max(db.lastBlob.Load(), id))
 		return nil
 	})
 	if err == nil && len(needed) > 0 {
 		return damagef("block %d is missing", needed[0])
 	}
-	s.retireUnused(unused)
+	db.retireUnused(unused)
 	return err
 }

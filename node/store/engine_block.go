@@ -9,29 +9,29 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// block is the directory's entry for some rows of one import. It never changes: a change of the
+// Block is the directory's entry for some rows of one import. It never changes: a change of the
 // rows makes another block with the same place.
-type block struct {
+type Block struct {
 	// Names the block for as long as it has rows, also in a restored store. The blocks of an import
 	// are in the order of their places.
-	place uint64
-	owner string // id of the import
-	body  blob
-	shape uint64
+	Place    uint64
+	ImportID string // id of the import
+	body     blob
+	ShapeID  uint64
 
 	size    int32    // rows
 	counts  [3]int32 // visible rows, by the code of their part
 	hidden  int32    // rows
 	marks   []byte   // Meta.Hidden of the rows, as pairs of a count and a mark; nil if all are 0
-	answers uint64   // sum of hintSum over the rows of feedback
+	hintSum uint64   // sum of hintSum over the rows of feedback
 }
 
-// rows returns the number of rows, with hidden ones.
-func (b *block) rows() int { return int(b.size) }
+// Len returns the number of rows, with hidden ones.
+func (b *Block) Len() int { return int(b.size) }
 
-// describe fills in what the directory says about the rows.
-func (b *block) describe(meta []Meta) {
-	b.size, b.counts, b.hidden, b.answers = int32(len(meta)), [3]int32{}, 0, 0
+// summarize fills in what the directory says about the rows.
+func (b *Block) summarize(meta []Meta) {
+	b.size, b.counts, b.hidden, b.hintSum = int32(len(meta)), [3]int32{}, 0, 0
 	b.marks = marksOf(meta)
 	for i := range meta {
 		m := &meta[i]
@@ -41,14 +41,14 @@ func (b *block) describe(meta []Meta) {
 		} else if code >= 0 && code < len(b.counts) {
 			b.counts[code]++
 		}
-		if m.answer != (digest{}) {
-			b.answers += hintSum(m.answer, b.place)
+		if m.feedbackKey != (FeedbackKey{}) {
+			b.hintSum += hintSum(m.feedbackKey, b.Place)
 		}
 	}
 }
 
-// visible returns the number of rows that are in a part and not hidden.
-func (b *block) visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
+// Visible returns the number of rows that are in a part and not hidden.
+func (b *Block) Visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
 
 // marksOf encodes which rows are hidden. Appending visible rows does not change the result.
 func marksOf(meta []Meta) (marks []byte) {
@@ -80,34 +80,34 @@ func applyMarks(marks []byte, meta []Meta) error {
 	return r.Close()
 }
 
-func (b *block) slot() string  { return numberedSlot(slotBlock, b.place) }
-func (b *block) content() blob { return b.body }
+func (b *Block) slot() string  { return numberedSlot(slotBlock, b.Place) }
+func (b *Block) content() blob { return b.body }
 
-func (b *block) encode() []byte {
+func (b *Block) encode() []byte {
 	var w canon.Writer
-	w.String(b.owner)
+	w.String(b.ImportID)
 	b.body.encode(&w)
-	w.Uint(b.shape)
+	w.Uint(b.ShapeID)
 	for _, n := range []int32{b.size, b.counts[0], b.counts[1], b.counts[2], b.hidden} {
 		w.Uint(uint64(n))
 	}
 	w.Bytes(b.marks)
-	w.Uint(b.answers)
+	w.Uint(b.hintSum)
 	return w.Buf
 }
 
-func decodeBlock(place uint64, plain []byte) (*block, error) {
+func decodeBlock(place uint64, plain []byte) (*Block, error) {
 	r := canon.NewReader(plain)
-	b := &block{place: place, owner: r.String(), body: decodeBlob(r), shape: r.Uint()}
+	b := &Block{Place: place, ImportID: r.String(), body: decodeBlob(r), ShapeID: r.Uint()}
 	for _, n := range []*int32{&b.size, &b.counts[0], &b.counts[1], &b.counts[2], &b.hidden} {
 		*n = int32(r.Uint())
 	}
 	b.marks = append(b.marks, r.Bytes()...)
-	b.answers = r.Uint()
+	b.hintSum = r.Uint()
 	return b, r.Close()
 }
 
-func (b *block) hasHidden() bool { return b.hidden > 0 }
+func (b *Block) HasHidden() bool { return b.hidden > 0 }
 
 // BlockVersion is equal for two blocks of an open store only if they show the same rows, as long as
 // none are erased.
@@ -118,8 +118,8 @@ type BlockVersion struct {
 	hidden int32
 }
 
-// versionText differs for two blocks with other rows, or other hidden ones.
-func (b *block) versionText() string {
+// VersionTag differs for two blocks with other rows, or other hidden ones.
+func (b *Block) VersionTag() string {
 	if b.hidden == 0 {
 		return strconv.FormatUint(b.body.id, 10)
 	}

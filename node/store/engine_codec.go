@@ -25,12 +25,12 @@ const (
 // Limits of a block. They keep a Batch in the processor's cache, and bound the cost of changing one
 // row. A row that is wider has a block of its own.
 const (
-	blockRows   = 1024
-	blockValues = 16 << 10
+	MaxBlockRows   = 1024
+	maxBlockValues = 16 << 10
 )
 
 // rowsInBlock returns how many rows of a width fill a block.
-func rowsInBlock(width int) int { return max(1, min(blockRows, blockValues/width)) }
+func rowsInBlock(width int) int { return max(1, min(MaxBlockRows, maxBlockValues/width)) }
 
 // partCodes lists the parts by their codes. The last is for rows that await their file's digest.
 var partCodes = [...]Part{Train, Validation, Held, ""}
@@ -39,7 +39,7 @@ var partCodes = [...]Part{Train, Validation, Held, ""}
 func (p Part) code() int { return slices.Index(partCodes[:], p) }
 
 // encode returns the plaintext of a block with the rows, which is valid until b is used again.
-func (b *Batch) encode(sh *shape) []byte {
+func (b *Batch) encode(sh *Shape) []byte {
 	out := binary.AppendUvarint(b.plain[:0], uint64(b.Len()))
 	b.column = slices.Grow(b.column[:0], b.Len())[:b.Len()]
 	for _, of := range []func(*Meta) float64{
@@ -52,7 +52,7 @@ func (b *Batch) encode(sh *shape) []byte {
 		}
 		out = appendColumn(out, b.column)
 	}
-	out = appendAnswers(out, b.Meta)
+	out = appendFeedbackKeys(out, b.Meta)
 	for k := 0; k < b.width; k++ {
 		if from, to := sh.image[0], sh.image[1]; k == from && to > from {
 			out, k = b.appendPixels(out, from, to), to-1
@@ -73,14 +73,14 @@ func (b *Batch) encode(sh *shape) []byte {
 	return out
 }
 
-// appendAnswers appends whether any row answers a prediction, and if so the digests of all rows.
-func appendAnswers(out []byte, meta []Meta) []byte {
-	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.answer != digest{} }) {
+// appendFeedbackKeys appends whether any row answers a prediction, and if so the digests of all rows.
+func appendFeedbackKeys(out []byte, meta []Meta) []byte {
+	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
 		return append(out, 0)
 	}
 	out = append(out, 1)
 	for i := range meta {
-		out = append(out, meta[i].answer[:]...)
+		out = append(out, meta[i].feedbackKey[:]...)
 	}
 	return out
 }
@@ -136,7 +136,7 @@ func appendColumn(out []byte, column []float64) []byte {
 func (b *Batch) decode(plain []byte, width int, w *widening) error {
 	r := canon.NewReader(plain)
 	rows := r.Uint()
-	if rows == 0 || rows > blockRows {
+	if rows == 0 || rows > MaxBlockRows {
 		r.Fail("a block of %d rows", rows)
 		return r.Err()
 	}
@@ -159,13 +159,13 @@ func (b *Batch) decode(plain []byte, width int, w *widening) error {
 
 // readValues reads the next column or image into the rows at a place. It returns the number of
 // values that each row got, 1 to most.
-func (b *Batch) readValues(r *canon.Reader, place, most int) int {
+func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
 	form := r.Uint()
 	switch form {
 	case formPixels:
-		return b.readPixels(r, place, most)
+		return b.readPixels(r, place, limit)
 	case formTexts:
-		return b.readTexts(r, place, most)
+		return b.readTexts(r, place, limit)
 	}
 	readColumn(r, form, b.values[place:], b.Len(), b.width)
 	return 1
@@ -188,7 +188,7 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 	}
 	if r.Bool() {
 		for i := range b.Meta {
-			copy(b.Meta[i].answer[:], r.Fixed(len(digest{})))
+			copy(b.Meta[i].feedbackKey[:], r.Fixed(len(FeedbackKey{})))
 		}
 	}
 }
@@ -263,11 +263,11 @@ func (b *Batch) appendPixels(out []byte, from, to int) []byte {
 
 // readPixels reads what follows formPixels into the rows, from a value on. It returns the number of
 // values in each, which must be 1 to most.
-func (b *Batch) readPixels(r *canon.Reader, from, most int) int {
+func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
-	if n < 1 || n > most || n > b.width-from {
+	if n < 1 || n > limit || n > b.width-from {
 		r.Fail("an image does not fit its rows")
-		return most
+		return limit
 	}
 	for i := 0; i < b.Len() && r.Err() == nil; i++ {
 		pixels := r.Fixed(n * imagefile.Packed)
@@ -303,11 +303,11 @@ func (b *Batch) appendTexts(out []byte, from, to int) []byte {
 }
 
 // readTexts is readPixels for what follows formTexts.
-func (b *Batch) readTexts(r *canon.Reader, from, most int) int {
+func (b *Batch) readTexts(r *canon.Reader, from, limit int) int {
 	n := int(min(r.Uint(), math.MaxInt32))
-	if n < textvalue.Values || n > most || n > b.width-from {
+	if n < textvalue.Values || n > limit || n > b.width-from {
 		r.Fail("a text does not fit its rows")
-		return most
+		return limit
 	}
 	for i := 0; i < b.Len() && r.Err() == nil; i++ {
 		values, head := b.Row(i)[from:from+n], r.Uint()

@@ -14,113 +14,113 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// errKeyRemains matches the error of a commit that is durable, but could not destroy the old key.
-var errKeyRemains = errors.New("the rows are removed; their key still exists, and the next start " +
+// ErrKeyRemains matches the error of a commit that is durable, but could not destroy the old key.
+var ErrKeyRemains = errors.New("the rows are removed; their key still exists, and the next start " +
 	"destroys it")
 
-// commit makes the change visible and durable, and ends it. After an error other than errKeyRemains
+// Commit makes the change visible and durable, and ends it. After an error other than ErrKeyRemains
 // nothing has changed.
-func (c *change) commit() error {
-	if c.done {
+func (tx *change) Commit() error {
+	if tx.done {
 		return errors.New("the change has ended")
 	}
-	defer c.abort()
-	if err := c.lock(context.Background()); err != nil || c.dry != nil {
+	defer tx.Abort()
+	if err := tx.Lock(context.Background()); err != nil || tx.dry != nil {
 		return err
 	}
-	if err := errors.Join(c.keepErasedOut(), c.hideSuspended(), c.uncoverCopies()); err != nil {
+	if err := errors.Join(tx.enforceTombstones(), tx.hideSuspended(), tx.invalidateCopies()); err != nil {
 		return err
 	}
-	next, err := c.nextState()
+	next, err := tx.nextState()
 	if err != nil {
 		return err
 	}
-	wrap, err := c.wrappingKey(next)
+	wrap, err := tx.wrappingKey(next)
 	if err != nil {
 		return err
 	}
-	added, removed := c.difference()
-	if err := c.store(next, wrap, added, removed); err != nil {
+	added, removed := tx.diff()
+	if err := tx.persist(next, wrap, added, removed); err != nil {
 		return err
 	}
-	c.publish(next, added, removed)
-	if c.replayed { // Open goes on
-		c.end()
+	tx.publish(next, added, removed)
+	if tx.replayed { // Open goes on
+		tx.end()
 		return nil
 	}
-	if err = c.s.finishDestruction(); err != nil {
-		err = onlyIf(c.destroys, fmt.Errorf("%w: %w", errKeyRemains, err))
+	if err = tx.db.finishDestruction(); err != nil {
+		err = onlyIf(tx.destroys, fmt.Errorf("%w: %w", ErrKeyRemains, err))
 	}
-	if c.also != nil { // a step of a conversion; Open tidies up after the last
-		c.end()
+	if tx.withCommit != nil { // a step of a conversion; Open tidies up after the last
+		tx.end()
 		return err
 	}
-	_ = c.s.mendAnswers() // the next feedback tries again, and reports the error
-	c.end()
-	if c.destroys {
-		c.s.tidy(1)
+	_ = tx.db.repairFeedbackIndex() // the next feedback tries again, and reports the error
+	tx.end()
+	if tx.destroys {
+		tx.db.collectQuietly(1)
 	} else {
-		c.s.tidy(fewBlobs + 1)
+		tx.db.collectQuietly(fewBlobs + 1)
 	}
 	return err
 }
 
 // wrappingKey returns the box for the directory of the next state, and names its key there.
-func (c *change) wrappingKey(next *state) (*seal.Box, error) {
-	if keepsTexts(next.schema) && !c.s.keys.texts {
-		if err := c.s.exclusively(c.s.keys.markTexts); err != nil {
+func (tx *change) wrappingKey(next *State) (*seal.Box, error) {
+	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
+		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
 			return nil, err
 		}
 	}
-	if c.destroys {
+	if tx.destroys {
 		next.key = next.key.next()
-		if err := c.s.exclusively(func() error { return c.s.keys.renew(next.key) }); err != nil {
+		if err := tx.db.exclusively(func() error { return tx.db.keys.renew(next.key) }); err != nil {
 			return nil, err
 		}
 	}
-	return c.s.keys.open(next.key.String())
+	return tx.db.keys.open(next.key.String())
 }
 
 // finishDestruction destroys the previous wrapping key, if it still exists.
-func (s *Store) finishDestruction() error {
-	return s.exclusively(func() error { return s.keys.finish(s.state.Load().key) })
+func (db *Store) finishDestruction() error {
+	return db.exclusively(func() error { return db.keys.finish(db.state.Load().key) })
 }
 
 // nextState returns the state after the change. The root's sum is still the old one.
-func (c *change) nextState() (*state, error) {
-	for _, a := range c.appenders {
-		a.settle()
+func (tx *change) nextState() (*State, error) {
+	for _, a := range tx.appenders {
+		a.flush()
 		if a.err != nil {
 			return nil, a.err
 		}
 	}
-	if err := c.recount(); err != nil {
+	if err := tx.recount(); err != nil {
 		return nil, err
 	}
-	c.siftVectors()
-	base := c.base.state
-	if len(c.written) > 0 && c.findValue(shapeName(c.shape.id)) == nil {
-		if err := c.put(shapeName(c.shape.id), c.shape.encoded); err != nil {
+	tx.pruneVectors()
+	base := tx.base.state
+	if len(tx.written) > 0 && tx.findValue(shapeName(tx.shape.ID)) == nil {
+		if err := tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded); err != nil {
 			return nil, err
 		}
 	}
-	next := &state{root: base.root, version: base.version + 1, revision: base.revision,
-		restores: base.restores, schema: c.schema, shape: c.shape, imports: c.allImports(),
-		blocks: merge(base.blocks, c.written, comparePlace),
-		values: merge(base.values, c.values, compareName)}
-	next.lastBlob, next.lastPlace = c.s.lastBlob.Load(), c.s.lastPlace.Load()
-	if len(c.written)+len(c.imports) > 0 || c.newSchema {
-		next.revision++
+	next := &State{root: base.root, version: base.version + 1, Revision: base.Revision,
+		restores: base.restores, Schema: tx.schema, Shape: tx.shape, Imports: tx.Imports(),
+		Blocks: merge(base.Blocks, tx.written, comparePlace),
+		values: merge(base.values, tx.values, compareName)}
+	next.lastBlob, next.lastPlace = tx.db.lastBlob.Load(), tx.db.lastPlace.Load()
+	if len(tx.written)+len(tx.imports) > 0 || tx.newSchema {
+		next.Revision++
 	}
-	if c.restore {
+	if tx.restore {
 		next.restores++
 	}
-	for _, b := range c.written {
-		if b != nil && c.staged[b.body.id] {
+	for _, b := range tx.written {
+		if b != nil && tx.ownBlobs[b.body.id] {
 			b.body.born = next.version
 		}
 	}
-	for _, v := range c.values {
+	for _, v := range tx.values {
 		if v != nil {
 			v.body.born = next.version
 		}
@@ -129,31 +129,31 @@ func (c *change) nextState() (*state, error) {
 }
 
 // recount brings the records of imports up to date with their blocks, and numbers new imports.
-func (c *change) recount() error {
-	base := c.base.state
-	for place, b := range c.written {
-		if old := base.block(place); old != nil {
-			if r := c.ownImport(old.owner); r != nil {
+func (tx *change) recount() error {
+	base := tx.base.state
+	for place, b := range tx.written {
+		if old := base.Block(place); old != nil {
+			if r := tx.EditImport(old.ImportID); r != nil {
 				r.addRows(old, -1)
 			}
 		}
 		if b == nil {
 			continue
 		}
-		r := c.ownImport(b.owner)
-		if r == nil || b.visible()+int(b.hidden) != b.rows() {
+		r := tx.EditImport(b.ImportID)
+		if r == nil || b.Visible()+int(b.hidden) != b.Len() {
 			return errors.New("some rows have no import or no part")
 		}
 		r.addRows(b, 1)
-		if old := base.block(place); old != nil && b.hidden > 0 && !bytes.Equal(b.marks, old.marks) {
-			c.hides = true
+		if old := base.Block(place); old != nil && b.hidden > 0 && !bytes.Equal(b.marks, old.marks) {
+			tx.hides = true
 		}
 	}
 	var order uint64
-	if n := len(base.imports); n > 0 {
-		order = base.imports[n-1].Order
+	if n := len(base.Imports); n > 0 {
+		order = base.Imports[n-1].Order
 	}
-	for _, r := range c.added {
+	for _, r := range tx.added {
 		order++
 		r.Order = order
 	}
@@ -181,13 +181,13 @@ func merge[K cmp.Ordered, E any](list []*E, changes map[K]*E, compare func(*E, K
 	return append(merged, list...)
 }
 
-// difference returns the entries that the change adds to the directory, and those that it removes.
+// diff returns the entries that the change adds to the directory, and those that it removes.
 // An entry that is replaced is in both.
-func (c *change) difference() (added, removed []entry) {
-	base := c.base.state
-	added, removed = differ(added, removed, c.written, base.block)
-	added, removed = differ(added, removed, c.imports, base.byID)
-	return differ(added, removed, c.values, base.value)
+func (tx *change) diff() (added, removed []entry) {
+	base := tx.base.state
+	added, removed = differ(added, removed, tx.written, base.Block)
+	added, removed = differ(added, removed, tx.imports, base.Import)
+	return differ(added, removed, tx.values, base.value)
 }
 
 func differ[K cmp.Ordered, E interface {
@@ -206,118 +206,118 @@ func differ[K cmp.Ordered, E interface {
 	return added, removed
 }
 
-// store makes the next state durable: in the journal, or else in the store's file.
-func (c *change) store(next *state, wrap *seal.Box, added, removed []entry) error {
-	drift, err := c.hintDrift()
+// persist makes the next state durable: in the journal, or else in the store's file.
+func (tx *change) persist(next *State, wrap *seal.Box, added, removed []entry) error {
+	drift, err := tx.hintDrift()
 	if err != nil {
 		return err
 	}
 	for _, e := range removed {
 		next.sum -= entrySum(e)
-		drift += answersIn(e)
+		drift += hintSumOf(e)
 	}
 	for _, e := range added {
 		next.sum += entrySum(e)
-		drift -= answersIn(e)
+		drift -= hintSumOf(e)
 	}
-	if c.replayed || c.writeJournal() {
-		c.remember(added, removed)
-	} else if err := c.checkpoint(next, wrap, added, removed); err != nil {
+	if tx.replayed || tx.writeJournal() {
+		tx.keepInMemory(added, removed)
+	} else if err := tx.checkpoint(next, wrap, added, removed); err != nil {
 		return err
 	}
-	c.s.drift += drift
+	tx.db.hintDrift += drift
 	return nil
 }
 
 // checkpoint writes what the journal has, the last blobs and the directory of the next state in one
 // transaction.
-func (c *change) checkpoint(next *state, wrap *seal.Box, added, removed []entry) error {
-	toSeal, root, keep := slices.Values(added), c.s.sealRoot(next.root), c.keepsJournal()
-	if c.destroys {
+func (tx *change) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
+	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
+	if tx.destroys {
 		toSeal = next.entries()
 	}
-	err := c.flush(func(tx *bbolt.Tx) error {
-		if err := c.s.saveJournal(tx, wrap, keep); err != nil {
+	err := tx.flush(func(btx *bbolt.Tx) error {
+		if err := tx.db.saveJournal(btx, wrap, keep); err != nil {
 			return err
 		}
 		for _, e := range removed {
-			if err := tx.Bucket(bucketDirectory).Delete([]byte(e.slot())); err != nil {
+			if err := btx.Bucket(bucketDirectory).Delete([]byte(e.slot())); err != nil {
 				return err
 			}
 		}
 		for e := range toSeal {
-			if err := putEntry(tx, wrap, e); err != nil {
+			if err := putEntry(btx, wrap, e); err != nil {
 				return err
 			}
 		}
-		return errors.Join(putHints(tx, c.hints), c.putMeta(tx, root))
+		return errors.Join(putHints(btx, tx.hints), tx.putMeta(btx, root))
 	})
 	if err != nil {
-		c.s.breakIfStored(root)
+		tx.db.breakIfStored(root)
 		return err
 	}
 	var box *seal.Box
 	if keep {
 		box = journalBox(wrap, root)
 	}
-	c.s.restartJournal(next.version, box)
+	tx.db.restartJournal(next.version, box)
 	return nil
 }
 
-func putEntry(tx *bbolt.Tx, wrap *seal.Box, e entry) error {
+func putEntry(btx *bbolt.Tx, wrap *seal.Box, e entry) error {
 	slot := e.slot()
-	return tx.Bucket(bucketDirectory).Put([]byte(slot), wrap.Seal(entryPlace(slot), e.encode()))
+	return btx.Bucket(bucketDirectory).Put([]byte(slot), wrap.Seal(entryPlace(slot), e.encode()))
 }
 
-func (c *change) putMeta(tx *bbolt.Tx, root []byte) error {
-	meta := tx.Bucket(bucketMeta)
+func (tx *change) putMeta(btx *bbolt.Tx, root []byte) error {
+	meta := btx.Bucket(bucketMeta)
 	err := meta.Put(metaRoot, root)
-	if err == nil && (c.newSchema || c.s.journal.grown) {
-		err = meta.Put(metaSchema, c.s.box.Seal(metaPlace(metaSchema), c.schema.Encode()))
+	if err == nil && (tx.newSchema || tx.db.journal.grown) {
+		err = meta.Put(metaSchema, tx.db.box.Seal(metaPlace(metaSchema), tx.schema.Encode()))
 	}
-	if err == nil && c.also != nil {
-		err = c.also(tx)
+	if err == nil && tx.withCommit != nil {
+		err = tx.withCommit(btx)
 	}
 	return err
 }
 
 // breakIfStored stops all use of the file if it has the root of a commit that reported an error, as
 // after a failed sync. The state in memory is then wrong, and abort would delete rows.
-func (s *Store) breakIfStored(root []byte) {
-	_ = s.view(func(tx *bbolt.Tx) error {
-		if bytes.Equal(tx.Bucket(bucketMeta).Get(metaRoot), root) {
-			s.broken.Store(true)
+func (db *Store) breakIfStored(root []byte) {
+	_ = db.view(func(btx *bbolt.Tx) error {
+		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {
+			db.broken.Store(true)
 		}
 		return nil
 	})
 }
 
 // publish shows the next state to readers, and retires the blobs that it lacks.
-func (c *change) publish(next *state, added, removed []entry) {
-	s, kept := c.s, map[uint64]bool{}
+func (tx *change) publish(next *State, added, removed []entry) {
+	db, kept := tx.db, map[uint64]bool{}
 	for _, e := range added {
-		if id := e.content().id; !c.staged[id] {
+		if id := e.content().id; !tx.ownBlobs[id] {
 			kept[id] = true // only its marks have changed
 		}
 	}
-	s.pins.Lock()
-	s.state.Store(next)
+	db.pins.Lock()
+	db.state.Store(next)
 	for _, e := range removed {
 		if b := e.content(); b.id != 0 && !kept[b.id] {
-			s.retired = append(s.retired, retiredBlob{b.id, b.born, next.version})
+			db.retired = append(db.retired, retiredBlob{b.id, b.born, next.version})
 		}
 	}
-	if c.destroys || c.hides || c.repairs {
-		s.endEra(ErrErased)
-		s.era = newEra()
-		if c.erases {
-			s.erasures.Add(1)
+	if tx.destroys || tx.hides || tx.repairs {
+		db.endEpoch(ErrErased)
+		db.epoch = newEpoch()
+		if tx.erases {
+			db.erasures.Add(1)
 		}
 	}
-	s.pins.Unlock()
-	if next.revision != c.base.state.revision {
+	db.pins.Unlock()
+	if next.Revision != tx.base.state.Revision {
 		select {
-		case s.changed <- struct{}{}:
+		case db.changed <- struct{}{}:
 		default: // an earlier signal is still unread
 		}
 	}

@@ -18,20 +18,20 @@ import (
 // data to a new file if that is worth it, and replaces the old file. Readers continue meanwhile;
 // the caller and writers wait. If there is no room for the copy, the space stays in the file
 // for later rows.
-func (s *Store) shrink() error {
+func (db *Store) shrink() error {
 	if !osfile.ReplacesMapped {
 		return nil // see shrinkClosed
 	}
 	var old *bbolt.DB
-	err := s.exclusively(func() (err error) {
-		old, err = s.moveToSmaller()
+	err := db.exclusively(func() (err error) {
+		old, err = db.replaceByCompacted()
 		return err
 	})
 	switch {
 	case IsDiskFull(err) || isTooLarge(err):
 		return nil
 	case err != nil:
-		return fmt.Errorf("free disk space of %s: %w", s.path, err)
+		return fmt.Errorf("free disk space of %s: %w", db.path, err)
 	case old == nil:
 		return nil
 	}
@@ -41,22 +41,22 @@ func (s *Store) shrink() error {
 // shrinkClosed is shrink for Windows, which cannot replace a mapped file. It closes the file for a
 // moment, so it runs when the store is opened and has no readers yet. If the copy cannot be made
 // or renamed, the old file stays in use.
-func (s *Store) shrinkClosed() error {
-	old := s.db.Load()
-	if s.damages.writable() != nil {
+func (db *Store) shrinkClosed() error {
+	old := db.bolt.Load()
+	if db.damage.writable() != nil {
 		return nil
 	}
-	if worth, err := s.worthShrinking(old); err != nil || !worth {
+	if worth, err := db.worthShrinking(old); err != nil || !worth {
 		return nil
 	}
-	next, err := s.compact(old)
+	next, err := db.compact(old)
 	if err != nil {
 		return nil
 	}
-	if errors.Join(next.Close(), old.Close()) != nil || osfile.Rename(s.newPath(), s.path) != nil {
-		_ = os.Remove(s.newPath())
+	if errors.Join(next.Close(), old.Close()) != nil || osfile.Rename(db.newPath(), db.path) != nil {
+		_ = os.Remove(db.newPath())
 	}
-	return s.open(false)
+	return db.open(false)
 }
 
 // Copying costs time in proportion to the remaining data, so it must free a good part of the file.
@@ -65,25 +65,25 @@ const (
 	shrinkPart  = 4 // at least a quarter of the file
 )
 
-// moveToSmaller returns the old file, nil if it did not replace it.
-func (s *Store) moveToSmaller() (*bbolt.DB, error) {
-	if s.damages.writable() != nil {
+// replaceByCompacted returns the old file, nil if it did not replace it.
+func (db *Store) replaceByCompacted() (*bbolt.DB, error) {
+	if db.damage.writable() != nil {
 		return nil, nil
 	}
-	old := s.db.Load()
-	if worth, err := s.worthShrinking(old); err != nil || !worth {
+	old := db.bolt.Load()
+	if worth, err := db.worthShrinking(old); err != nil || !worth {
 		return nil, err
 	}
-	next, err := s.compact(old)
+	next, err := db.compact(old)
 	if err != nil {
 		return nil, err
 	}
-	if err := osfile.Rename(s.newPath(), s.path); err != nil {
-		return nil, errors.Join(err, next.Close(), os.Remove(s.newPath()))
+	if err := osfile.Rename(db.newPath(), db.path); err != nil {
+		return nil, errors.Join(err, next.Close(), os.Remove(db.newPath()))
 	}
-	s.db.Store(next)
-	if err := osfile.SyncDir(filepath.Dir(s.path)); err != nil {
-		s.broken.Store(true) // a power cut might bring the old file back, without later rows
+	db.bolt.Store(next)
+	if err := osfile.SyncDir(filepath.Dir(db.path)); err != nil {
+		db.broken.Store(true) // a power cut might bring the old file back, without later rows
 		return nil, errors.Join(err, old.Close())
 	}
 	return old, nil
@@ -91,41 +91,41 @@ func (s *Store) moveToSmaller() (*bbolt.DB, error) {
 
 // worthShrinking reports whether much of a file is unused. Nobody may write meanwhile. If there is
 // no room for the copy, it returns the error for a full disk.
-func (s *Store) worthShrinking(db *bbolt.DB) (bool, error) {
-	tx, err := db.Begin(true) // its end updates the statistics
+func (db *Store) worthShrinking(bolt *bbolt.DB) (bool, error) {
+	btx, err := bolt.Begin(true) // its end updates the statistics
 	if err != nil {
 		return false, err
 	}
-	size := tx.Size()
-	if err := tx.Rollback(); err != nil {
+	size := btx.Size()
+	if err := btx.Rollback(); err != nil {
 		return false, err
 	}
-	stats := db.Stats()
-	free := int64(stats.FreePageN+stats.PendingPageN) * int64(db.Info().PageSize)
+	stats := bolt.Stats()
+	free := int64(stats.FreePageN+stats.PendingPageN) * int64(bolt.Info().PageSize)
 	if free < shrinkBytes || free < size/shrinkPart {
 		return false, nil
 	}
-	return true, s.checkSpace(int(size-free) / 2) // checkSpace doubles what it is given
+	return true, db.CheckSpace(int(size-free) / 2) // CheckSpace doubles what it is given
 }
 
 // newPath is the path of the smaller file while it is written. Open removes one that a crash left.
-func (s *Store) newPath() string { return s.path + ".new" }
+func (db *Store) newPath() string { return db.path + ".new" }
 
 // compact copies the data of a file to a new one and syncs it.
-func (s *Store) compact(old *bbolt.DB) (*bbolt.DB, error) {
-	if err := removeIfThere(s.newPath()); err != nil {
+func (db *Store) compact(old *bbolt.DB) (*bbolt.DB, error) {
+	if err := removeIfThere(db.newPath()); err != nil {
 		return nil, err
 	}
-	next, err := bbolt.Open(s.newPath(), 0o600, &bbolt.Options{Timeout: time.Second, NoSync: true})
+	next, err := bbolt.Open(db.newPath(), 0o600, &bbolt.Options{Timeout: time.Second, NoSync: true})
 	if err != nil {
 		return nil, err
 	}
 	err = copyStore(next, old)
 	if err == nil {
-		err = errors.Join(next.Sync(), s.beforeWrite())
+		err = errors.Join(next.Sync(), db.beforeWrite())
 	}
 	if err != nil {
-		return nil, errors.Join(diskError(err), next.Close(), os.Remove(s.newPath()))
+		return nil, errors.Join(DiskError(err), next.Close(), os.Remove(db.newPath()))
 	}
 	next.NoSync = false
 	return next, nil
@@ -134,8 +134,8 @@ func (s *Store) compact(old *bbolt.DB) (*bbolt.DB, error) {
 // copyStore copies everything, in many transactions.
 func copyStore(next, old *bbolt.DB) error {
 	return old.View(func(from *bbolt.Tx) (err error) {
-		c := &copier{db: next}
-		if c.tx, err = next.Begin(true); err != nil {
+		c := &copier{bolt: next}
+		if c.btx, err = next.Begin(true); err != nil {
 			return err
 		}
 		err = from.ForEach(func(name []byte,
@@ -143,15 +143,15 @@ func copyStore(next, old *bbolt.DB) error {
 			return c.bucket([][]byte{name}, b)
 		})
 		if err != nil {
-			return errors.Join(err, c.tx.Rollback())
+			return errors.Join(err, c.btx.Rollback())
 		}
-		return c.tx.Commit()
+		return c.btx.Commit()
 	})
 }
 
 type copier struct {
-	db    *bbolt.DB
-	tx    *bbolt.Tx
+	bolt  *bbolt.DB
+	btx   *bbolt.Tx
 	bytes int // in tx
 }
 
@@ -168,7 +168,7 @@ func (c *copier) bucket(path [][]byte, from *bbolt.Bucket) error {
 		if err == nil {
 			err = to.Put(k, v)
 		}
-		if c.bytes += len(k) + len(v); err != nil || c.bytes < flushBytes {
+		if c.bytes += len(k) + len(v); err != nil || c.bytes < FlushBytes {
 			return err
 		}
 		return c.next()
@@ -177,7 +177,7 @@ func (c *copier) bucket(path [][]byte, from *bbolt.Bucket) error {
 
 // at returns the bucket with a path in the new file.
 func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
-	b, err = c.tx.CreateBucketIfNotExists(path[0])
+	b, err = c.btx.CreateBucketIfNotExists(path[0])
 	for _, name := range path[1:] {
 		if err == nil {
 			b, err = b.CreateBucketIfNotExists(name)
@@ -191,13 +191,13 @@ func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
 
 // next starts another transaction.
 func (c *copier) next() error {
-	if err := c.tx.Commit(); err != nil {
+	if err := c.btx.Commit(); err != nil {
 		return err
 	}
 	c.bytes = 0
-	tx, err := c.db.Begin(true)
+	btx, err := c.bolt.Begin(true)
 	if err == nil {
-		c.tx = tx
+		c.btx = btx
 	}
 	return err
 }

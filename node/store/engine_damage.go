@@ -12,15 +12,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// damages is the known damage of an open store. The rest of the store can be used.
-type damages struct {
+// knownDamage is the known damage of an open store. The rest of the store can be used.
+type knownDamage struct {
 	mu    sync.Mutex      // guards the fields below
 	blobs map[uint64]bool // of damaged blocks
 	pages error           // damage of the file's pages or directory; stops all writing
 }
 
 // set remembers whether a block is damaged.
-func (d *damages) set(b *block, damaged bool) {
+func (d *knownDamage) set(b *Block, damaged bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !damaged {
@@ -38,114 +38,114 @@ func (d *damages) set(b *block, damaged bool) {
 type damagedRows struct{ first, count int }
 
 // in returns the known damage of a state, by import.
-func (d *damages) in(st *state) map[string]damagedRows {
+func (d *knownDamage) in(st *State) map[string]damagedRows {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.blobs) == 0 {
 		return nil
 	}
 	found, before := map[string]damagedRows{}, map[string]int{}
-	for _, b := range st.blocks {
-		bad := found[b.owner]
+	for _, b := range st.Blocks {
+		bad := found[b.ImportID]
 		if d.blobs[b.body.id] {
-			found[b.owner] = damagedRows{cmp.Or(bad.first, before[b.owner]+1), bad.count + b.rows()}
+			found[b.ImportID] = damagedRows{cmp.Or(bad.first, before[b.ImportID]+1), bad.count + b.Len()}
 		}
-		before[b.owner] += b.rows()
+		before[b.ImportID] += b.Len()
 	}
 	return found
 }
 
 // writable returns an error if pages are damaged: writing might overwrite rows.
-func (d *damages) writable() error {
+func (d *knownDamage) writable() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.pages
 }
 
-// stopWriting remembers damage of the file.
-func (d *damages) stopWriting(why error) {
+// stopWrites remembers damage of the file.
+func (d *knownDamage) stopWrites(why error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pages = why
 }
 
 // FileDamaged reports whether the file is known to be damaged. The store then takes no more rows.
-func (s *Store) FileDamaged() bool { return s.broken.Load() || s.damages.writable() != nil }
+func (db *Store) FileDamaged() bool { return db.broken.Load() || db.damage.writable() != nil }
 
 // DamagedRows returns the number of rows known to be damaged, without deleted ones. Damage affects
 // all rows of a block.
-func (s *Store) DamagedRows() (n int) {
-	for _, bad := range s.damages.in(s.state.Load()) {
+func (db *Store) DamagedRows() (n int) {
+	for _, bad := range db.damage.in(db.state.Load()) {
 		n += bad.count
 	}
 	return n
 }
 
 // Damage describes the known damage and its cure. It returns an empty string if there is none.
-func (s *Store) Damage() string {
-	if s.broken.Load() {
-		return "the store is damaged; " + damageCure
+func (db *Store) Damage() string {
+	if db.broken.Load() {
+		return "the store is damaged; " + RepairHint
 	}
-	if err := s.damages.writable(); err != nil {
-		return fmt.Sprintf("the store takes no more rows: %v", withCure(err))
+	if err := db.damage.writable(); err != nil {
+		return fmt.Sprintf("the store takes no more rows: %v", withRepairHint(err))
 	}
-	st := s.state.Load()
-	found := s.damages.in(st)
+	st := db.state.Load()
+	found := db.damage.in(st)
 	var texts []string
-	for _, r := range st.imports {
+	for _, r := range st.Imports {
 		if bad := found[r.ID]; bad.count == 1 {
-			texts = append(texts, fmt.Sprintf("row %d of import %s is damaged", bad.first, r.public().ID))
+			texts = append(texts, fmt.Sprintf("row %d of import %s is damaged", bad.first, r.Public().ID))
 		} else if bad.count > 1 {
 			texts = append(texts, fmt.Sprintf("%d rows of import %s are damaged, the first is row %d",
-				bad.count, r.public().ID, bad.first))
+				bad.count, r.Public().ID, bad.first))
 		}
 	}
 	if len(texts) == 0 {
 		return ""
 	}
-	return strings.Join(texts, "; ") + "; " + damageCure
+	return strings.Join(texts, "; ") + "; " + RepairHint
 }
 
-// scrubBlock reads the block that is now at a place, if there is one.
-func (s *Store) scrubBlock(place uint64, rows *Batch) error {
-	sn := s.snapshot(true)
+// VerifyBlock reads the block that is now at a place, if there is one.
+func (db *Store) VerifyBlock(place uint64, rows *Batch) error {
+	sn := db.snapshot(true)
 	defer sn.Close()
-	b := sn.state.block(place)
+	b := sn.state.Block(place)
 	if b == nil {
 		return nil
 	}
-	err := sn.read(b, rows)
+	err := sn.ReadBlock(b, rows)
 	if err == nil {
-		s.damages.set(b, false)
+		db.damage.set(b, false)
 	}
-	return onlyIf(!errors.As(err, new(*rowError)), err)
+	return onlyIf(!errors.As(err, new(*BlockError)), err)
 }
 
 // checkDirectory reads what the next start will need. The caller holds the edit lock.
-func (s *Store) checkDirectory() error {
-	if err := s.keys.check(); err != nil {
+func (db *Store) checkDirectory() error {
+	if err := db.keys.check(); err != nil {
 		return err
 	}
-	return s.view(func(tx *bbolt.Tx) (err error) {
-		if err := checkBuckets(tx, buckets); err != nil {
+	return db.view(func(btx *bbolt.Tx) (err error) {
+		if err := checkBuckets(btx, buckets); err != nil {
 			return err
 		}
-		found := string(tx.Bucket(bucketMeta).Get(metaLayout))
+		found := string(btx.Bucket(bucketMeta).Get(metaLayout))
 		if found != layout && found != journalLayout {
 			return damagef("its layout is %q, want %q", found, layout)
 		}
-		st := &state{}
-		if err := s.loadSchema(tx, st); err != nil {
+		st := &State{}
+		if err := db.loadSchema(btx, st); err != nil {
 			return err
 		}
-		if st.root, err = s.loadRoot(tx); err != nil {
+		if st.root, err = db.loadRoot(btx); err != nil {
 			return err
 		}
-		if err := s.loadDirectory(tx, st); err != nil {
+		if err := db.loadDirectory(btx, st); err != nil {
 			return err
 		}
 		for e := range st.entries() {
-			if id := e.content().id; id != 0 && tx.Bucket(bucketBlobs).Bucket(numberKey(id)) == nil {
+			if id := e.content().id; id != 0 && btx.Bucket(bucketBlobs).Bucket(numberKey(id)) == nil {
 				return damagef("block %d is missing", id)
 			}
 		}
@@ -153,34 +153,34 @@ func (s *Store) checkDirectory() error {
 	})
 }
 
-// scrubPages checks the file's pages as Open does. A page that is written meanwhile may look
+// VerifyPages checks the file's pages as Open does. A page that is written meanwhile may look
 // damaged, so if there is damage it checks again while nobody can write.
-func (s *Store) scrubPages(ctx context.Context) error {
-	if err := checkPagesBy(s.path,
+func (db *Store) VerifyPages(ctx context.Context) error {
+	if err := checkPagesBy(db.path,
 		func(f io.ReaderAt) io.ReaderAt { return &slowReader{ctx, f, 0} }); err == nil ||
 		ctx.Err() != nil {
 		return nil
 	}
-	s.writes.Lock()
-	defer s.writes.Unlock()
-	return checkPages(s.path)
+	db.writes.Lock()
+	defer db.writes.Unlock()
+	return checkPages(db.path)
 }
 
-// checkFile returns an error if the file is damaged outside the blobs, and then stops all writing.
-func (s *Store) checkFile(ctx context.Context) error {
-	if s.FileDamaged() {
-		return errDamaged
+// VerifyFile returns an error if the file is damaged outside the blobs, and then stops all writing.
+func (db *Store) VerifyFile(ctx context.Context) error {
+	if db.FileDamaged() {
+		return ErrDamaged
 	}
-	if s.lockEdits(ctx) != nil {
+	if db.lockEdits(ctx) != nil {
 		return nil
 	}
-	defer func() { <-s.edits }()
-	err := s.exclusively(func() error { return checkPages(s.path) })
+	defer func() { <-db.edits }()
+	err := db.exclusively(func() error { return checkPages(db.path) })
 	if err == nil {
-		err = s.checkDirectory()
+		err = db.checkDirectory()
 	}
-	if errors.Is(err, errDamaged) {
-		s.damages.stopWriting(err)
+	if errors.Is(err, ErrDamaged) {
+		db.damage.stopWrites(err)
 		return err
 	}
 	return nil // the repair meets any other error again

@@ -28,8 +28,8 @@ import (
 //	         answered   digest of a prediction's id, row and item → place of its block
 type Store struct {
 	path     string
-	largest  int64                    // size in bytes up to which it takes rows
-	db       atomic.Pointer[bbolt.DB] // shrink replaces it
+	maxSize  int64                    // size in bytes up to which it takes rows
+	bolt     atomic.Pointer[bbolt.DB] // shrink replaces it
 	writes   sync.Mutex               // held while writing to db or the keys, and while replacing db
 	closed   bool                     // guarded by writes
 	box      *seal.Box
@@ -38,34 +38,34 @@ type Store struct {
 	log      *slog.Logger
 	changed  chan struct{} // holds a value after rows or schema changed
 	// tombstones and keep, which all tables of a node share
-	forgetting *forgetting
-	tables     *Tables // that it belongs to; nil if it was opened alone
+	policy *Policy
+	tables *Tables // that it belongs to; nil if it was opened alone
 	// is called before each write that lasts, and can make it fail; tests inject faults with it
 	beforeWrite func() error
 	// bbolt panicked and may still hold its locks, or the file is not what state says
-	broken  atomic.Bool
-	damages damages
-	counts  counts
-	hashed  hashedCounts
-	stream  stream
-	refusal atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
+	broken       atomic.Bool
+	damage       knownDamage
+	rowCounts    rowCounts
+	hashed       hashedCounts
+	batchHistory batchHistory
+	refusal      atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
 
-	state               atomic.Pointer[state]
+	state               atomic.Pointer[State]
 	lastBlob, lastPlace atomic.Uint64 // the highest numbers given out
 	mapped              atomic.Int64  // bytes read from the file since releaseMapping
 
-	edits chan struct{} // the edit lock: holds a value while a change may commit
-	keys  *keyFile      // guarded by edits
-	drift uint64        // guarded by edits; see answers.go
+	edits     chan struct{} // the edit lock: holds a value while a change may commit
+	keys      *keyFile      // guarded by edits
+	hintDrift uint64        // guarded by edits; see answers.go
 
 	journal journal // guarded by edits
 
-	mu       sync.Mutex // guards underway; locked after edits
-	underway int        // changes that began without the edit lock
+	mu      sync.Mutex // guards underway; locked after edits
+	staging int        // changes that began without the edit lock
 
 	pins      sync.Mutex // guards the fields below, and is held to replace state
 	snapshots map[*Snapshot]struct{}
-	era       era
+	epoch     epoch
 	retired   []retiredBlob
 	saved     uint64            // version of the state that the file has; see journal.go
 	unsaved   map[uint64][]byte // sealed blobs of later states
@@ -85,70 +85,70 @@ var (
 	bucketMeta      = []byte("meta")
 	bucketDirectory = []byte("directory")
 	bucketBlobs     = []byte("blobs")
-	bucketAnswers   = []byte("answered")
+	bucketFeedback  = []byte("answered")
 
-	buckets = [][]byte{bucketMeta, bucketDirectory, bucketBlobs, bucketAnswers}
+	buckets = [][]byte{bucketMeta, bucketDirectory, bucketBlobs, bucketFeedback}
 )
 
 // catchDamage turns bbolt's panics and memory faults into errors. They happen if the file changes
 // while it is open, or if the disk fails. From then on every call fails.
-func (s *Store) catchDamage(f func() error) (err error) {
-	if s.broken.Load() {
-		return withCure(damagef("an earlier access failed"))
+func (db *Store) catchDamage(f func() error) (err error) {
+	if db.broken.Load() {
+		return withRepairHint(damagef("an earlier access failed"))
 	}
-	faults := debug.SetPanicOnFault(true)
+	panicOnFault := debug.SetPanicOnFault(true)
 	defer func() {
-		debug.SetPanicOnFault(faults)
+		debug.SetPanicOnFault(panicOnFault)
 		if r := recover(); r != nil {
-			s.broken.Store(true)
-			err = withCure(damagef("%v", r))
+			db.broken.Store(true)
+			err = withRepairHint(damagef("%v", r))
 		}
 	}()
 	return f()
 }
 
-func (s *Store) view(f func(tx *bbolt.Tx) error) error {
-	return s.catchDamage(func() error {
-		tx, err := s.beginView()
+func (db *Store) view(f func(btx *bbolt.Tx) error) error {
+	return db.catchDamage(func() error {
+		btx, err := db.beginView()
 		if err != nil {
 			return err
 		}
-		return errors.Join(f(tx), tx.Rollback())
+		return errors.Join(f(btx), btx.Rollback())
 	})
 }
 
 // beginView starts a read transaction in the current file.
-func (s *Store) beginView() (*bbolt.Tx, error) {
+func (db *Store) beginView() (*bbolt.Tx, error) {
 	for {
-		db := s.db.Load()
-		tx, err := db.Begin(false)
-		if !errors.Is(err, berrors.ErrDatabaseNotOpen) || s.db.Load() == db {
-			return tx, err
+		bolt := db.bolt.Load()
+		btx, err := bolt.Begin(false)
+		if !errors.Is(err, berrors.ErrDatabaseNotOpen) || db.bolt.Load() == bolt {
+			return btx, err
 		}
 	}
 }
 
-func (s *Store) update(f func(tx *bbolt.Tx) error) error {
-	return s.exclusively(func() error {
-		if err := s.damages.writable(); err != nil {
-			return withCure(err)
+func (db *Store) update(f func(btx *bbolt.Tx) error) error {
+	return db.exclusively(func() error {
+		if err := db.damage.writable(); err != nil {
+			return withRepairHint(err)
 		}
-		return diskError(s.db.Load().Update(func(tx *bbolt.Tx) error {
-			if err := f(tx); err != nil {
+		return DiskError(db.bolt.Load().Update(func(btx *bbolt.Tx) error {
+			if err := f(btx); err != nil {
 				return err
 			}
-			return s.beforeWrite()
+			return db.beforeWrite()
 		}))
 	})
 }
 
 // exclusively calls f while nobody else writes or closes the store. It refuses a closed store,
 // whose files may belong to another process by now.
-func (s *Store) exclusively(f func() error) error {
-	return s.catchDamage(func() error {
-		s.writes.Lock()
-		defer s.writes.Unlock()
-		if s.closed {
+func (db *Store) exclusively(f func() error) error {
+	return db.catchDamage(func() error {
+		db.writes.Lock()
+		defer db.writes.Unlock()
+		if db.closed {
 			return berrors.ErrDatabaseNotOpen
 		}
 		return f()
@@ -157,31 +157,31 @@ func (s *Store) exclusively(f func() error) error {
 
 // Close saves the journal, unless a change is under way, and releases the files. It leaves a broken
 // store open: closing would wait forever for the locks that bbolt still holds.
-func (s *Store) Close() error {
-	if c := s.editIfFree(); c != nil {
-		_ = c.endJournal() // otherwise the next Open does
-		c.abort()
+func (db *Store) Close() error {
+	if tx := db.tryEdit(); tx != nil {
+		_ = tx.EndJournal() // otherwise the next Open does
+		tx.Abort()
 	}
-	s.pins.Lock()
-	s.endEra(berrors.ErrDatabaseNotOpen)
-	s.erasures.Add(1)
-	s.pins.Unlock()
-	if s.broken.Load() {
+	db.pins.Lock()
+	db.endEpoch(berrors.ErrDatabaseNotOpen)
+	db.erasures.Add(1)
+	db.pins.Unlock()
+	if db.broken.Load() {
 		return nil
 	}
-	s.writes.Lock()
-	defer s.writes.Unlock()
-	s.closed = true
-	s.closeJournal()
-	return s.db.Load().Close()
+	db.writes.Lock()
+	defer db.writes.Unlock()
+	db.closed = true
+	db.closeJournal()
+	return db.bolt.Load().Close()
 }
 
 // Schema returns the store's schema, nil before SetSchema. Callers must not change it.
-func (s *Store) Schema() *schemas.Schema { return s.state.Load().schema }
+func (db *Store) Schema() *schemas.Schema { return db.state.Load().Schema }
 
 // Revision counts the changes of rows and schema since the store was opened.
-func (s *Store) Revision() uint64 { return s.state.Load().revision }
+func (db *Store) Revision() uint64 { return db.state.Load().Revision }
 
 // Changes returns a channel that receives a value after rows or schema changed. Only one goroutine
 // may receive.
-func (s *Store) Changes() <-chan struct{} { return s.changed }
+func (db *Store) Changes() <-chan struct{} { return db.changed }

@@ -15,48 +15,48 @@ import (
 // delta is a small change as the journal has it: whole records and values, and of each block only
 // the rows that differ.
 type delta struct {
-	imports []*record // as they are afterwards
+	imports []*ImportRecord // as they are afterwards
 	blocks  []blockDelta
 	values  map[string][]byte // nil for a removed one
-	hints   map[digest]uint64
+	hints   map[FeedbackKey]uint64
 	growth  []byte // JSON of columnDeltas; nil if the schema stays
 }
 
 // blockDelta leads from one version of a block to the next.
 type blockDelta struct {
-	*block       // afterwards
+	*Block       // afterwards
 	at     []int // indexes of the rows that differ
 	plain  []byte
 }
 
 // delta describes a change whose state is counted. ok is false if it removes a block or an import,
 // changes only marks, or changes the schema by more than growth.
-func (c *change) delta() (d *delta, ok bool) {
-	d = &delta{values: map[string][]byte{}, hints: c.hints}
-	if c.newSchema {
-		grown, ok := schemaDelta(c.base.state.schema, c.schema)
+func (tx *change) delta() (d *delta, ok bool) {
+	d = &delta{values: map[string][]byte{}, hints: tx.hints}
+	if tx.newSchema {
+		grown, ok := schemaDelta(tx.base.state.Schema, tx.schema)
 		if !ok {
 			return nil, false
 		}
 		d.growth, _ = json.Marshal(grown) // the numbers of a valid schema always encode
 	}
-	for _, r := range c.allImports() {
-		if c.imports[r.ID] != nil {
+	for _, r := range tx.Imports() {
+		if tx.imports[r.ID] != nil {
 			d.imports = append(d.imports, r)
 		}
 	}
-	if len(d.imports) < len(c.imports) {
+	if len(d.imports) < len(tx.imports) {
 		return nil, false
 	}
-	for _, b := range c.written {
-		one, err := c.blockDelta(b)
+	for _, b := range tx.written {
+		one, err := tx.blockDelta(b)
 		if err != nil || len(one.at) == 0 {
 			return nil, false
 		}
 		d.blocks = append(d.blocks, one)
 	}
-	for name := range c.values {
-		b, err := c.value(name)
+	for name := range tx.values {
+		b, err := tx.Value(name)
 		if err != nil {
 			return nil, false
 		}
@@ -65,15 +65,15 @@ func (c *change) delta() (d *delta, ok bool) {
 	return d, true
 }
 
-func (c *change) blockDelta(b *block) (d blockDelta, err error) {
+func (tx *change) blockDelta(b *Block) (d blockDelta, err error) {
 	if b == nil {
 		return d, nil
 	}
 	var before, after Batch
-	if old := c.base.state.block(b.place); old != nil {
-		err = c.base.read(old, &before)
+	if old := tx.base.state.Block(b.Place); old != nil {
+		err = tx.base.ReadBlock(old, &before)
 	}
-	if err := errors.Join(err, c.read(b.place, &after)); err != nil {
+	if err := errors.Join(err, tx.Read(b.Place, &after)); err != nil {
 		return d, err
 	}
 	differ := Batch{width: after.width}
@@ -84,7 +84,7 @@ func (c *change) blockDelta(b *block) (d blockDelta, err error) {
 		}
 	}
 	if differ.Len() > 0 {
-		d.block, d.plain = b, differ.encode(c.shape)
+		d.Block, d.plain = b, differ.encode(tx.shape)
 	}
 	return d, nil
 }
@@ -102,8 +102,8 @@ func (d *delta) encode() []byte {
 	}
 	w.Uint(uint64(len(d.blocks)))
 	for _, b := range d.blocks {
-		w.Uint(b.place)
-		w.Bytes(b.block.encode())
+		w.Uint(b.Place)
+		w.Bytes(b.Block.encode())
 		w.Uint(uint64(len(b.at)))
 		for _, i := range b.at {
 			w.Uint(uint64(i))
@@ -129,14 +129,14 @@ func (d *delta) encode() []byte {
 
 func decodeDelta(encoded []byte) (d *delta, err error) {
 	r := canon.NewReader(encoded)
-	d = &delta{values: map[string][]byte{}, hints: map[digest]uint64{}}
+	d = &delta{values: map[string][]byte{}, hints: map[FeedbackKey]uint64{}}
 	for range r.Len(1) {
-		one := &record{}
+		one := &ImportRecord{}
 		d.imports, err = append(d.imports, one), errors.Join(err, json.Unmarshal(r.Bytes(), one))
 	}
 	for range r.Len(1) {
 		b, malformed := decodeBlock(r.Uint(), r.Bytes())
-		one := blockDelta{block: b}
+		one := blockDelta{Block: b}
 		for range r.Len(1) {
 			one.at = append(one.at, int(r.Uint()))
 		}
@@ -151,7 +151,7 @@ func decodeDelta(encoded []byte) (d *delta, err error) {
 		}
 	}
 	for range r.Len(1) {
-		var answer digest
+		var answer FeedbackKey
 		copy(answer[:], r.Fixed(len(answer)))
 		d.hints[answer] = r.Uint()
 	}
@@ -162,15 +162,15 @@ func decodeDelta(encoded []byte) (d *delta, err error) {
 }
 
 // apply makes a delta a part of a change.
-func (c *change) apply(d *delta) error {
+func (tx *change) apply(d *delta) error {
 	if d.growth != nil {
-		if err := c.applyGrowth(d.growth); err != nil {
+		if err := tx.applyGrowth(d.growth); err != nil {
 			return err
 		}
 	}
 	for _, r := range d.imports {
-		if own := c.ownImport(r.ID); own == nil {
-			c.addImport(*r)
+		if own := tx.EditImport(r.ID); own == nil {
+			tx.AddImport(*r)
 		} else { // the commit counts the rows
 			counted := *own
 			*own = *r
@@ -179,42 +179,42 @@ func (c *change) apply(d *delta) error {
 		}
 	}
 	for _, b := range d.blocks {
-		if err := c.applyBlock(b); err != nil {
+		if err := tx.applyBlock(b); err != nil {
 			return err
 		}
 	}
 	for name, b := range d.values {
 		if b == nil {
-			c.remove(name)
-		} else if err := c.put(name, b); err != nil {
+			tx.RemoveValue(name)
+		} else if err := tx.PutValue(name, b); err != nil {
 			return err
 		}
 	}
 	for answer, place := range d.hints {
-		c.hints[answer] = place
+		tx.hints[answer] = place
 	}
 	return nil
 }
 
 // applyBlock changes the rows of a block. A damaged block stays one, and counts the new rows.
-func (c *change) applyBlock(d blockDelta) error {
-	c.s.lastPlace.Store(max(c.s.lastPlace.Load(), d.place))
+func (tx *change) applyBlock(d blockDelta) error {
+	tx.db.lastPlace.Store(max(tx.db.lastPlace.Load(), d.Place))
 	var before, differ Batch
-	err := c.read(d.place, &before)
-	if errors.As(err, new(*rowError)) {
-		damaged := *d.block
-		damaged.body, damaged.marks = c.block(d.place).body, bytes.Clone(d.marks)
-		c.written[d.place] = &damaged
+	err := tx.Read(d.Place, &before)
+	if errors.As(err, new(*BlockError)) {
+		damaged := *d.Block
+		damaged.body, damaged.marks = tx.Block(d.Place).body, bytes.Clone(d.marks)
+		tx.written[d.Place] = &damaged
 		return nil
 	}
-	if err != nil && !errors.Is(err, errNoBlock) {
+	if err != nil && !errors.Is(err, ErrNoBlock) {
 		return err
 	}
-	if err := differ.decode(d.plain, c.shape.width(), nil); err != nil {
+	if err := differ.decode(d.plain, tx.shape.Width(), nil); err != nil {
 		return err
 	}
-	after, next := Batch{width: differ.width, place: d.place}, 0
-	for i := range d.rows() {
+	after, next := Batch{width: differ.width, place: d.Place}, 0
+	for i := range d.Len() {
 		switch {
 		case next < len(d.at) && d.at[next] == i:
 			after.add(differ.Row(next), differ.Meta[next])
@@ -222,21 +222,21 @@ func (c *change) applyBlock(d blockDelta) error {
 		case i < before.Len():
 			after.add(before.Row(i), before.Meta[i])
 		default:
-			return c.loseBlock(d)
+			return tx.loseBlock(d)
 		}
 		after.Meta[i].Hidden = 0
 	}
 	if err := applyMarks(d.marks, after.Meta); err != nil {
 		return err
 	}
-	return c.write(d.owner, &after)
+	return tx.write(d.ImportID, &after)
 }
 
 // loseBlock makes a damaged block in place of one whose earlier rows the directory has lost.
-func (c *change) loseBlock(d blockDelta) (err error) {
-	damaged := *d.block
-	damaged.body, err = c.stage(nil)
-	c.setBlock(d.place, &damaged)
+func (tx *change) loseBlock(d blockDelta) (err error) {
+	damaged := *d.Block
+	damaged.body, err = tx.stage(nil)
+	tx.setBlock(d.Place, &damaged)
 	return err
 }
 
@@ -278,32 +278,32 @@ func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
 }
 
 // applyGrowth makes the encoded growth of a delta a part of a change.
-func (c *change) applyGrowth(encoded []byte) error {
+func (tx *change) applyGrowth(encoded []byte) error {
 	var grown []columnDelta
 	if err := json.Unmarshal(encoded, &grown); err != nil {
 		return err
 	}
-	if c.schema == nil || slices.ContainsFunc(grown,
-		func(d columnDelta) bool { return d.At < 0 || d.At >= len(c.schema.Columns) }) {
+	if tx.schema == nil || slices.ContainsFunc(grown,
+		func(d columnDelta) bool { return d.At < 0 || d.At >= len(tx.schema.Columns) }) {
 		return errors.New("it grows a column that the schema does not have")
 	}
-	c.setSchema(grownBy(c.schema, grown))
+	tx.SetSchema(grownBy(tx.schema, grown))
 	return nil
 }
 
-// outgrowsSchema reports whether a sound block has a value that the schema does not know. A rebuild
+// OutgrowsSchema reports whether a sound block has a value that the schema does not know. A rebuild
 // may have found only a schema from before the table grew.
-func (c *change) outgrowsSchema() bool {
-	if c.schema == nil || !c.schema.Grow {
+func (tx *change) OutgrowsSchema() bool {
+	if tx.schema == nil || !tx.schema.Grow {
 		return false
 	}
-	lenient := grownBy(c.schema, nil)
+	lenient := grownBy(tx.schema, nil)
 	for k := range lenient.Columns {
 		lenient.Columns[k].Required = false // rows may be older than a column
 	}
 	var rows Batch
-	for _, b := range c.blocks() {
-		if c.read(b.place, &rows) != nil {
+	for _, b := range tx.Blocks() {
+		if tx.Read(b.Place, &rows) != nil {
 			continue
 		}
 		for i := range rows.Len() {

@@ -44,7 +44,7 @@ func entrySum(e entry) uint64 {
 }
 
 // entriesSum returns what root.sum must be.
-func (st *state) entriesSum() (sum uint64) {
+func (st *State) entriesSum() (sum uint64) {
 	for e := range st.entries() {
 		sum += entrySum(e)
 	}
@@ -68,17 +68,17 @@ var (
 // metaPlace binds a sealed value of the bucket meta to its key.
 func metaPlace(key []byte) []byte { return append([]byte("meta|"), key...) }
 
-func (s *Store) sealRoot(r root) []byte {
+func (db *Store) sealRoot(r root) []byte {
 	var w canon.Writer
 	w.String(r.key.store)
 	for _, n := range []uint64{r.key.generation, r.sum, r.lastBlob, r.lastPlace} {
 		w.Uint(n)
 	}
-	return s.box.Seal(metaPlace(metaRoot), w.Buf)
+	return db.box.Seal(metaPlace(metaRoot), w.Buf)
 }
 
-func (s *Store) loadRoot(tx *bbolt.Tx) (root, error) {
-	plain, err := s.box.Open(metaPlace(metaRoot), tx.Bucket(bucketMeta).Get(metaRoot))
+func (db *Store) loadRoot(btx *bbolt.Tx) (root, error) {
+	plain, err := db.box.Open(metaPlace(metaRoot), btx.Bucket(bucketMeta).Get(metaRoot))
 	if err != nil {
 		return root{}, damagef("the root of its directory: %v", err)
 	}
@@ -91,32 +91,32 @@ func decodeRoot(plain []byte) (root, error) {
 	return loaded, r.Close()
 }
 
-func (s *Store) loadSchema(tx *bbolt.Tx, st *state) error {
-	sealed := tx.Bucket(bucketMeta).Get(metaSchema)
+func (db *Store) loadSchema(btx *bbolt.Tx, st *State) error {
+	sealed := btx.Bucket(bucketMeta).Get(metaSchema)
 	if sealed == nil {
 		return nil
 	}
-	b, err := s.box.Open(metaPlace(metaSchema), sealed)
+	b, err := db.box.Open(metaPlace(metaSchema), sealed)
 	if err != nil {
 		return usererr.WithKind(fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than "+
-			"those beside the store", err), errDamaged)
+			"those beside the store", err), ErrDamaged)
 	}
-	if st.schema, err = schemas.ParseSchema(b); err != nil {
+	if st.Schema, err = schemas.ParseSchema(b); err != nil {
 		return err
 	}
-	st.shape = shapeOf(st.schema)
+	st.Shape = ShapeOf(st.Schema)
 	return nil
 }
 
 // loadDirectory reads the entries into a state that has its root and schema, and checks that
 // nothing is missing.
-func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
-	wrap, err := s.keys.open(st.key.String())
+func (db *Store) loadDirectory(btx *bbolt.Tx, st *State) error {
+	wrap, err := db.keys.open(st.key.String())
 	if wrap == nil {
 		return cmp.Or(err, damagef("its directory names an unknown key"))
 	}
 	var plain []byte
-	err = tx.Bucket(bucketDirectory).ForEach(func(k, sealed []byte) (err error) {
+	err = btx.Bucket(bucketDirectory).ForEach(func(k, sealed []byte) (err error) {
 		slot := string(k)
 		if plain, err = wrap.AppendOpen(plain[:0], entryPlace(slot), sealed); err == nil {
 			err = st.load(slot, plain)
@@ -132,7 +132,7 @@ func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
 	switch {
 	case st.entriesSum() != st.sum:
 		return damagef("an import or some of its rows are missing, or there are extra ones")
-	case st.schema == nil && len(st.imports) > 0:
+	case st.Schema == nil && len(st.Imports) > 0:
 		return damagef("its schema is missing")
 	}
 	st.sort()
@@ -140,23 +140,23 @@ func (s *Store) loadDirectory(tx *bbolt.Tx, st *state) error {
 }
 
 // sort orders the imports and values of a state that is not yet in use.
-func (st *state) sort() {
-	slices.SortFunc(st.imports, func(a, b *record) int { return cmp.Compare(a.Order, b.Order) })
+func (st *State) sort() {
+	slices.SortFunc(st.Imports, func(a, b *ImportRecord) int { return cmp.Compare(a.Order, b.Order) })
 	slices.SortFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 }
 
 // load adds an entry to a state that is not yet in use. Blocks come in the order of their places.
-func (st *state) load(slot string, plain []byte) error {
+func (st *State) load(slot string, plain []byte) error {
 	if slot[0] == slotImport {
-		r := &record{}
-		st.imports = append(st.imports, r)
+		r := &ImportRecord{}
+		st.Imports = append(st.Imports, r)
 		return json.Unmarshal(plain, r)
 	}
 	n := binary.BigEndian.Uint64([]byte(slot[1:]))
 	switch slot[0] {
 	case slotBlock:
 		b, err := decodeBlock(n, plain)
-		st.blocks = append(st.blocks, b)
+		st.Blocks = append(st.Blocks, b)
 		return err
 	case slotValue:
 		v, err := decodeValue(n, plain)

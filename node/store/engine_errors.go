@@ -23,51 +23,51 @@ var (
 	ErrNoBackup      = errors.New("this is not a backup of a store, or another version of choir made it")
 )
 
-// errDamaged matches every error about a damaged file.
-var errDamaged = errors.New("the file is damaged")
+// ErrDamaged matches every error about a damaged file.
+var ErrDamaged = errors.New("the file is damaged")
 
 func damagef(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", errDamaged, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// rowError says which rows cannot be read: those of one block.
-type rowError struct {
+// BlockError says which rows cannot be read: those of one block.
+type BlockError struct {
 	id           string // of their import
 	first, count int
 	err          error
 }
 
-func (e *rowError) Error() string {
+func (e *BlockError) Error() string {
 	if e.count == 1 {
-		return fmt.Sprintf("row %d of import %s: %v; %s", e.first, e.id, e.err, damageCure)
+		return fmt.Sprintf("row %d of import %s: %v; %s", e.first, e.id, e.err, RepairHint)
 	}
 	return fmt.Sprintf("rows %d to %d of import %s: %v; %s", e.first, e.first+e.count-1, e.id, e.err,
-		damageCure)
+		RepairHint)
 }
-func (e *rowError) Unwrap() error { return e.err }
+func (e *BlockError) Unwrap() error { return e.err }
 
 // What to do about a damaged store, about an older copy of one, and about one of a later
 // version.
 const (
-	damageCure    = "choir data repair keeps what is sound"
-	olderCopyCure = "remove it, and restore a backup or import the data again"
-	newerCure     = "a newer choir wrote it; use that one, or restore a backup that this one made"
+	RepairHint       = "choir data repair keeps what is sound"
+	olderCopyHint    = "remove it, and restore a backup or import the data again"
+	newerVersionHint = "a newer choir wrote it; use that one, or restore a backup that this one made"
 )
 
-// errRepairAdvised marks an error to which withCure has added its advice.
+// errRepairAdvised marks an error to which withRepairHint has added its advice.
 var errRepairAdvised = errors.New("a repair was advised")
 
-// withCure adds the cure to an error about damage that lacks it.
-func withCure(err error) error {
-	damaged := errors.Is(err, errDamaged) || errors.Is(err, keyindex.ErrDamaged)
-	if !damaged || errors.Is(err, errRepairAdvised) || errors.As(err, new(*rowError)) {
+// withRepairHint adds the cure to an error about damage that lacks it.
+func withRepairHint(err error) error {
+	damaged := errors.Is(err, ErrDamaged) || errors.Is(err, keyindex.ErrDamaged)
+	if !damaged || errors.Is(err, errRepairAdvised) || errors.As(err, new(*BlockError)) {
 		return err
 	}
-	return usererr.WithKind(fmt.Errorf("%w; %s", err, damageCure), errRepairAdvised)
+	return usererr.WithKind(fmt.Errorf("%w; %s", err, RepairHint), errRepairAdvised)
 }
 
-// diskError turns the system's errors for a lack of room into ErrDiskFull and ErrTooLarge.
-func diskError(err error) error {
+// DiskError turns the system's errors for a lack of room into ErrDiskFull and ErrTooLarge.
+func DiskError(err error) error {
 	if isTooLarge(err) && !errors.Is(err, ErrTooLarge) {
 		return fmt.Errorf("%w: %w", ErrTooLarge, err)
 	}
@@ -81,7 +81,7 @@ func IsDiskFull(err error) bool {
 	return diskspace.IsFull(err)
 }
 
-func isUnsealed(err error) bool { return errors.Is(err, seal.ErrSealed) }
+func isCorrupt(err error) bool { return errors.Is(err, seal.ErrSealed) }
 
 // onlyIf returns err if yes, else nil.
 func onlyIf(yes bool, err error) error {

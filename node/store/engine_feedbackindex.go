@@ -18,24 +18,24 @@ import (
 // Store.drift is the sum of hintSum over the bucket, less that over all rows. It is 0 when the two
 // agree.
 
-// digest is the digest of a prediction's id, row and place in a basket.
-type digest = [16]byte
+// FeedbackKey is the digest of a prediction's id, row and place in a basket.
+type FeedbackKey = [16]byte
 
-// answerKey returns the digest of a prediction's id.
-func answerKey(id string) digest {
+// FeedbackKeyOf returns the digest of a prediction's id.
+func FeedbackKeyOf(id string) FeedbackKey {
 	h := sha256.Sum256([]byte("choir/feedback/v1|" + id))
-	return digest(h[:])
+	return FeedbackKey(h[:])
 }
 
 // hintSum mixes a digest with a place.
-func hintSum(d digest, place uint64) uint64 {
+func hintSum(d FeedbackKey, place uint64) uint64 {
 	return (binary.BigEndian.Uint64(d[:]) ^ place) * (binary.BigEndian.Uint64(d[8:])<<1 | 1)
 }
 
-// answersIn returns the sum of hintSum over the rows of an entry.
-func answersIn(e entry) uint64 {
-	if b, is := e.(*block); is {
-		return b.answers
+// hintSumOf returns the sum of hintSum over the rows of an entry.
+func hintSumOf(e entry) uint64 {
+	if b, is := e.(*Block); is {
+		return b.hintSum
 	}
 	return 0
 }
@@ -50,43 +50,43 @@ func placeOf(hint []byte) uint64 {
 
 // hintFor returns the place of the block that may have an answer, 0 if there is none. The caller
 // holds the edit lock.
-func (s *Store) hintFor(d digest) (place uint64, err error) {
-	if place, unsaved := s.journal.hints[d]; unsaved {
+func (db *Store) hintFor(d FeedbackKey) (place uint64, err error) {
+	if place, unsaved := db.journal.hints[d]; unsaved {
 		return place, nil
 	}
-	err = s.view(func(tx *bbolt.Tx) error {
-		place = placeOf(tx.Bucket(bucketAnswers).Get(d[:]))
+	err = db.view(func(btx *bbolt.Tx) error {
+		place = placeOf(btx.Bucket(bucketFeedback).Get(d[:]))
 		return nil
 	})
 	return place, err
 }
 
-// fewHints is the number of hints that one transaction removes. Each may cost a page of memory.
-const fewHints = 512
+// maxDroppedHints is the number of hints that one transaction removes. Each may cost a page of memory.
+const maxDroppedHints = 512
 
-// forgetAnswers removes hints with the commit, unless they are many: mendAnswers removes the rest.
-func (c *change) forgetAnswers(answers ...digest) {
+// dropHints removes hints with the commit, unless they are many: repairFeedbackIndex removes the rest.
+func (tx *change) dropHints(answers ...FeedbackKey) {
 	for _, d := range answers {
-		if _, changed := c.hints[d]; changed || len(c.hints) < fewHints {
-			c.hints[d] = 0
+		if _, changed := tx.hints[d]; changed || len(tx.hints) < maxDroppedHints {
+			tx.hints[d] = 0
 		}
 	}
 }
 
-// forgetAnswersOf is forgetAnswers for the rows of a block.
-func (c *change) forgetAnswersOf(b *block) {
+// dropHintsOf is dropHints for the rows of a block.
+func (tx *change) dropHintsOf(b *Block) {
 	var rows Batch
-	if b.answers != 0 && len(c.hints) < fewHints && c.read(b.place, &rows) == nil {
+	if b.hintSum != 0 && len(tx.hints) < maxDroppedHints && tx.Read(b.Place, &rows) == nil {
 		for i := range rows.Meta {
-			c.forgetAnswers(rows.Meta[i].answer)
+			tx.dropHints(rows.Meta[i].feedbackKey)
 		}
 	}
 }
 
 // hintDrift returns what the change's hints add to drift.
-func (c *change) hintDrift() (drift uint64, err error) {
-	for d, place := range c.hints {
-		old, err := c.s.hintFor(d)
+func (tx *change) hintDrift() (drift uint64, err error) {
+	for d, place := range tx.hints {
+		old, err := tx.db.hintFor(d)
 		if err != nil {
 			return 0, err
 		}
@@ -101,8 +101,8 @@ func (c *change) hintDrift() (drift uint64, err error) {
 }
 
 // putHints writes hints, of which 0 removes.
-func putHints(tx *bbolt.Tx, hints map[digest]uint64) (err error) {
-	all := tx.Bucket(bucketAnswers)
+func putHints(btx *bbolt.Tx, hints map[FeedbackKey]uint64) (err error) {
+	all := btx.Bucket(bucketFeedback)
 	for d, place := range hints {
 		if place == 0 {
 			err = all.Delete(d[:])
@@ -116,61 +116,61 @@ func putHints(tx *bbolt.Tx, hints map[digest]uint64) (err error) {
 	return nil
 }
 
-// loadDrift compares the bucket of answers with a state.
-func (s *Store) loadDrift(tx *bbolt.Tx, st *state) error {
-	s.drift = 0
-	for _, b := range st.blocks {
-		s.drift -= b.answers
+// loadHintDrift compares the bucket of answers with a state.
+func (db *Store) loadHintDrift(btx *bbolt.Tx, st *State) error {
+	db.hintDrift = 0
+	for _, b := range st.Blocks {
+		db.hintDrift -= b.hintSum
 	}
-	return tx.Bucket(bucketAnswers).ForEach(func(k, v []byte) error {
-		var d digest
+	return btx.Bucket(bucketFeedback).ForEach(func(k, v []byte) error {
+		var d FeedbackKey
 		copy(d[:], k)
-		s.drift += hintSum(d, placeOf(v))
+		db.hintDrift += hintSum(d, placeOf(v))
 		return nil
 	})
 }
 
 // hint is an entry of the bucket of answers.
 type hint struct {
-	answer digest
-	place  uint64
+	key   FeedbackKey
+	place uint64
 }
 
-// Bounds of the memory that mendAnswers takes.
+// Bounds of the memory that repairFeedbackIndex takes.
 const (
-	hintsInPass  = 1 << 17 // hints in memory
-	hintsInWrite = 1 << 14 // neighbouring hints that one transaction looks at
+	hintsPerPass  = 1 << 17 // hints in memory
+	hintsPerWrite = 1 << 14 // neighbouring hints that one transaction looks at
 )
 
-// mendAnswers makes the bucket of answers agree with the rows, if it does not. It reads the
+// repairFeedbackIndex makes the bucket of answers agree with the rows, if it does not. It reads the
 // feedback once for each range of digests. The caller holds the edit lock.
-func (s *Store) mendAnswers() error {
-	if s.drift == 0 {
+func (db *Store) repairFeedbackIndex() error {
+	if db.hintDrift == 0 {
 		return nil
 	}
-	sn := s.snapshot(true)
+	sn := db.snapshot(true)
 	defer sn.Close()
 	passes := 1
-	if r := sn.state.feedback(); r != nil {
-		passes = min(256, 1+(r.Rows+r.Hidden)/hintsInPass)
+	if r := sn.state.Feedback(); r != nil {
+		passes = min(256, 1+(r.Rows+r.Hidden)/hintsPerPass)
 	}
 	for pass := range passes {
-		m := &mending{from: []byte{byte(256 * pass / passes)}, end: 256 * (pass + 1) / passes}
+		m := &hintRepair{from: []byte{byte(256 * pass / passes)}, end: 256 * (pass + 1) / passes}
 		if err := m.gather(sn); err != nil {
 			return err
 		}
 		for m.from != nil {
-			if err := s.update(m.write); err != nil {
+			if err := db.update(m.write); err != nil {
 				return err
 			}
 		}
 	}
-	s.drift = 0
+	db.hintDrift = 0
 	return nil
 }
 
-// mending is a pass of mendAnswers.
-type mending struct {
+// hintRepair is a pass of repairFeedbackIndex.
+type hintRepair struct {
 	from    []byte // the first digest that is left to do; nil when done
 	end     int    // digests of this pass start with a lower byte
 	want    []hint // sorted, from `from` on
@@ -178,32 +178,32 @@ type mending struct {
 }
 
 // gather reads the answers in the range of the pass.
-func (m *mending) gather(sn *Snapshot) error {
+func (m *hintRepair) gather(sn *Snapshot) error {
 	var rows Batch
 	m.damaged = map[uint64]bool{}
-	for _, b := range sn.state.blocks {
-		if b.answers == 0 {
+	for _, b := range sn.state.Blocks {
+		if b.hintSum == 0 {
 			continue
 		}
-		if err := sn.read(b, &rows); errors.As(err, new(*rowError)) {
-			m.damaged[b.place] = true
+		if err := sn.ReadBlock(b, &rows); errors.As(err, new(*BlockError)) {
+			m.damaged[b.Place] = true
 			continue
 		} else if err != nil {
 			return err
 		}
 		for i := range rows.Meta {
-			if d := rows.Meta[i].answer; d != (digest{}) && d[0] >= m.from[0] && int(d[0]) < m.end {
-				m.want = append(m.want, hint{d, b.place})
+			if d := rows.Meta[i].feedbackKey; d != (FeedbackKey{}) && d[0] >= m.from[0] && int(d[0]) < m.end {
+				m.want = append(m.want, hint{d, b.Place})
 			}
 		}
 	}
-	slices.SortFunc(m.want, func(a, b hint) int { return bytes.Compare(a.answer[:], b.answer[:]) })
+	slices.SortFunc(m.want, func(a, b hint) int { return bytes.Compare(a.key[:], b.key[:]) })
 	return nil
 }
 
 // write mends the next hints. Those of damaged blocks stay.
-func (m *mending) write(tx *bbolt.Tx) (err error) {
-	all := tx.Bucket(bucketAnswers)
+func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
+	all := btx.Bucket(bucketFeedback)
 	var stale [][]byte
 	var missing []hint
 	cursor := all.Cursor()
@@ -215,11 +215,11 @@ func (m *mending) write(tx *bbolt.Tx) (err error) {
 		order := -1 // of the bucket's hint and the wanted one
 		m.from = k
 		if len(m.want) > 0 {
-			if order = bytes.Compare(k, m.want[0].answer[:]); k == nil || order > 0 {
-				order, m.from = 1, m.want[0].answer[:]
+			if order = bytes.Compare(k, m.want[0].key[:]); k == nil || order > 0 {
+				order, m.from = 1, m.want[0].key[:]
 			}
 		}
-		if m.from == nil || n == hintsInWrite {
+		if m.from == nil || n == hintsPerWrite {
 			break
 		}
 		if order < 0 && !m.damaged[placeOf(v)] {
@@ -240,20 +240,20 @@ func (m *mending) write(tx *bbolt.Tx) (err error) {
 		err = errors.Join(err, all.Delete(k))
 	}
 	for _, h := range missing {
-		err = errors.Join(err, all.Put(h.answer[:], numberKey(h.place)))
+		err = errors.Join(err, all.Put(h.key[:], numberKey(h.place)))
 	}
 	return err
 }
 
-// recheckAnswers mends the bucket of answers, if it has changed since the store was opened.
-func (s *Store) recheckAnswers(ctx context.Context) error {
-	if err := s.lockEdits(ctx); err != nil {
+// RecheckFeedbackIndex mends the bucket of answers, if it has changed since the store was opened.
+func (db *Store) RecheckFeedbackIndex(ctx context.Context) error {
+	if err := db.lockEdits(ctx); err != nil {
 		return err
 	}
-	defer func() { <-s.edits }()
-	err := s.view(func(tx *bbolt.Tx) error { return s.loadDrift(tx, s.state.Load()) })
+	defer func() { <-db.edits }()
+	err := db.view(func(btx *bbolt.Tx) error { return db.loadHintDrift(btx, db.state.Load()) })
 	if err != nil {
 		return err
 	}
-	return s.mendAnswers()
+	return db.repairFeedbackIndex()
 }

@@ -12,8 +12,8 @@ import (
 // FeedbackID is the id of the import that holds all feedback.
 const FeedbackID = "feedback"
 
-// recoveredName is the file of an import whose record was lost.
-const recoveredName = "recovered"
+// RecoveredFile is the file of an import whose record was lost.
+const RecoveredFile = "recovered"
 
 // Import describes an imported file, or all feedback.
 type Import struct {
@@ -30,8 +30,8 @@ type Import struct {
 	Skipped    int       `json:"skipped,omitempty"` // bad rows, which were left out
 }
 
-// record is the directory's entry for an import.
-type record struct {
+// ImportRecord is the directory's entry for an import.
+type ImportRecord struct {
 	Import
 	Shares Shares `json:"shares"`
 	// counts imports from 1; rows are read in this order
@@ -47,42 +47,42 @@ type record struct {
 	// it lacks rows of its sheet, because other imports of the workbook had them
 	Partial bool `json:"partial,omitempty"`
 	// only of a workbook with several sheets
-	Forms sheetForms `json:"forms,omitzero"`
-	reviewed
-	readWith
+	Forms SheetFormat `json:"forms,omitzero"`
+	ValidationResult
+	ReadSettings
 }
 
-// reviewed is what a record keeps of the review of its file. It holds no value of a row.
-type reviewed struct {
-	Notes   validate.Notes `json:"notes,omitempty"`
-	Doubts  []string       `json:"doubts,omitempty"`  // those with which its rows were stored
-	Doubted int64          `json:"doubted,omitempty"` // when, in seconds since 1970
+// ValidationResult is what a record keeps of the review of its file. It holds no value of a row.
+type ValidationResult struct {
+	Notes    validate.Notes `json:"notes,omitempty"`
+	Warnings []string       `json:"doubts,omitempty"`  // those with which its rows were stored
+	WarnedAt int64          `json:"doubted,omitempty"` // when, in seconds since 1970
 
-	Pending map[string]validate.Pending `json:"pending,omitempty"` // what would end Doubts, by column
-	// one for each of Doubts; versions before protocol 5 store none
+	Pending map[string]validate.Pending `json:"pending,omitempty"` // what would end Warnings, by column
+	// one for each of Warnings; versions before protocol 5 store none
 	Codes []reasons.Warning `json:"doubt_codes,omitempty"`
 }
 
-// readWith says with which settings a file was read. It is zero without any, and for the imports of
+// ReadSettings says with which settings a file was read. It is zero without any, and for the imports of
 // earlier releases. The sheet is known only once the file is open.
-type readWith struct {
+type ReadSettings struct {
 	Settings string `json:"settings,omitempty"` // a digest, because they may name values
 	// a digest of the name of the sheet, if the file is a workbook with several
 	Sheet string `json:"sheet,omitempty"`
 }
 
-// sheetForms says how a sheet was read. Unlike flags, it includes what the table remembered then.
-type sheetForms struct {
+// SheetFormat says how a sheet was read. Unlike flags, it includes what the table remembered then.
+type SheetFormat struct {
 	Numbers string `json:"numbers,omitempty"`
 	Dates   string `json:"dates,omitempty"`
 	Zone    string `json:"zone,omitempty"`  // of times that name none
 	Hours   string `json:"hours,omitempty"` // the table's zone
 }
 
-func (r *record) slot() string  { return string(slotImport) + r.ID }
-func (r *record) content() blob { return blob{} }
+func (r *ImportRecord) slot() string  { return string(slotImport) + r.ID }
+func (r *ImportRecord) content() blob { return blob{} }
 
-func (r *record) encode() []byte {
+func (r *ImportRecord) encode() []byte {
 	c := *r
 	if c.Time = c.Time.UTC(); c.Time.Year() < 0 || c.Time.Year() > 9999 { // JSON has no such times
 		c.Time = time.Time{}
@@ -95,21 +95,21 @@ func (r *record) encode() []byte {
 }
 
 // addRows adds the rows of a block to the counts, or with a sign of -1 takes them away.
-func (r *record) addRows(b *block, sign int) {
+func (r *ImportRecord) addRows(b *Block, sign int) {
 	r.Train += sign * int(b.counts[Train.code()])
 	r.Validation += sign * int(b.counts[Validation.code()])
 	r.Held += sign * int(b.counts[Held.code()])
-	r.Rows, r.Hidden = r.Rows+sign*b.visible(), r.Hidden+sign*int(b.hidden)
+	r.Rows, r.Hidden = r.Rows+sign*b.Visible(), r.Hidden+sign*int(b.hidden)
 }
 
 // clearCounts makes the record one without rows.
-func (r *record) clearCounts() { r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0 }
+func (r *ImportRecord) clearCounts() { r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0 }
 
-// part returns the part of row n of the file, counted from 1.
-func (r *record) part(n int) Part { return r.Shares.part(r.Digest, n) }
+// PartOf returns the part of row n of the file, counted from 1.
+func (r *ImportRecord) PartOf(n int) Part { return r.Shares.part(r.Digest, n) }
 
 // in returns the number of rows in a part.
-func (r *record) in(part Part) int {
+func (r *ImportRecord) in(part Part) int {
 	switch part {
 	case Train:
 		return r.Train
@@ -121,8 +121,8 @@ func (r *record) in(part Part) int {
 	return 0
 }
 
-// public returns the description for the owner.
-func (r *record) public() Import {
+// Public returns the description for the owner.
+func (r *ImportRecord) Public() Import {
 	i := r.Import
 	if r.Feedback {
 		i.ID = FeedbackID
@@ -130,45 +130,45 @@ func (r *record) public() Import {
 	return i
 }
 
-// ownImport returns the change's copy of a record, which the caller may edit; nil if there is none.
-func (c *change) ownImport(id string) *record {
-	if r, changed := c.imports[id]; changed {
+// EditImport returns the change's copy of a record, which the caller may edit; nil if there is none.
+func (tx *change) EditImport(id string) *ImportRecord {
+	if r, changed := tx.imports[id]; changed {
 		return r
 	}
-	r := c.base.state.byID(id)
+	r := tx.base.state.Import(id)
 	if r == nil {
 		return nil
 	}
 	own := *r
-	c.imports[id] = &own
+	tx.imports[id] = &own
 	return &own
 }
 
-// allImports returns the imports as the change has left them, oldest first. Their counts are those
+// Imports returns the imports as the change has left them, oldest first. Their counts are those
 // before the change.
-func (c *change) allImports() []*record {
-	all := make([]*record, 0, len(c.base.state.imports)+len(c.added))
-	for _, r := range c.base.state.imports {
-		if own, changed := c.imports[r.ID]; changed {
+func (tx *change) Imports() []*ImportRecord {
+	all := make([]*ImportRecord, 0, len(tx.base.state.Imports)+len(tx.added))
+	for _, r := range tx.base.state.Imports {
+		if own, changed := tx.imports[r.ID]; changed {
 			r = own
 		}
 		if r != nil {
 			all = append(all, r)
 		}
 	}
-	return append(all, c.added...)
+	return append(all, tx.added...)
 }
 
-// dropImport removes an import with its rows.
-func (c *change) dropImport(id string) {
-	if c.base.state.byID(id) != nil { // its time may be the only record of its arrival
-		c.keepImportLog()
+// DropImport removes an import with its rows.
+func (tx *change) DropImport(id string) {
+	if tx.base.state.Import(id) != nil { // its time may be the only record of its arrival
+		tx.keepImportLog()
 	}
-	for _, b := range c.blocks() {
-		if b.owner == id {
-			c.drop(b.place)
+	for _, b := range tx.Blocks() {
+		if b.ImportID == id {
+			tx.DropBlock(b.Place)
 		}
 	}
-	c.imports[id] = nil
-	c.added = slices.DeleteFunc(c.added, func(r *record) bool { return r.ID == id })
+	tx.imports[id] = nil
+	tx.added = slices.DeleteFunc(tx.added, func(r *ImportRecord) bool { return r.ID == id })
 }

@@ -31,7 +31,7 @@ const (
 	// miss them refuses the store. Close puts layout back.
 	journalLayout = layout + "+journal"
 
-	journalPages = 128
+	JournalPages = 128
 	pageBytes    = 4096
 	pageRoom     = pageBytes - seal.Overhead - 8 // for a piece of a delta, after three numbers
 
@@ -50,11 +50,11 @@ type journal struct {
 	next   int       // page
 
 	entries map[string]entry // by slot; nil for a removed one
-	hints   map[digest]uint64
+	hints   map[FeedbackKey]uint64
 	grown   bool // the schema is newer than the file's
 }
 
-func (s *Store) journalPath() string { return s.path + journalSuffix }
+func (db *Store) journalPath() string { return db.path + journalSuffix }
 
 // journalBox returns the box for the journal that follows a sealed root.
 func journalBox(wrap *seal.Box, root []byte) *seal.Box {
@@ -63,20 +63,20 @@ func journalBox(wrap *seal.Box, root []byte) *seal.Box {
 
 // openJournal makes the journal's file in its full size, so that later writes change nothing but
 // their own pages. Without the file, all commits are ordinary ones.
-func (s *Store) openJournal() error {
-	f, err := osfile.OpenFile(s.journalPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
+func (db *Store) openJournal() error {
+	f, err := osfile.OpenFile(db.journalPath(), os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
 	if err != nil {
 		return err
 	}
 	blank := blankPage()
-	for page := 0; page < journalPages && err == nil; page++ {
+	for page := 0; page < JournalPages && err == nil; page++ {
 		// Linux caches a large write in large pieces, and writes a piece whole when it changes.
 		_, err = f.Write(blank)
 	}
-	if err := errors.Join(err, f.Sync(), osfile.SyncDir(filepath.Dir(s.path))); err != nil {
-		return errors.Join(err, f.Close(), os.Remove(s.journalPath()))
+	if err := errors.Join(err, f.Sync(), osfile.SyncDir(filepath.Dir(db.path))); err != nil {
+		return errors.Join(err, f.Close(), os.Remove(db.journalPath()))
 	}
-	s.journal.file = f
+	db.journal.file = f
 	return nil
 }
 
@@ -96,40 +96,40 @@ func hasWipedPage(b []byte) bool {
 }
 
 // closeJournal closes the journal's file. The caller holds writes.
-func (s *Store) closeJournal() {
-	if s.journal.file != nil {
-		_ = s.journal.file.Close() // every write was synced
+func (db *Store) closeJournal() {
+	if db.journal.file != nil {
+		_ = db.journal.file.Close() // every write was synced
 	}
 }
 
 // keepsJournal reports whether there is a journal after the change's checkpoint. It starts one for
 // a small change.
-func (c *change) keepsJournal() bool {
-	j := &c.s.journal
-	if c.small && j.file == nil && !j.marked {
-		_ = c.s.exclusively(c.s.openJournal)
+func (tx *change) keepsJournal() bool {
+	j := &tx.db.journal
+	if tx.small && j.file == nil && !j.marked {
+		_ = tx.db.exclusively(tx.db.openJournal)
 	}
-	return j.file != nil && !c.endsJournal
+	return j.file != nil && !tx.endsJournal
 }
 
 // writeJournal makes a small change durable in the journal, and reports whether it could.
-func (c *change) writeJournal() bool {
-	j := &c.s.journal
-	if !c.small || j.box == nil || c.destroys || len(c.garbage) > 0 ||
-		len(c.staged) > len(c.pending) || c.s.unsavedSize()+c.bytes > unsavedBytes ||
-		!c.urgent && c.s.checkSpace(c.bytes) != nil {
+func (tx *change) writeJournal() bool {
+	j := &tx.db.journal
+	if !tx.small || j.box == nil || tx.destroys || len(tx.garbage) > 0 ||
+		len(tx.ownBlobs) > len(tx.pending) || tx.db.unsavedSize()+tx.bytes > unsavedBytes ||
+		!tx.usesReserve && tx.db.CheckSpace(tx.bytes) != nil {
 		return false
 	}
-	d, ok := c.delta()
+	d, ok := tx.delta()
 	if !ok {
 		return false
 	}
 	pages := j.seal(d.encode())
-	if n := len(pages) / pageBytes; n > smallPages || j.next+n > journalPages {
+	if n := len(pages) / pageBytes; n > smallPages || j.next+n > JournalPages {
 		return false
 	}
-	err := c.s.exclusively(func() error {
-		if err := errors.Join(c.s.damages.writable(), c.s.beforeWrite()); err != nil {
+	err := tx.db.exclusively(func() error {
+		if err := errors.Join(tx.db.damage.writable(), tx.db.beforeWrite()); err != nil {
 			return err
 		}
 		if _, err := j.file.WriteAt(pages, int64(j.next)*pageBytes); err != nil {
@@ -160,11 +160,11 @@ func (j *journal) seal(encoded []byte) (pages []byte) {
 	return pages
 }
 
-// remember keeps a change that the journal has in memory until the next checkpoint.
-func (c *change) remember(added, removed []entry) {
-	j := &c.s.journal
+// keepInMemory keeps a change that the journal has in memory until the next checkpoint.
+func (tx *change) keepInMemory(added, removed []entry) {
+	j := &tx.db.journal
 	if j.entries == nil {
-		j.entries, j.hints = map[string]entry{}, map[digest]uint64{}
+		j.entries, j.hints = map[string]entry{}, map[FeedbackKey]uint64{}
 	}
 	for _, e := range removed {
 		j.entries[e.slot()] = nil
@@ -172,116 +172,116 @@ func (c *change) remember(added, removed []entry) {
 	for _, e := range added {
 		j.entries[e.slot()] = e
 	}
-	maps.Copy(j.hints, c.hints)
-	j.grown = j.grown || c.newSchema
-	c.s.pins.Lock()
-	defer c.s.pins.Unlock()
-	maps.Copy(c.s.unsaved, c.pending)
+	maps.Copy(j.hints, tx.hints)
+	j.grown = j.grown || tx.newSchema
+	tx.db.pins.Lock()
+	defer tx.db.pins.Unlock()
+	maps.Copy(tx.db.unsaved, tx.pending)
 }
 
 // unsavedBlob returns a sealed blob that is only in memory, nil for any other.
-func (s *Store) unsavedBlob(id uint64) []byte {
-	s.pins.Lock()
-	defer s.pins.Unlock()
-	return s.unsaved[id]
+func (db *Store) unsavedBlob(id uint64) []byte {
+	db.pins.Lock()
+	defer db.pins.Unlock()
+	return db.unsaved[id]
 }
 
 // unsavedSize returns the bytes of the blobs that the next checkpoint writes.
-func (s *Store) unsavedSize() (n int) {
-	for _, e := range s.journal.entries {
+func (db *Store) unsavedSize() (n int) {
+	for _, e := range db.journal.entries {
 		if e != nil {
-			n += len(s.unsavedBlob(e.content().id))
+			n += len(db.unsavedBlob(e.content().id))
 		}
 	}
 	return n
 }
 
 // saveJournal writes what the journal has to the store's file. keep says whether it goes on.
-func (s *Store) saveJournal(tx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
-	j := &s.journal
+func (db *Store) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) {
+	j := &db.journal
 	for _, slot := range slices.Sorted(maps.Keys(j.entries)) {
 		e := j.entries[slot]
 		if e == nil {
-			err = errors.Join(err, tx.Bucket(bucketDirectory).Delete([]byte(slot)))
+			err = errors.Join(err, btx.Bucket(bucketDirectory).Delete([]byte(slot)))
 			continue
 		}
-		if sealed := s.unsavedBlob(e.content().id); sealed != nil {
-			err = errors.Join(err, putBlob(tx, e.content().id, sealed))
+		if sealed := db.unsavedBlob(e.content().id); sealed != nil {
+			err = errors.Join(err, putBlob(btx, e.content().id, sealed))
 		}
-		err = errors.Join(err, putEntry(tx, wrap, e))
+		err = errors.Join(err, putEntry(btx, wrap, e))
 	}
 	now := layout
 	if keep {
 		now = journalLayout
 	}
-	return errors.Join(err, putHints(tx, j.hints), tx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
+	return errors.Join(err, putHints(btx, j.hints), btx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
 }
 
 // restartJournal follows a checkpoint, which has saved the state of a version. box is that of the
 // next pages, nil if the journal ends.
-func (s *Store) restartJournal(version uint64, box *seal.Box) {
-	j := &s.journal
-	s.pins.Lock()
-	s.saved = version
+func (db *Store) restartJournal(version uint64, box *seal.Box) {
+	j := &db.journal
+	db.pins.Lock()
+	db.saved = version
 	for _, e := range j.entries {
 		if e != nil {
-			delete(s.unsaved, e.content().id)
+			delete(db.unsaved, e.content().id)
 		}
 	}
-	s.pins.Unlock()
+	db.pins.Unlock()
 	if box == nil && (j.marked || j.file != nil) {
-		_ = s.exclusively(func() error { // Open removes a file that stays
-			s.closeJournal()
+		_ = db.exclusively(func() error { // Open removes a file that stays
+			db.closeJournal()
 			j.file = nil
-			return os.Remove(s.journalPath())
+			return os.Remove(db.journalPath())
 		})
 	}
 	j.marked, j.box, j.next, j.entries, j.hints = box != nil, box, 0, nil, nil
 	j.grown = false
 }
 
-// endJournal makes a checkpoint and removes the journal, if there is one.
-func (s *Store) endJournal(ctx context.Context) error {
-	c, err := s.edit(ctx)
+// EndJournal makes a checkpoint and removes the journal, if there is one.
+func (db *Store) endJournal(ctx context.Context) error {
+	tx, err := db.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	return c.endJournal()
+	defer tx.Abort()
+	return tx.EndJournal()
 }
 
-func (c *change) endJournal() error {
-	if j := &c.s.journal; !j.marked && j.file == nil {
+func (tx *change) EndJournal() error {
+	if j := &tx.db.journal; !j.marked && j.file == nil {
 		return nil
 	}
-	c.endsJournal = true
-	return c.commit()
+	tx.endsJournal = true
+	return tx.Commit()
 }
 
 // replayJournal follows the loading of the first state.
-func (s *Store) replayJournal() error {
+func (db *Store) replayJournal() error {
 	var root []byte
-	err := s.view(func(tx *bbolt.Tx) error {
-		meta := tx.Bucket(bucketMeta)
-		s.journal.marked = string(meta.Get(metaLayout)) == journalLayout
+	err := db.view(func(btx *bbolt.Tx) error {
+		meta := btx.Bucket(bucketMeta)
+		db.journal.marked = string(meta.Get(metaLayout)) == journalLayout
 		root = bytes.Clone(meta.Get(metaRoot))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	if !s.journal.marked {
-		_ = os.Remove(s.journalPath()) // nothing in it opens any more
+	if !db.journal.marked {
+		_ = os.Remove(db.journalPath()) // nothing in it opens any more
 		return nil
 	}
-	found, err := s.readJournal(s.journalPath(), root)
+	found, err := db.readJournal(db.journalPath(), root)
 	if err != nil {
 		return err
 	}
 	if found.damaged {
-		return damagef("its newest rows are in %s, which is damaged or missing", s.journalPath())
+		return damagef("its newest rows are in %s, which is damaged or missing", db.journalPath())
 	}
-	return s.replay(found.sound)
+	return db.replay(found.sound)
 }
 
 // journalContents is what a journal's file has.
@@ -293,12 +293,12 @@ type journalContents struct {
 
 // readJournal reads the journal that follows a sealed root. It ends at the first page that does not
 // open, as after a write that was cut. A later delta or a wiped page shows that it is damaged.
-func (s *Store) readJournal(path string, root []byte) (found journalContents, err error) {
+func (db *Store) readJournal(path string, root []byte) (found journalContents, err error) {
 	all, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return found, err
 	}
-	wrap, err := s.keys.open(s.state.Load().key.String())
+	wrap, err := db.keys.open(db.state.Load().key.String())
 	if err != nil {
 		return found, err
 	}
@@ -337,22 +337,22 @@ func (s *Store) readJournal(path string, root []byte) (found journalContents, er
 			found.sound, end = append(found.sound, d), last+1
 		}
 	}
-	found.damaged = found.damaged || len(all) < journalPages*pageBytes
+	found.damaged = found.damaged || len(all) < JournalPages*pageBytes
 	return found, nil
 }
 
 // replay commits deltas again, in memory. So a store opens on a full disk, too.
-func (s *Store) replay(deltas []*delta) error {
-	c, err := s.edit(context.Background())
+func (db *Store) replay(deltas []*delta) error {
+	tx, err := db.Edit(context.Background())
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	c.replayed, c.urgent = true, true
+	defer tx.Abort()
+	tx.replayed, tx.usesReserve = true, true
 	for _, d := range deltas {
-		if err := c.apply(d); err != nil {
+		if err := tx.apply(d); err != nil {
 			return fmt.Errorf("replay the journal: %w", err)
 		}
 	}
-	return c.commit()
+	return tx.Commit()
 }

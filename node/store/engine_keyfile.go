@@ -51,7 +51,7 @@ const (
 	keysOfTexts   = 4 // layout 3, of a table that keeps texts
 )
 
-// openKeyFile reads the keys. If the error is fs.ErrNotExist or errDamaged, it returns an empty
+// openKeyFile reads the keys. If the error is fs.ErrNotExist or ErrDamaged, it returns an empty
 // keyFile that can be used.
 func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	k := &keyFile{path: path, box: box.Sub("import keys"), keys: map[string][]byte{},
@@ -70,7 +70,7 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	plain, err := k.box.Open([]byte("keys"), sealed)
 	if err != nil {
 		return k, usererr.WithKind(fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than "+
-			"those beside it", path, err), errDamaged)
+			"those beside it", path, err), ErrDamaged)
 	}
 	return k, k.decode(plain)
 }
@@ -88,7 +88,7 @@ func (k *keyFile) check() error {
 	if err == nil {
 		_, err = k.box.Open([]byte("keys"), sealed)
 	}
-	if errors.Is(err, fs.ErrNotExist) || isUnsealed(err) {
+	if errors.Is(err, fs.ErrNotExist) || isCorrupt(err) {
 		return damagef("%s: %v", k.path, err)
 	}
 	return err
@@ -99,7 +99,7 @@ func (k *keyFile) decode(plain []byte) error {
 	v := r.Uint()
 	k.texts = v == keysOfTexts
 	if r.Err() == nil && v != keysOfLayout2 && v != keysOfLayout3 && !k.texts {
-		return fmt.Errorf("%s: unknown version %d: %s", k.path, v, newerCure)
+		return fmt.Errorf("%s: unknown version %d: %s", k.path, v, newerVersionHint)
 	}
 	for range r.Len(1) {
 		id := r.String()
@@ -146,7 +146,7 @@ func (k *keyFile) renew(name keyName) error {
 	keys := maps.Clone(k.keys)
 	keys[name.String()] = k.box.NewKey()
 	err := k.write(keys)
-	switch asBefore := errors.Is(err, errKeysAsBefore); {
+	switch asBefore := errors.Is(err, errKeysUnchanged); {
 	case asBefore && IsDiskFull(err) && k.keys[name.String()] != nil:
 		return nil
 	case err != nil && !asBefore: // the file may have lost the spare key, so nothing may use it
@@ -177,8 +177,8 @@ func (k *keyFile) markTexts() error {
 // because it has keys that a later destruction would miss.
 func (k *keyFile) newPath() string { return k.path + ".new" }
 
-// errKeysAsBefore matches the errors of write that leave the old file in place.
-var errKeysAsBefore = errors.New("the keys were not written")
+// errKeysUnchanged matches the errors of write that leave the old file in place.
+var errKeysUnchanged = errors.New("the keys were not written")
 
 // write replaces the file and overwrites the old one.
 func (k *keyFile) write(keys map[string][]byte) error {
@@ -201,16 +201,16 @@ func (k *keyFile) write(keys map[string][]byte) error {
 		defer before.Release()
 	}
 	if err := k.replace(k.box.Seal([]byte("keys"), w.Buf)); err != nil {
-		return errors.Join(usererr.WithKind(diskError(err), errKeysAsBefore), shred.File(k.newPath()))
+		return errors.Join(usererr.WithKind(DiskError(err), errKeysUnchanged), shred.File(k.newPath()))
 	}
 	if err := osfile.SyncDir(filepath.Dir(k.path)); err != nil {
-		return diskError(err)
+		return DiskError(err)
 	}
 	k.keys = keys
 	if before == nil {
 		return nil
 	}
-	return diskError(before.Overwrite())
+	return DiskError(before.Overwrite())
 }
 
 func (k *keyFile) replace(body []byte) error {

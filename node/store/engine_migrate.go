@@ -47,7 +47,7 @@ var (
 
 // oldImport is an import of layout 2.
 type oldImport struct {
-	record
+	ImportRecord
 	box *seal.Box
 }
 
@@ -59,38 +59,38 @@ func oldRowPlace(id string, n int) []byte {
 
 // checkOld refuses a store that the programs of layout 2 would refuse, before anything is written.
 // missing is the error of a missing file of keys.
-func (s *Store) checkOld(tx *bbolt.Tx, missing error) error {
-	if err := checkBuckets(tx, oldBuckets); err != nil {
+func (db *Store) checkOld(btx *bbolt.Tx, missing error) error {
+	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
 	}
-	if first, _ := tx.Bucket(oldImports).Cursor().First(); first != nil && missing != nil {
+	if first, _ := btx.Bucket(oldImports).Cursor().First(); first != nil && missing != nil {
 		return missing
 	}
-	st := &state{}
-	if err := s.loadSchema(tx, st); err != nil {
+	st := &State{}
+	if err := db.loadSchema(btx, st); err != nil {
 		return err
 	}
-	imports, err := s.oldImportsIn(tx)
-	if err == nil && st.schema == nil && len(imports) > 0 {
+	imports, err := db.oldImportsIn(btx)
+	if err == nil && st.Schema == nil && len(imports) > 0 {
 		return damagef("its schema is missing")
 	}
 	for _, h := range imports {
-		err = cmp.Or(err, h.checkRows(tx))
+		err = cmp.Or(err, h.checkRows(btx))
 	}
 	return err
 }
 
 // oldImportsIn returns the imports of layout 2, oldest first.
-func (s *Store) oldImportsIn(tx *bbolt.Tx) (imports []*oldImport, err error) {
+func (db *Store) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
 	var index []byte
-	if sealed := tx.Bucket(bucketMeta).Get(oldIndex); sealed != nil {
-		if index, err = s.box.Open(metaPlace(oldIndex), sealed); err != nil {
+	if sealed := btx.Bucket(bucketMeta).Get(oldIndex); sealed != nil {
+		if index, err = db.box.Open(metaPlace(oldIndex), sealed); err != nil {
 			return nil, damagef("list of imports: %v", err)
 		}
 	}
 	var ids canon.Writer
-	err = tx.Bucket(oldImports).ForEach(func(id, sealed []byte) error {
-		h, err := s.openOld(string(id), sealed)
+	err = btx.Bucket(oldImports).ForEach(func(id, sealed []byte) error {
+		h, err := db.openOld(string(id), sealed)
 		ids.Bytes(id)
 		imports = append(imports, h)
 		return err
@@ -105,26 +105,26 @@ func (s *Store) oldImportsIn(tx *bbolt.Tx) (imports []*oldImport, err error) {
 	return imports, nil
 }
 
-func (s *Store) openOld(id string, sealed []byte) (*oldImport, error) {
-	box, err := s.keys.open(id)
+func (db *Store) openOld(id string, sealed []byte) (*oldImport, error) {
+	box, err := db.keys.open(id)
 	if box == nil {
 		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file still "+
-			"has the import: it is an older copy; %s", id, olderCopyCure))
+			"has the import: it is an older copy; %s", id, olderCopyHint))
 	}
 	plain, err := box.Open(oldRecordPlace(id), sealed)
 	if err != nil {
 		return nil, damagef("import %s: %v", id, err)
 	}
 	h := &oldImport{box: box}
-	if err := json.Unmarshal(plain, &h.record); err != nil {
+	if err := json.Unmarshal(plain, &h.ImportRecord); err != nil {
 		return nil, damagef("import %s: its record is malformed", id)
 	}
 	return h, nil
 }
 
 // checkRows checks that the rows have the keys 1, 2, 3 and so on, up to the number of rows.
-func (h *oldImport) checkRows(tx *bbolt.Tx) error {
-	b := tx.Bucket(oldRows).Bucket([]byte(h.ID))
+func (h *oldImport) checkRows(btx *bbolt.Tx) error {
+	b := btx.Bucket(oldRows).Bucket([]byte(h.ID))
 	if b == nil {
 		return damagef("the rows of import %s are missing", h.ID)
 	}
@@ -153,64 +153,64 @@ func migrationError(err error) error {
 const migrationReports = 5 * time.Second
 
 // migrate does steps 3 and 4, if they are still to do.
-func (s *Store) migrate() error {
+func (db *Store) migrate() error {
 	var imports []*oldImport
 	pending := false
-	err := s.view(func(tx *bbolt.Tx) (err error) {
-		if pending = tx.Bucket(oldImports) != nil; !pending {
+	err := db.view(func(btx *bbolt.Tx) (err error) {
+		if pending = btx.Bucket(oldImports) != nil; !pending {
 			return nil
 		}
-		if err = checkBuckets(tx, oldBuckets); err == nil {
-			imports, err = s.oldImportsIn(tx)
+		if err = checkBuckets(btx, oldBuckets); err == nil {
+			imports, err = db.oldImportsIn(btx)
 		}
 		return err
 	})
 	if err != nil || !pending {
 		return err
 	}
-	all, told := 0, s.now()
+	all, reported := 0, db.now()
 	for _, h := range imports {
 		all += h.Rows
 	}
-	s.log.Info("converting the store; older versions cannot open it afterwards", "file", s.path,
+	db.log.Info("converting the store; older versions cannot open it afterwards", "file", db.path,
 		"rows", all)
 	done := 0
 	for _, h := range imports {
-		m := &move{oldImport: h, s: s}
-		for m.done = s.movedRows(h); m.done < h.Rows || s.state.Load().byID(h.ID) == nil; {
+		m := &importMigration{oldImport: h, db: db}
+		for m.done = db.movedRows(h); m.done < h.Rows || db.state.Load().Import(h.ID) == nil; {
 			if err := m.step(); err != nil {
 				return migrationError(err)
 			}
-			if s.now().Sub(told) >= migrationReports {
-				s.log.Info("converting the store", "done", done+m.done, "rows", all)
-				told = s.now()
+			if db.now().Sub(reported) >= migrationReports {
+				db.log.Info("converting the store", "done", done+m.done, "rows", all)
+				reported = db.now()
 			}
 		}
 		done += h.Rows
 	}
-	if err := s.dropOld(); err != nil {
+	if err := db.dropOld(); err != nil {
 		return migrationError(err)
 	}
-	s.log.Info("store converted", "rows", all)
+	db.log.Info("store converted", "rows", all)
 	return nil
 }
 
 // movedRows returns how many rows of an import are in blocks already.
-func (s *Store) movedRows(h *oldImport) int {
-	if r := s.state.Load().byID(h.ID); r != nil {
+func (db *Store) movedRows(h *oldImport) int {
+	if r := db.state.Load().Import(h.ID); r != nil {
 		return r.Rows
 	}
 	return 0
 }
 
-// move moves the rows of one import into blocks.
-type move struct {
+// importMigration moves the rows of one import into blocks.
+type importMigration struct {
 	*oldImport
-	s    *Store
+	db   *Store
 	done int // rows
 
-	answers      []digest // of some rows of feedback
-	firstAnswers int      // rows before those
+	keys      []FeedbackKey // of some rows of feedback
+	keysStart int           // rows before those
 }
 
 // moveBytes is how much of the old rows one transaction moves. It bounds the free disk space that a
@@ -219,19 +219,19 @@ const moveBytes = 1 << 20
 
 // step moves the next rows in one transaction. They keep their order, their part and their import's
 // id. Their arrival is the import's time, which for feedback is that of the newest row.
-func (m *move) step() error {
-	c, err := m.s.edit(context.Background())
+func (m *importMigration) step() error {
+	tx, err := m.db.Edit(context.Background())
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	c.urgent = true
-	if c.base.state.byID(m.ID) == nil {
-		c.addImport(m.record)
+	defer tx.Abort()
+	tx.usesReserve = true
+	if tx.base.state.Import(m.ID) == nil {
+		tx.AddImport(m.ImportRecord)
 	}
-	to := c.appendTo(m.ID)
-	to.now = m.Time.Unix()
-	last := min(m.Rows, m.done+max(1, moveBytes/(8*c.shape.width()+64)))
+	to := tx.AppendTo(m.ID)
+	to.Now = m.Time.Unix()
+	last := min(m.Rows, m.done+max(1, moveBytes/(8*tx.shape.Width()+64)))
 	sealed, err := m.read(last)
 	if err != nil {
 		return err
@@ -241,25 +241,25 @@ func (m *move) step() error {
 			return err
 		}
 	}
-	c.also = func(tx *bbolt.Tx) (err error) {
-		rows := tx.Bucket(oldRows).Bucket([]byte(m.ID))
+	tx.withCommit = func(btx *bbolt.Tx) (err error) {
+		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
 		for n := last; n > m.done && err == nil; n-- {
 			err = rows.Delete(numberKey(uint64(n)))
 		}
 		return err
 	}
-	if err := c.commit(); err != nil {
+	if err := tx.Commit(); err != nil {
 		return err
 	}
 	m.done = last
-	m.s.releasePages()
+	m.db.releasePages()
 	return nil
 }
 
 // read returns the sealed rows up to a number, and loads their answers.
-func (m *move) read(last int) (sealed [][]byte, err error) {
-	err = m.s.view(func(tx *bbolt.Tx) error {
-		rows := tx.Bucket(oldRows).Bucket([]byte(m.ID))
+func (m *importMigration) read(last int) (sealed [][]byte, err error) {
+	err = m.db.view(func(btx *bbolt.Tx) error {
+		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
 		if rows == nil {
 			return damagef("the rows of import %s are missing", m.ID)
 		}
@@ -272,13 +272,13 @@ func (m *move) read(last int) (sealed [][]byte, err error) {
 			sealed = append(sealed, bytes.Clone(v))
 			k, v = cursor.Next()
 		}
-		if !m.Feedback || last <= m.firstAnswers+len(m.answers) {
+		if !m.Feedback || last <= m.keysStart+len(m.keys) {
 			return nil
 		}
-		m.firstAnswers, m.answers = m.done, make([]digest, min(m.Rows-m.done, hintsInPass))
-		return tx.Bucket(oldAnswers).ForEach(func(k, v []byte) error {
-			if i := placeOf(v) - uint64(m.done) - 1; i < uint64(len(m.answers)) {
-				copy(m.answers[i][:], k)
+		m.keysStart, m.keys = m.done, make([]FeedbackKey, min(m.Rows-m.done, hintsPerPass))
+		return btx.Bucket(oldAnswers).ForEach(func(k, v []byte) error {
+			if i := placeOf(v) - uint64(m.done) - 1; i < uint64(len(m.keys)) {
+				copy(m.keys[i][:], k)
 			}
 			return nil
 		})
@@ -287,41 +287,41 @@ func (m *move) read(last int) (sealed [][]byte, err error) {
 }
 
 // add adds row n. A damaged row stays one: the owner is told of it as before.
-func (m *move) add(to *appender, n int, sealed []byte) error {
-	meta := Meta{Part: m.part(n)}
+func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
+	meta := Meta{Part: m.PartOf(n)}
 	plain, err := m.box.OpenInPlace(oldRowPlace(m.ID, n), sealed)
 	if err != nil {
 		return to.addDamaged(meta)
 	}
-	row, err := to.c.schema.DecodeRow(plain)
+	row, err := to.tx.schema.DecodeRow(plain)
 	if err != nil {
 		return to.addDamaged(meta)
 	}
 	if m.Feedback {
-		if meta.answer = m.answers[n-1-m.firstAnswers]; meta.answer == (digest{}) {
-			meta.answer = digest(m.s.box.NewKey()) // it is lost; no prediction has this one
+		if meta.feedbackKey = m.keys[n-1-m.keysStart]; meta.feedbackKey == (FeedbackKey{}) {
+			meta.feedbackKey = FeedbackKey(m.db.box.NewKey()) // it is lost; no prediction has this one
 		}
 	}
-	_, err = to.addUnchecked(row, meta)
+	_, err = to.AddUnchecked(row, meta)
 	return err
 }
 
 // dropOld removes what is left of layout 2, and destroys its keys.
-func (s *Store) dropOld() error {
-	c, err := s.edit(context.Background())
+func (db *Store) dropOld() error {
+	tx, err := db.Edit(context.Background())
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	c.destroy()
-	c.also = func(tx *bbolt.Tx) error {
-		err := tx.Bucket(bucketMeta).Delete(oldIndex)
+	defer tx.Abort()
+	tx.Destroy()
+	tx.withCommit = func(btx *bbolt.Tx) error {
+		err := btx.Bucket(bucketMeta).Delete(oldIndex)
 		for _, name := range oldBuckets {
-			err = errors.Join(err, tx.DeleteBucket(name))
+			err = errors.Join(err, btx.DeleteBucket(name))
 		}
 		return err
 	}
-	if err := c.commit(); !errors.Is(err, errKeyRemains) { // prepare tries that again
+	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // prepare tries that again
 		return err
 	}
 	return nil

@@ -33,8 +33,8 @@ func checkPagesBy(path string, through func(io.ReaderAt) io.ReaderAt) error {
 	if err != nil {
 		return err
 	}
-	if c.fault != nil {
-		return c.fault
+	if c.metaDamage != nil {
+		return c.metaDamage
 	}
 	if err := c.bucket(root); err != nil {
 		return err
@@ -67,7 +67,7 @@ type pageChecker struct {
 	seen []bool // by page
 	// damage that the meta page shows. With a flipped bit there, bbolt would use the other one, and
 	// silently lose the last transaction.
-	fault error
+	metaDamage error
 	// bits by which the id in a page's header may be wrong
 	tolerance int
 }
@@ -99,10 +99,10 @@ func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64
 			c = &pageChecker{f: f, size: size, seen: make([]bool, max(2, min(high, length/size)))}
 			root, free, newest = number(16), number(32), tx
 			if high < 3 || high > length/size {
-				c.fault = damagef("it has %d bytes, want %d pages of %d; its end is missing", length,
+				c.metaDamage = damagef("it has %d bytes, want %d pages of %d; its end is missing", length,
 					high, size)
 			} else if flipped {
-				c.fault = damagef("a bit has flipped in page %d", at/size)
+				c.metaDamage = damagef("a bit has flipped in page %d", at/size)
 			}
 			c.seen[0], c.seen[1] = true, true
 		}

@@ -15,9 +15,9 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// wreck is a store's file that bbolt must not open. Its leaf pages are read one by one, without the
+// damagedFile is a store's file that bbolt must not open. Its leaf pages are read one by one, without the
 // tree above them. What they hold is known by its form, and proven by its seal.
-type wreck struct {
+type damagedFile struct {
 	f     *os.File
 	size  int64 // of the file
 	page  int64 // size of a page
@@ -30,8 +30,8 @@ type wreck struct {
 // span is some bytes of a file.
 type span struct{ at, n int64 }
 
-// remains is what some pages of a wreck hold.
-type remains struct {
+// scanResult is what some pages of a wreck hold.
+type scanResult struct {
 	root    root
 	sealed  []byte // that root; nil if none was found
 	schema  []byte
@@ -40,8 +40,8 @@ type remains struct {
 	entries map[string]map[string][]byte // by the name of their key, and by slot
 }
 
-func openWreck(path string, box *seal.Box, keys *keyFile) (_ *wreck, err error) {
-	w := &wreck{box: box, page: int64(os.Getpagesize()), wraps: map[string]*seal.Box{},
+func openDamagedFile(path string, box *seal.Box, keys *keyFile) (_ *damagedFile, err error) {
+	w := &damagedFile{box: box, page: int64(os.Getpagesize()), wraps: map[string]*seal.Box{},
 		blobs: map[uint64][]span{}}
 	for name := range keys.keys {
 		if w.wraps[name], err = keys.open(name); err != nil {
@@ -58,7 +58,7 @@ func openWreck(path string, box *seal.Box, keys *keyFile) (_ *wreck, err error) 
 }
 
 // read returns some bytes, nil if the file lacks them or the disk cannot read them.
-func (w *wreck) read(s span) []byte {
+func (w *damagedFile) read(s span) []byte {
 	if s.at < 0 || s.n > maxFrame || s.at+s.n > w.size {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (w *wreck) read(s span) []byte {
 
 // livePages returns the answers that the file still has to which pages are in use: those of the
 // tree, and those that are not free. Free pages hold earlier versions.
-func (w *wreck) livePages() (answers [][]bool) {
+func (w *damagedFile) livePages() (answers [][]bool) {
 	c, root, free, err := newestMeta(w.f, uint64(w.size))
 	if err != nil {
 		return nil
@@ -91,8 +91,8 @@ func (w *wreck) livePages() (answers [][]bool) {
 }
 
 // salvage returns the best of the file. whole says that the directory is as its root says.
-func (w *wreck) salvage() (best *remains, st *state, whole bool) {
-	var first *remains
+func (w *damagedFile) salvage() (best *scanResult, st *State, whole bool) {
+	var first *scanResult
 	for _, live := range w.livePages() {
 		found := w.scan(live)
 		if st := found.state(); st != nil && st.entriesSum() == st.sum && found.schema != nil {
@@ -116,7 +116,7 @@ func (w *wreck) salvage() (best *remains, st *state, whole bool) {
 	return best, st, st != nil && st.entriesSum() == st.sum
 }
 
-func (r *remains) count() (n int) {
+func (r *scanResult) count() (n int) {
 	for _, entries := range r.entries {
 		n += len(entries)
 	}
@@ -124,11 +124,11 @@ func (r *remains) count() (n int) {
 }
 
 // state returns the directory that was found, nil without a root.
-func (r *remains) state() *state {
+func (r *scanResult) state() *State {
 	if r.sealed == nil {
 		return nil
 	}
-	st, entries := &state{root: r.root}, r.entries[r.root.key.String()]
+	st, entries := &State{root: r.root}, r.entries[r.root.key.String()]
 	for _, slot := range slices.Sorted(maps.Keys(entries)) {
 		_ = st.load(slot, entries[slot]) // this program has sealed it
 	}
@@ -137,24 +137,24 @@ func (r *remains) state() *state {
 	st.values = slices.CompactFunc(st.values, func(a, b *value) bool { return a.name == b.name })
 	st.sort()
 	if schema, err := schemas.ParseSchema(r.schema); err == nil {
-		st.schema, st.shape = schema, shapeOf(schema)
+		st.Schema, st.Shape = schema, ShapeOf(schema)
 	}
 	return st
 }
 
-// scanner reads the leaves among some pages.
-type scanner struct {
-	*wreck
-	remains
-	mends bool // whether it searches for flipped bits; free pages have too much that is outdated
+// pageScanner reads the leaves among some pages.
+type pageScanner struct {
+	*damagedFile
+	scanResult
+	fixesBits bool // whether it searches for flipped bits; free pages have too much that is outdated
 
 	newRoot    bool // the leaf that is being read has the newest root so far
 	leafSchema []byte
 }
 
 // scan reads the live pages, or all if live is nil.
-func (w *wreck) scan(live []bool) *remains {
-	s := &scanner{wreck: w, mends: live != nil}
+func (w *damagedFile) scan(live []bool) *scanResult {
+	s := &pageScanner{damagedFile: w, fixesBits: live != nil}
 	s.entries = map[string]map[string][]byte{}
 	for id := int64(2); id < w.size/w.page; id++ {
 		if live != nil && (id >= int64(len(live)) || !live[id]) || !w.isLeaf(id*w.page, uint64(id)) {
@@ -166,11 +166,11 @@ func (w *wreck) scan(live []bool) *remains {
 			s.schema = s.leafSchema
 		}
 	}
-	return &s.remains
+	return &s.scanResult
 }
 
 // isLeaf reports whether the header of a leaf with an id starts at a place, but for one bit.
-func (w *wreck) isLeaf(at int64, id uint64) bool {
+func (w *damagedFile) isLeaf(at int64, id uint64) bool {
 	p := w.read(span{at, pageHeader})
 	return p != nil && (count(p) > 0 || flags(p) == flagLeaf) &&
 		bits.OnesCount64(binary.NativeEndian.Uint64(p)^id)+bits.OnesCount16(flags(p)^flagLeaf) <= 1
@@ -178,7 +178,7 @@ func (w *wreck) isLeaf(at int64, id uint64) bool {
 
 // leaf reads the elements of a leaf. Their data follow the last of them, so the first one tells
 // their number, too.
-func (s *scanner) leaf(at int64) {
+func (s *pageScanner) leaf(at int64) {
 	head := s.read(span{at, pageHeader + pageElement})
 	if head == nil {
 		return
@@ -197,9 +197,9 @@ func (s *scanner) leaf(at int64) {
 		take := func(flipped bool) bool {
 			key, value := spansOf(from, e)
 			switch {
-			case key.n == 0 || key.n > int64(len(digest{})):
+			case key.n == 0 || key.n > int64(len(FeedbackKey{})):
 				return false
-			case key.at != next && s.mends && !flipped: // it may point to an earlier version
+			case key.at != next && s.fixesBits && !flipped: // it may point to an earlier version
 				return false
 			case binary.NativeEndian.Uint32(e) == 1:
 				return s.takeBucket(s.read(key), value, flipped)
@@ -208,7 +208,7 @@ func (s *scanner) leaf(at int64) {
 			}
 			return s.take(s.read(key), value, flipped)
 		}
-		if !take(false) && s.mends && !flipBack(e, func() bool { return take(false) }) {
+		if !take(false) && s.fixesBits && !flipBack(e, func() bool { return take(false) }) {
 			take(true)
 		}
 		_, value := spansOf(from, e)
@@ -229,7 +229,7 @@ const bucketHeader = 16
 // takeBucket notes an element that describes a bucket, and reports whether it is one. A wrong
 // element may point to another bucket's leaf, so the leaf must fill the value, unless flipped says
 // that a bit of it may have flipped.
-func (s *scanner) takeBucket(key []byte, value span, flipped bool) bool {
+func (s *pageScanner) takeBucket(key []byte, value span, flipped bool) bool {
 	leaf := value.at + bucketHeader
 	inline := value.n >= bucketHeader+pageHeader && s.isLeaf(leaf, 0) &&
 		(flipped || s.endOfLeaf(leaf) == value.at+value.n)
@@ -237,7 +237,7 @@ func (s *scanner) takeBucket(key []byte, value span, flipped bool) bool {
 		return false
 	}
 	s.old = s.old || bytes.Equal(key, oldImports)
-	if len(key) == 8 && !bytes.Equal(key, bucketAnswers) {
+	if len(key) == 8 && !bytes.Equal(key, bucketFeedback) {
 		s.noteBlob(binary.BigEndian.Uint64(key), value)
 	}
 	if inline {
@@ -247,7 +247,7 @@ func (s *scanner) takeBucket(key []byte, value span, flipped bool) bool {
 }
 
 // endOfLeaf returns where the last value of a leaf ends, 0 if that cannot be read.
-func (w *wreck) endOfLeaf(at int64) int64 {
+func (w *damagedFile) endOfLeaf(at int64) int64 {
 	head := w.read(span{at, pageHeader})
 	if head == nil {
 		return 0
@@ -266,9 +266,9 @@ func (w *wreck) endOfLeaf(at int64) int64 {
 
 // take notes any other element, and reports whether it is one that a store has. flipped says that
 // a bit of its key or value may have flipped.
-func (s *scanner) take(key []byte, value span, flipped bool) bool {
+func (s *pageScanner) take(key []byte, value span, flipped bool) bool {
 	switch {
-	case len(key) == len(digest{}):
+	case len(key) == len(FeedbackKey{}):
 		return value.n == 8 // a hint, which follows from the rows
 	case len(key) == len(metaLayout) && value.n < seal.Overhead:
 		text := string(s.read(value))
@@ -276,7 +276,7 @@ func (s *scanner) take(key []byte, value span, flipped bool) bool {
 			s.layout = cmp.Or(s.layout, text)
 			// A damaged header can make a free page with an earlier layout look live. If two
 			// pages disagree, expect a journal, so that its loss is reported.
-			if s.mends && s.layout == layout && text == journalLayout {
+			if s.fixesBits && s.layout == layout && text == journalLayout {
 				s.layout = text
 			}
 			return isLayout(text)
@@ -303,7 +303,7 @@ func (s *scanner) take(key []byte, value span, flipped bool) bool {
 	return false
 }
 
-func (s *scanner) takeRoot(sealed []byte, flipped bool) bool {
+func (s *pageScanner) takeRoot(sealed []byte, flipped bool) bool {
 	opens := func() bool {
 		plain, err := s.box.Open(metaPlace(metaRoot), sealed)
 		if err != nil {
@@ -319,7 +319,7 @@ func (s *scanner) takeRoot(sealed []byte, flipped bool) bool {
 	return opens() || flipped && len(sealed) < 1<<10 && flipBack(sealed, opens)
 }
 
-func (s *scanner) takeEntry(key, sealed []byte, flipped bool) bool {
+func (s *pageScanner) takeEntry(key, sealed []byte, flipped bool) bool {
 	slot := string(key)
 	for name, wrap := range s.wraps {
 		plain, ok := openMaybeFlipped(wrap, entryPlace(slot), sealed, flipped)
@@ -348,7 +348,7 @@ func isLaterBlock(slot string, plain, than []byte) bool {
 }
 
 // noteBlob notes where the bucket of a blob has its only value.
-func (s *scanner) noteBlob(id uint64, bucket span) {
+func (s *pageScanner) noteBlob(id uint64, bucket span) {
 	leaf := bucket.at + bucketHeader
 	if header := s.read(span{bucket.at, 8}); bucket.n == bucketHeader && header != nil {
 		leaf = int64(binary.NativeEndian.Uint64(header)&(1<<40-1)) * s.page
@@ -363,7 +363,7 @@ func (s *scanner) noteBlob(id uint64, bucket span) {
 }
 
 // blob returns the sealed bytes of a blob. If none verify, it returns the likeliest, or nil.
-func (w *wreck) blob(b blob) (likeliest []byte) {
+func (w *damagedFile) blob(b blob) (likeliest []byte) {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
 		return nil
@@ -373,7 +373,7 @@ func (w *wreck) blob(b blob) (likeliest []byte) {
 		if _, err := box.Open(blobPlace(b.id), sealed); err == nil {
 			return sealed
 		}
-		if likeliest == nil && len(sealed) <= mostFlipped {
+		if likeliest == nil && len(sealed) <= maxFlippedBytes {
 			likeliest = sealed
 		}
 	}
@@ -382,7 +382,7 @@ func (w *wreck) blob(b blob) (likeliest []byte) {
 
 // findBlob looks for a blob whose bucket is lost, among the pages that hold one value. It returns
 // the sealed bytes, or nil.
-func (w *wreck) findBlob(b blob, orphans []span) []byte {
+func (w *damagedFile) findBlob(b blob, orphans []span) []byte {
 	box, err := w.box.Under(b.key[:])
 	if err != nil {
 		return nil
@@ -398,7 +398,7 @@ func (w *wreck) findBlob(b blob, orphans []span) []byte {
 
 // orphans returns the values of the pages that look like the bucket of a blob, and belong to none
 // of some blobs.
-func (w *wreck) orphans(taken map[uint64]bool) (found []span) {
+func (w *damagedFile) orphans(taken map[uint64]bool) (found []span) {
 	known := map[span]bool{}
 	for id := range taken {
 		for _, at := range w.blobs[id] {

@@ -19,18 +19,18 @@ import (
 // rebuiltSuffix names the new file until then. Open removes one that a crash left.
 const rebuiltSuffix = ".rebuilt"
 
-var errNewer = errors.New(newerCure)
+var errNewer = errors.New(newerVersionHint)
 
 // rebuilding is the rebuilding of one table.
 type rebuilding struct {
 	*Repair
-	path  string
-	live  *Store // nil if the table could not be opened; otherwise its memory has the directory
-	keys  *keyFile
-	wreck *wreck
-	state *state
-	root  []byte // sealed, if the journal must be replayed
-	doubt bool   // keys may be lost, and nobody knows which
+	path       string
+	live       *Store // nil if the table could not be opened; otherwise its memory has the directory
+	keys       *keyFile
+	file       *damagedFile
+	state      *State
+	root       []byte // sealed, if the journal must be replayed
+	incomplete bool   // keys may be lost, and nobody knows which
 }
 
 // build makes the file of the next store, repairs it and closes it.
@@ -38,30 +38,30 @@ func (b *rebuilding) build(ctx context.Context, next *Store, dryRun bool) (err e
 	if err := b.openKeys(next); err != nil {
 		return err
 	}
-	if b.wreck, err = openWreck(b.path, next.box, b.keys); err != nil {
+	if b.file, err = openDamagedFile(b.path, next.box, b.keys); err != nil {
 		return err
 	}
-	defer b.wreck.f.Close()
+	defer b.file.f.Close()
 	if err := b.findState(); errors.Is(err, errNewer) {
 		return fmt.Errorf("%s: %w", b.path, err)
 	} else if err != nil {
 		return b.beyondRepair(err)
 	}
-	b.mend("its file")
+	b.noteRepaired("its file")
 	if err := removeIfThere(next.path); err != nil {
 		return err
 	}
-	db, err := bbolt.Open(next.path, 0o600, &bbolt.Options{Timeout: time.Second, NoSync: true})
+	bolt, err := bbolt.Open(next.path, 0o600, &bbolt.Options{Timeout: time.Second, NoSync: true})
 	if err != nil {
 		return err
 	}
-	next.db.Store(db)
+	next.bolt.Store(bolt)
 	next.keys = b.keys
 	defer func() { err = errors.Join(err, next.Close()) }()
 	if err := b.copyTo(ctx, next); err != nil {
 		return err
 	}
-	if err := next.view(func(tx *bbolt.Tx) error { return next.loadState(tx, nil) }); err != nil {
+	if err := next.view(func(btx *bbolt.Tx) error { return next.loadState(btx, nil) }); err != nil {
 		return err
 	}
 	if err := b.replay(ctx, next); err != nil {
@@ -70,7 +70,7 @@ func (b *rebuilding) build(ctx context.Context, next *Store, dryRun bool) (err e
 	if err := next.repair(ctx, b.Repair, dryRun); err != nil || dryRun {
 		return err
 	}
-	return next.db.Load().Sync()
+	return next.bolt.Load().Sync()
 }
 
 func (b *rebuilding) openKeys(next *Store) (err error) {
@@ -80,24 +80,24 @@ func (b *rebuilding) openKeys(next *Store) (err error) {
 	}
 	b.keys, err = openKeyFile(filepath.Join(filepath.Dir(b.path), KeysFileName), next.box)
 	switch {
-	case errors.Is(err, errDamaged) && b.keys.openFlipped():
+	case errors.Is(err, ErrDamaged) && b.keys.openFlipped():
 		return nil
-	case errors.Is(err, errDamaged), errors.Is(err, os.ErrNotExist):
+	case errors.Is(err, ErrDamaged), errors.Is(err, os.ErrNotExist):
 		return b.beyondRepair(fmt.Errorf("%s is damaged or missing, and only a copy of it opens the "+
 			"rows", b.keys.path))
 	}
 	return err
 }
 
-var errEarlierSchema = errors.New("only an earlier schema is left")
+var ErrEarlierSchema = errors.New("only an earlier schema is left")
 
 // findState finds the directory, and where the blobs are.
 func (b *rebuilding) findState() error {
-	found, st, whole := b.wreck.salvage()
+	found, st, whole := b.file.salvage()
 	if b.live != nil {
 		now := b.live.state.Load()
-		b.state = &state{root: now.root, schema: now.schema, shape: now.shape, imports: now.imports,
-			blocks: now.blocks, values: now.values}
+		b.state = &State{root: now.root, Schema: now.Schema, Shape: now.Shape, Imports: now.Imports,
+			Blocks: now.Blocks, values: now.values}
 		return nil
 	}
 	switch {
@@ -106,17 +106,17 @@ func (b *rebuilding) findState() error {
 	case isLayout(found.layout) && found.layout != layout && found.layout != journalLayout &&
 		!isFlippedLayout(found.layout):
 		return errNewer
-	case st == nil || st.schema == nil && (!whole || len(st.imports) > 0):
+	case st == nil || st.Schema == nil && (!whole || len(st.Imports) > 0):
 		return errors.New("its schema or the root of its directory is lost")
 	case b.keys.keys[st.key.String()] == nil:
 		return errors.New("its key no longer exists")
 	case !st.fitsItsSchema():
-		return errEarlierSchema
+		return ErrEarlierSchema
 	}
-	if st.schema != nil {
-		b.Table = st.schema.Name
+	if st.Schema != nil {
+		b.Table = st.Schema.Name
 	}
-	b.state, b.doubt = st, !whole
+	b.state, b.incomplete = st, !whole
 	_, missing := os.Lstat(b.path + journalSuffix)
 	if missing == nil || found.layout == journalLayout && whole {
 		b.root = found.sealed
@@ -130,13 +130,13 @@ func (b *rebuilding) findState() error {
 }
 
 // fitsItsSchema reports whether the schema has the columns of all blocks whose shape is known.
-func (st *state) fitsItsSchema() bool {
-	return !slices.ContainsFunc(st.blocks, func(b *block) bool {
-		older := st.value(shapeName(b.shape))
+func (st *State) fitsItsSchema() bool {
+	return !slices.ContainsFunc(st.Blocks, func(b *Block) bool {
+		older := st.value(shapeName(b.ShapeID))
 		if older == nil {
 			return false
 		}
-		_, err := st.shape.widen(b.shape, older.inline)
+		_, err := st.Shape.widen(b.ShapeID, older.inline)
 		return err != nil
 	})
 }
@@ -144,23 +144,23 @@ func (st *state) fitsItsSchema() bool {
 // recount makes the records agree with the blocks that were found. Blocks without a record get one.
 func (b *rebuilding) recount() {
 	st, had := b.state, map[string]int{}
-	for _, r := range st.imports {
+	for _, r := range st.Imports {
 		had[r.ID] = r.Rows + r.Hidden
 		r.clearCounts()
 	}
-	for _, one := range st.blocks {
-		if st.byID(one.owner) == nil {
-			r := &record{Import: Import{ID: one.owner, File: recoveredName}, Order: 1,
-				Feedback: one.answers != 0 && st.feedback() == nil}
-			if n := len(st.imports); n > 0 {
-				r.Order = st.imports[n-1].Order + 1
+	for _, one := range st.Blocks {
+		if st.Import(one.ImportID) == nil {
+			r := &ImportRecord{Import: Import{ID: one.ImportID, File: RecoveredFile}, Order: 1,
+				Feedback: one.hintSum != 0 && st.Feedback() == nil}
+			if n := len(st.Imports); n > 0 {
+				r.Order = st.Imports[n-1].Order + 1
 			}
-			st.imports = append(st.imports, r)
-			b.mend("the record of import " + r.ID)
+			st.Imports = append(st.Imports, r)
+			b.noteRepaired("the record of import " + r.ID)
 		}
-		st.byID(one.owner).addRows(one, 1)
+		st.Import(one.ImportID).addRows(one, 1)
 	}
-	for _, r := range st.imports {
+	for _, r := range st.Imports {
 		before, known := had[r.ID]
 		if !known { // private jobs ask only which parts an import has
 			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
@@ -168,7 +168,7 @@ func (b *rebuilding) recount() {
 		}
 		if lost := before - r.Rows - r.Hidden; lost > 0 {
 			r.Lost += lost
-			b.lose(r, lost)
+			b.noteLost(r, lost)
 		}
 	}
 }
@@ -179,15 +179,15 @@ func (b *rebuilding) copyTo(ctx context.Context, next *Store) error {
 	if err := next.makeBuckets(st.key); err != nil {
 		return err
 	}
-	c := &change{s: next, pending: map[uint64][]byte{}}
+	tx := &change{db: next, pending: map[uint64][]byte{}}
 	add := func(id uint64, sealed []byte) error {
-		c.pending[id], c.bytes = sealed, c.bytes+len(sealed)
-		if c.bytes < flushBytes {
+		tx.pending[id], tx.bytes = sealed, tx.bytes+len(sealed)
+		if tx.bytes < FlushBytes {
 			return ctx.Err()
 		}
-		return c.flush(nil)
+		return tx.flush(nil)
 	}
-	var astray []blob
+	var misplaced []blob
 	taken := map[uint64]bool{}
 	for e := range st.entries() {
 		body := e.content()
@@ -197,7 +197,7 @@ func (b *rebuilding) copyTo(ctx context.Context, next *Store) error {
 		}
 		sealed := b.sealed(body)
 		if _, err := next.unsealBlob(nil, body, sealed); err != nil {
-			astray = append(astray, body)
+			misplaced = append(misplaced, body)
 			continue
 		}
 		taken[body.id] = true
@@ -206,11 +206,11 @@ func (b *rebuilding) copyTo(ctx context.Context, next *Store) error {
 		}
 	}
 	var orphans []span
-	if len(astray) > 0 {
-		orphans = b.wreck.orphans(taken)
+	if len(misplaced) > 0 {
+		orphans = b.file.orphans(taken)
 	}
-	for _, body := range astray {
-		sealed := b.wreck.findBlob(body, orphans)
+	for _, body := range misplaced {
+		sealed := b.file.findBlob(body, orphans)
 		if sealed == nil {
 			sealed = append([]byte{}, b.sealed(body)...)
 		}
@@ -218,7 +218,7 @@ func (b *rebuilding) copyTo(ctx context.Context, next *Store) error {
 			return err
 		}
 	}
-	return c.flush(func(tx *bbolt.Tx) error { return b.putDirectory(tx, next) })
+	return tx.flush(func(btx *bbolt.Tx) error { return b.putDirectory(btx, next) })
 }
 
 func (b *rebuilding) sealed(body blob) []byte {
@@ -227,10 +227,10 @@ func (b *rebuilding) sealed(body blob) []byte {
 			return sealed
 		}
 	}
-	return b.wreck.blob(body)
+	return b.file.blob(body)
 }
 
-func (b *rebuilding) putDirectory(tx *bbolt.Tx, next *Store) error {
+func (b *rebuilding) putDirectory(btx *bbolt.Tx, next *Store) error {
 	st := b.state
 	wrap, err := b.keys.open(st.key.String())
 	if err != nil {
@@ -239,34 +239,34 @@ func (b *rebuilding) putDirectory(tx *bbolt.Tx, next *Store) error {
 	for _, v := range st.values {
 		st.lastBlob = max(st.lastBlob, v.id)
 	}
-	for _, one := range st.blocks {
-		st.lastPlace = max(st.lastPlace, one.place)
+	for _, one := range st.Blocks {
+		st.lastPlace = max(st.lastPlace, one.Place)
 	}
 	st.sum = st.entriesSum()
 	for e := range st.entries() {
-		if err := putEntry(tx, wrap, e); err != nil {
+		if err := putEntry(btx, wrap, e); err != nil {
 			return err
 		}
 	}
-	c := &change{s: next, schema: st.schema, newSchema: st.schema != nil}
-	return c.putMeta(tx, next.sealRoot(st.root))
+	tx := &change{db: next, schema: st.Schema, newSchema: st.Schema != nil}
+	return tx.putMeta(btx, next.sealRoot(st.root))
 }
 
 // countLost counts the rows of the deltas behind the damage in a journal.
-func (b *rebuilding) countLost(st *state, later []*delta) {
+func (b *rebuilding) countLost(st *State, later []*delta) {
 	var counted []string
 	for _, d := range slices.Backward(later) {
 		for _, r := range d.imports {
 			lost := r.Rows + r.Hidden
-			if kept := st.byID(r.ID); kept != nil {
+			if kept := st.Import(r.ID); kept != nil {
 				lost -= kept.Rows + kept.Hidden
 			}
 			if lost > 0 && !slices.Contains(counted, r.ID) {
-				b.lose(r, lost)
+				b.noteLost(r, lost)
 			}
 			counted = append(counted, r.ID)
 		}
 	}
 	b.Warnings = append(b.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the newest "+
-		"batches and outcomes are lost; send them again", journalPages))
+		"batches and outcomes are lost; send them again", JournalPages))
 }

@@ -11,13 +11,13 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// shape says where the rows of a schema have each column. A block names the shape in which it was
+// Shape says where the rows of a schema have each column. A block names the shape in which it was
 // written, so a schema can gain columns without a rewrite.
-type shape struct {
-	id      uint64            // a hash of encoded
+type Shape struct {
+	ID      uint64            // a hash of encoded
 	encoded []byte            // name and width of each column
-	columns map[string][2]int // start and width, by name
-	blank   schemas.Row       // a row whose values are all missing
+	Columns map[string][2]int // start and width, by name
+	Blank   schemas.Row       // a row whose values are all missing
 	image   [2]int            // start and end of the packed pixels; zero if there are none
 	texts   map[int]int       // the end of each column that keeps texts, by its start
 }
@@ -27,37 +27,37 @@ const shapePrefix = "shape/"
 
 func shapeName(id uint64) string { return fmt.Sprintf("%s%016x", shapePrefix, id) }
 
-func shapeOf(schema *schemas.Schema) *shape {
-	sh := &shape{columns: map[string][2]int{}, texts: map[int]int{}}
+func ShapeOf(schema *schemas.Schema) *Shape {
+	sh := &Shape{Columns: map[string][2]int{}, texts: map[int]int{}}
 	var w canon.Writer
 	for i := range schema.Columns {
-		c, start := &schema.Columns[i], len(sh.blank)
+		c, start := &schema.Columns[i], len(sh.Blank)
 		switch c.Kind {
 		case schemas.Text, schemas.Sequence:
 			from, to := schema.Place(c.Name)
-			sh.blank = append(sh.blank, make(schemas.Row, to-from)...)
+			sh.Blank = append(sh.Blank, make(schemas.Row, to-from)...)
 			if c.KeepsText() {
 				sh.texts[from] = to
 			}
 		case schemas.Image:
 			from, to := schema.Place(c.Name)
-			sh.blank = append(sh.blank, make(schemas.Row, to-from)...)
+			sh.Blank = append(sh.Blank, make(schemas.Row, to-from)...)
 			sh.image = [2]int{from, to}
 		case schemas.Key:
-			sh.blank = append(sh.blank, math.NaN(), math.NaN())
+			sh.Blank = append(sh.Blank, math.NaN(), math.NaN())
 		default:
-			sh.blank = append(sh.blank, math.NaN())
+			sh.Blank = append(sh.Blank, math.NaN())
 		}
-		sh.columns[c.Name] = [2]int{start, len(sh.blank) - start}
+		sh.Columns[c.Name] = [2]int{start, len(sh.Blank) - start}
 		w.String(c.Name)
-		w.Uint(uint64(len(sh.blank) - start))
+		w.Uint(uint64(len(sh.Blank) - start))
 	}
 	sum := sha256.Sum256(w.Buf)
-	sh.id, sh.encoded = binary.BigEndian.Uint64(sum[:]), w.Buf
+	sh.ID, sh.encoded = binary.BigEndian.Uint64(sum[:]), w.Buf
 	return sh
 }
 
-func (sh *shape) width() int { return len(sh.blank) }
+func (sh *Shape) Width() int { return len(sh.Blank) }
 
 // widening puts the values of an older shape into rows of a newer one.
 type widening struct {
@@ -67,11 +67,11 @@ type widening struct {
 }
 
 // widen returns the widening from an older shape, given with its encoding.
-func (sh *shape) widen(from uint64, encoded []byte) (widening, error) {
-	w := widening{from: from, to: sh.id, blank: sh.blank}
+func (sh *Shape) widen(from uint64, encoded []byte) (widening, error) {
+	w := widening{from: from, to: sh.ID, blank: sh.Blank}
 	r := canon.NewReader(encoded)
 	for r.More() {
-		column, width := sh.columns[r.String()], r.Uint()
+		column, width := sh.Columns[r.String()], r.Uint()
 		_, keepsText := sh.texts[column[0]] // it was narrower while it held only hashes
 		if width == 0 || width > uint64(column[1]) || width < uint64(column[1]) && !keepsText {
 			r.Fail("a column is gone or has another width")
@@ -85,8 +85,8 @@ func (sh *shape) widen(from uint64, encoded []byte) (widening, error) {
 	return w, r.Close()
 }
 
-// keepsTexts reports whether some column of a schema does. The schema may be nil.
-func keepsTexts(schema *schemas.Schema) bool {
+// KeepsTexts reports whether some column of a schema does. The schema may be nil.
+func KeepsTexts(schema *schemas.Schema) bool {
 	return schema != nil &&
 		slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.KeepsText() })
 }

@@ -17,18 +17,18 @@ import (
 )
 
 // Ready returns an error if the store is broken or the disk is full.
-func (s *Store) Ready() error {
-	if s.broken.Load() {
-		return errors.New("the store is damaged; " + damageCure)
+func (db *Store) Ready() error {
+	if db.broken.Load() {
+		return errors.New("the store is damaged; " + RepairHint)
 	}
-	return s.checkSpace(0)
+	return db.CheckSpace(0)
 }
 
-// checkSpace refuses a write that would use some of the reserved space. The error matches
+// CheckSpace refuses a write that would use some of the reserved space. The error matches
 // ErrDiskFull and syscall.ENOSPC, as if it came from the disk.
-func (s *Store) checkSpace(bytes int) error {
+func (db *Store) CheckSpace(bytes int) error {
 	// bbolt writes new pages beside the old ones
-	if err := diskspace.Check(filepath.Dir(s.path), 2*uint64(bytes)); err != nil {
+	if err := diskspace.Check(filepath.Dir(db.path), 2*uint64(bytes)); err != nil {
 		return usererr.WithKind(err, ErrDiskFull)
 	}
 	return nil
@@ -37,14 +37,14 @@ func (s *Store) checkSpace(bytes int) error {
 // ErrTooLarge says that this machine cannot map the store into memory. That is no damage.
 var ErrTooLarge = errors.New("the store is too large for this machine")
 
-// tooLargeCure tells the owner of such a store what to do.
-const tooLargeCure = "keep the file; use a 64-bit choir without a limit on virtual memory, " +
+// tooLargeHint tells the owner of such a store what to do.
+const tooLargeHint = "keep the file; use a 64-bit choir without a limit on virtual memory, " +
 	"or delete imports with one until the store is below 1 GiB"
 
-// largestStore returns the size in bytes up to which a store takes rows. bbolt maps the file in one
+// maxStoreSize returns the size in bytes up to which a store takes rows. bbolt maps the file in one
 // piece, whose size doubles, and 32 bits rarely have a free piece of 2 GiB. The rest of the first
 // GiB is for deleting.
-func largestStore() int64 {
+func maxStoreSize() int64 {
 	if bits.UintSize == 32 {
 		return 960 << 20
 	}
@@ -52,9 +52,9 @@ func largestStore() int64 {
 }
 
 // checkGrowth refuses rows of so many bytes if the store would pass its largest size.
-func (s *Store) checkGrowth(tx *bbolt.Tx, bytes int) error {
-	if tx.Size()-int64(tx.DB().Stats().FreeAlloc)+int64(bytes) > s.largest {
-		return fmt.Errorf("with these rows %w: a 32-bit program holds %d MiB", ErrTooLarge, s.largest>>20)
+func (db *Store) checkGrowth(btx *bbolt.Tx, bytes int) error {
+	if btx.Size()-int64(btx.DB().Stats().FreeAlloc)+int64(bytes) > db.maxSize {
+		return fmt.Errorf("with these rows %w: a 32-bit program holds %d MiB", ErrTooLarge, db.maxSize>>20)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func isTooLarge(err error) bool {
 		strings.Contains(err.Error(), "mmap allocate error"))
 }
 
-// isOutside reports whether an error of bbolt.Open comes from the machine, not from the file's bytes.
-func isOutside(err error) bool {
+// isSystemError reports whether an error of bbolt.Open comes from the machine, not from the file's bytes.
+func isSystemError(err error) bool {
 	return errors.As(err, new(syscall.Errno)) || errors.Is(err, berrors.ErrTimeout) || isTooLarge(err)
 }

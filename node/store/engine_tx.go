@@ -19,37 +19,37 @@ import (
 // makes all of it visible in one more. One goroutine uses a change, and ends it with abort, also
 // after commit. After an error it can only be aborted.
 type change struct {
-	s      *Store
-	base   *Snapshot       // what it changes
-	schema *schemas.Schema // nil if the store has none
-	shape  *shape
-	stones *forget.Tombstones // the node's, when the change began
+	db         *Store
+	base       *Snapshot       // what it changes
+	schema     *schemas.Schema // nil if the store has none
+	shape      *Shape
+	tombstones *forget.Tombstones // the node's, when the change began
 
 	// What differs from base; nil for what was removed.
-	written map[uint64]*block  // by place
-	imports map[string]*record // by id
-	values  map[string]*value  // by name
+	written map[uint64]*Block        // by place
+	imports map[string]*ImportRecord // by id
+	values  map[string]*value        // by name
 
 	ledger []byte // of the backup that it restores
 
-	added     []*record // new imports, in order
-	appenders []*appender
-	hints     map[digest]uint64 // changes of the list of answers; see answers.go
+	added     []*ImportRecord // new imports, in order
+	appenders []*Appender
+	hints     map[FeedbackKey]uint64 // changes of the list of answers; see answers.go
 
-	staged  map[uint64]bool   // its own blobs that it needs
-	pending map[uint64][]byte // those of them that are not in the file yet
-	bytes   int               // in pending
-	garbage []uint64          // its own blobs in the file that it does not need
+	ownBlobs map[uint64]bool   // its own blobs that it needs
+	pending  map[uint64][]byte // those of them that are not in the file yet
+	bytes    int               // in pending
+	garbage  []uint64          // its own blobs in the file that it does not need
 
 	gated           bool // it brings new rows
-	locked, counted bool // it holds the edit lock; it counts as under way
+	locked, staging bool // it holds the edit lock; it counts as under way
 	newSchema       bool
 	restore         bool
 	repairs         bool
 	destroys, hides bool
-	erases          bool                     // it destroys or hides rows, and not for expiry
-	urgent          bool                     // it may use the disk's reserve
-	also            func(tx *bbolt.Tx) error // a conversion's work in the last transaction
+	erases          bool                      // it destroys or hides rows, and not for expiry
+	usesReserve     bool                      // it may use the disk's reserve
+	withCommit      func(btx *bbolt.Tx) error // a conversion's work in the last transaction
 	done            bool
 	dry             *dryRun // commit only ends it; mostly nil
 
@@ -58,304 +58,304 @@ type change struct {
 	endsJournal bool
 }
 
-// flushBytes is how much data goes into one transaction.
-const flushBytes = 1 << 20
+// FlushBytes is how much data goes into one transaction.
+const FlushBytes = 1 << 20
 
-// errNoBlock says that there is no block at a place.
-var errNoBlock = errors.New("there is no such block")
+// ErrNoBlock says that there is no block at a place.
+var ErrNoBlock = errors.New("there is no such block")
 
-// edit starts a change that holds the edit lock until it ends. Other changes wait to commit;
+// Edit starts a change that holds the edit lock until it ends. Other changes wait to commit;
 // readers do not wait.
-func (s *Store) edit(ctx context.Context) (*change, error) {
-	if err := s.lockEdits(ctx); err != nil {
+func (db *Store) Edit(ctx context.Context) (*change, error) {
+	if err := db.lockEdits(ctx); err != nil {
 		return nil, err
 	}
-	c := s.newChange()
-	c.locked = true
-	return c, nil
+	tx := db.newChange()
+	tx.locked = true
+	return tx, nil
 }
 
-// editIfFree is edit without waiting. It returns nil if the lock is taken, or there is no state.
-func (s *Store) editIfFree() *change {
-	if s.state.Load() == nil {
+// tryEdit is edit without waiting. It returns nil if the lock is taken, or there is no state.
+func (db *Store) tryEdit() *change {
+	if db.state.Load() == nil {
 		return nil
 	}
 	select {
-	case s.edits <- struct{}{}:
+	case db.edits <- struct{}{}:
 	default:
 		return nil
 	}
-	c := s.newChange()
-	c.locked = true
-	return c
+	tx := db.newChange()
+	tx.locked = true
+	return tx
 }
 
-// begin starts a change that lets others commit meanwhile. Until lock it may only add imports and
+// Begin starts a change that lets others commit meanwhile. Until lock it may only add imports and
 // rewrite their blocks. The schema can only grow while it is under way; see grow.go.
-func (s *Store) begin() *change {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.underway++
-	c := s.newChange()
-	c.counted = true
-	return c
+func (db *Store) Begin() *change {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	db.staging++
+	tx := db.newChange()
+	tx.staging = true
+	return tx
 }
 
-func (s *Store) newChange() *change {
-	base := s.snapshot(true)
-	return &change{s: s, base: base, schema: base.state.schema, shape: base.state.shape,
-		stones:  s.forgetting.stones.Load(),
-		written: map[uint64]*block{}, imports: map[string]*record{}, values: map[string]*value{},
-		hints: map[digest]uint64{}, staged: map[uint64]bool{}, pending: map[uint64][]byte{}}
+func (db *Store) newChange() *change {
+	base := db.snapshot(true)
+	return &change{db: db, base: base, schema: base.state.Schema, shape: base.state.Shape,
+		tombstones: db.policy.tombstones.Load(),
+		written:    map[uint64]*Block{}, imports: map[string]*ImportRecord{}, values: map[string]*value{},
+		hints: map[FeedbackKey]uint64{}, ownBlobs: map[uint64]bool{}, pending: map[uint64][]byte{}}
 }
 
-func (s *Store) lockEdits(ctx context.Context) error {
+func (db *Store) lockEdits(ctx context.Context) error {
 	select {
-	case s.edits <- struct{}{}:
+	case db.edits <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// lock takes the edit lock, unless the change has it. From then on it sees the present state.
-func (c *change) lock(ctx context.Context) error {
-	if c.locked {
+// Lock takes the edit lock, unless the change has it. From then on it sees the present state.
+func (tx *change) Lock(ctx context.Context) error {
+	if tx.locked {
 		return nil
 	}
-	if err := c.s.lockEdits(ctx); err != nil {
+	if err := tx.db.lockEdits(ctx); err != nil {
 		return err
 	}
-	before := c.base
-	c.locked, c.base = true, c.s.snapshot(true)
+	before := tx.base
+	tx.locked, tx.base = true, tx.db.snapshot(true)
 	before.Close()
-	if before.state.restores != c.base.state.restores {
+	if before.state.restores != tx.base.state.restores {
 		return errors.New("a backup was restored in the meantime; try again")
 	}
-	return c.pretend()
+	return tx.assumeSchema()
 }
 
-// setSchema replaces the schema. It must have every column of the blocks that stay.
-func (c *change) setSchema(schema *schemas.Schema) {
-	c.schema, c.shape, c.newSchema = schema, shapeOf(schema), true
+// SetSchema replaces the schema. It must have every column of the blocks that stay.
+func (tx *change) SetSchema(schema *schemas.Schema) {
+	tx.schema, tx.shape, tx.newSchema = schema, ShapeOf(schema), true
 }
 
-// destroy makes the commit destroy what the store no longer has, whichever change removed it: the
+// Destroy makes the commit destroy what the store no longer has, whichever change removed it: the
 // directory gets a new wrapping key, and the old one is destroyed. Snapshots end.
-func (c *change) destroy() { c.destroys, c.urgent = true, true }
+func (tx *change) Destroy() { tx.destroys, tx.usesReserve = true, true }
 
-// block returns the block at a place as the change has left it, nil if there is none.
-func (c *change) block(place uint64) *block {
-	for _, a := range c.appenders {
+// Block returns the block at a place as the change has left it, nil if there is none.
+func (tx *change) Block(place uint64) *Block {
+	for _, a := range tx.appenders {
 		if a.place == place {
-			a.settle()
+			a.flush()
 		}
 	}
-	if b, changed := c.written[place]; changed {
+	if b, changed := tx.written[place]; changed {
 		return b
 	}
-	return c.base.state.block(place)
+	return tx.base.state.Block(place)
 }
 
-// blocks returns all blocks as the change has left them, in the order of their rows.
-func (c *change) blocks() []*block {
-	for _, a := range c.appenders {
-		a.settle()
+// Blocks returns all blocks as the change has left them, in the order of their rows.
+func (tx *change) Blocks() []*Block {
+	for _, a := range tx.appenders {
+		a.flush()
 	}
-	return byImport(merge(c.base.state.blocks, c.written, comparePlace), c.allImports())
+	return byImport(merge(tx.base.state.Blocks, tx.written, comparePlace), tx.Imports())
 }
 
-// read reads the block at a place, with its hidden rows.
-func (c *change) read(place uint64, into *Batch) error {
-	b := c.block(place)
+// Read reads the block at a place, with its hidden rows.
+func (tx *change) Read(place uint64, into *Batch) error {
+	b := tx.Block(place)
 	if b == nil {
-		return errNoBlock
+		return ErrNoBlock
 	}
-	return c.base.readFrom(c.readBlob, c.shape, b, into)
+	return tx.base.readFrom(tx.readBlob, tx.shape, b, into)
 }
 
 // sourceOf returns the block from which rows were read.
-func (c *change) sourceOf(rows *Batch) (*block, error) {
-	b := c.block(rows.place)
+func (tx *change) sourceOf(rows *Batch) (*Block, error) {
+	b := tx.Block(rows.place)
 	if b == nil || b.body.id != rows.blob {
 		return nil, errors.New("rewrite rows: their block has changed since they were read")
 	}
 	return b, nil
 }
 
-// rewrite replaces a block by the rows that were read from it and then edited. It does not check
+// Rewrite replaces a block by the rows that were read from it and then edited. It does not check
 // them against the schema. Without rows it drops the block.
-func (c *change) rewrite(rows *Batch) error {
-	old, err := c.sourceOf(rows)
+func (tx *change) Rewrite(rows *Batch) error {
+	old, err := tx.sourceOf(rows)
 	if err != nil {
 		return err
 	}
-	c.forgetAnswers(rows.gone...)
-	rows.gone = rows.gone[:0]
+	tx.dropHints(rows.removedKeys...)
+	rows.removedKeys = rows.removedKeys[:0]
 	if rows.Len() == 0 {
-		c.setBlock(old.place, nil)
+		tx.setBlock(old.Place, nil)
 		return nil
 	}
-	return c.write(old.owner, rows)
+	return tx.write(old.ImportID, rows)
 }
 
-// hide stores which rows of a block are hidden, and no other edit. It rewrites no blob.
+// Hide stores which rows of a block are hidden, and no other edit. It rewrites no blob.
 // Snapshots end, unless the block has no hidden rows afterwards.
-func (c *change) hide(rows *Batch) error {
-	old, err := c.sourceOf(rows)
+func (tx *change) Hide(rows *Batch) error {
+	old, err := tx.sourceOf(rows)
 	if err != nil {
 		return err
 	}
-	if rows.Len() != old.rows() {
+	if rows.Len() != old.Len() {
 		return errors.New("hide rows: some of their block are missing")
 	}
 	b := *old
-	b.describe(rows.Meta)
-	c.written[b.place] = &b
+	b.summarize(rows.Meta)
+	tx.written[b.Place] = &b
 	return nil
 }
 
-// drop removes a block, even a damaged one.
-func (c *change) drop(place uint64) {
-	b := c.block(place)
+// DropBlock removes a block, even a damaged one.
+func (tx *change) DropBlock(place uint64) {
+	b := tx.Block(place)
 	if b == nil {
 		return
 	}
-	c.forgetAnswersOf(b)
-	c.setBlock(place, nil)
+	tx.dropHintsOf(b)
+	tx.setBlock(place, nil)
 }
 
 // write makes rows the block at their place.
-func (c *change) write(owner string, rows *Batch) error {
-	body, err := c.stage(rows.encode(c.shape))
+func (tx *change) write(owner string, rows *Batch) error {
+	body, err := tx.stage(rows.encode(tx.shape))
 	if err != nil {
 		return err
 	}
-	b := &block{place: rows.place, owner: owner, body: body, shape: c.shape.id}
-	b.describe(rows.Meta)
-	c.setBlock(b.place, b)
+	b := &Block{Place: rows.place, ImportID: owner, body: body, ShapeID: tx.shape.ID}
+	b.summarize(rows.Meta)
+	tx.setBlock(b.Place, b)
 	rows.blob = body.id
 	return nil
 }
 
-func (c *change) setBlock(place uint64, b *block) {
-	if old := c.written[place]; old != nil {
-		c.unstage(old.body)
+func (tx *change) setBlock(place uint64, b *Block) {
+	if old := tx.written[place]; old != nil {
+		tx.unstage(old.body)
 	}
-	c.written[place] = b
+	tx.written[place] = b
 }
 
 // stage makes a blob. It first writes the earlier ones if they fill a transaction.
-func (c *change) stage(plain []byte) (blob, error) {
-	if c.bytes >= flushBytes && !c.replayed {
-		if err := c.flush(nil); err != nil {
+func (tx *change) stage(plain []byte) (blob, error) {
+	if tx.bytes >= FlushBytes && !tx.replayed {
+		if err := tx.flush(nil); err != nil {
 			return blob{}, err
 		}
 	}
-	b, sealed, err := c.s.sealBlob(plain)
+	b, sealed, err := tx.db.sealBlob(plain)
 	if err != nil {
 		return blob{}, err
 	}
-	c.staged[b.id], c.pending[b.id], c.bytes = true, sealed, c.bytes+len(sealed)
+	tx.ownBlobs[b.id], tx.pending[b.id], tx.bytes = true, sealed, tx.bytes+len(sealed)
 	return b, nil
 }
 
 // unstage gives up a blob, if it is the change's own.
-func (c *change) unstage(b blob) {
-	if sealed, is := c.pending[b.id]; is {
-		delete(c.pending, b.id)
-		c.bytes -= len(sealed)
-	} else if c.staged[b.id] {
-		c.garbage = append(c.garbage, b.id)
+func (tx *change) unstage(b blob) {
+	if sealed, is := tx.pending[b.id]; is {
+		delete(tx.pending, b.id)
+		tx.bytes -= len(sealed)
+	} else if tx.ownBlobs[b.id] {
+		tx.garbage = append(tx.garbage, b.id)
 	}
-	delete(c.staged, b.id)
+	delete(tx.ownBlobs, b.id)
 }
 
-func (c *change) readBlob(dst []byte, b blob) ([]byte, error) {
-	if sealed, is := c.pending[b.id]; is {
-		return c.s.unsealBlob(dst, b, sealed)
+func (tx *change) readBlob(dst []byte, b blob) ([]byte, error) {
+	if sealed, is := tx.pending[b.id]; is {
+		return tx.db.unsealBlob(dst, b, sealed)
 	}
-	return c.s.readBlob(dst, b)
+	return tx.db.readBlob(dst, b)
 }
 
 // flush writes the pending blobs. If then is not nil, it runs in the same transaction.
-func (c *change) flush(then func(tx *bbolt.Tx) error) error {
-	if c.bytes > 0 && !c.urgent {
-		if err := c.s.checkSpace(c.bytes); err != nil {
+func (tx *change) flush(then func(btx *bbolt.Tx) error) error {
+	if tx.bytes > 0 && !tx.usesReserve {
+		if err := tx.db.CheckSpace(tx.bytes); err != nil {
 			return err
 		}
 	}
-	c.garbage = append(c.garbage, c.s.takeGarbage(fewBlobs)...)
-	err := c.s.update(func(tx *bbolt.Tx) error {
-		if c.bytes > 0 && !c.destroys && c.also == nil { // those two make room in the end
-			if err := c.s.checkGrowth(tx, c.bytes); err != nil {
+	tx.garbage = append(tx.garbage, tx.db.takeGarbage(fewBlobs)...)
+	err := tx.db.update(func(btx *bbolt.Tx) error {
+		if tx.bytes > 0 && !tx.destroys && tx.withCommit == nil { // those two make room in the end
+			if err := tx.db.checkGrowth(btx, tx.bytes); err != nil {
 				return err
 			}
 		}
-		for _, id := range slices.Sorted(maps.Keys(c.pending)) {
-			if err := putBlob(tx, id, c.pending[id]); err != nil {
+		for _, id := range slices.Sorted(maps.Keys(tx.pending)) {
+			if err := putBlob(btx, id, tx.pending[id]); err != nil {
 				return err
 			}
 		}
-		if err := deleteBlobs(tx, c.garbage); err != nil || then == nil {
+		if err := deleteBlobs(btx, tx.garbage); err != nil || then == nil {
 			return err
 		}
-		return then(tx)
+		return then(btx)
 	})
 	if err != nil {
 		return usererr.WithKind(err, ErrNotStored)
 	}
-	clear(c.pending)
-	c.bytes, c.garbage = 0, nil
+	clear(tx.pending)
+	tx.bytes, tx.garbage = 0, nil
 	return nil
 }
 
-// abort ends the change, and removes what it has written unless it was committed. If that fails, as
+// Abort ends the change, and removes what it has written unless it was committed. If that fails, as
 // on a full disk, a later change or the next start removes it.
-func (c *change) abort() {
-	if c.done {
+func (tx *change) Abort() {
+	if tx.done {
 		return
 	}
-	for id := range c.staged {
-		if _, is := c.pending[id]; !is {
-			c.garbage = append(c.garbage, id)
+	for id := range tx.ownBlobs {
+		if _, is := tx.pending[id]; !is {
+			tx.garbage = append(tx.garbage, id)
 		}
 	}
-	c.s.retireUnused(c.garbage)
-	c.end()
-	if len(c.garbage) > 0 {
-		c.s.tidy(1)
+	tx.db.retireUnused(tx.garbage)
+	tx.end()
+	if len(tx.garbage) > 0 {
+		tx.db.collectQuietly(1)
 	}
 }
 
 // end releases what the change holds.
-func (c *change) end() {
-	c.done = true
-	c.base.Close()
-	if c.counted {
-		c.s.mu.Lock()
-		c.s.underway--
-		c.s.mu.Unlock()
+func (tx *change) end() {
+	tx.done = true
+	tx.base.Close()
+	if tx.staging {
+		tx.db.mu.Lock()
+		tx.db.staging--
+		tx.db.mu.Unlock()
 	}
-	if c.locked {
-		<-c.s.edits
-	}
-}
-
-// tidy is collect after a change, whose outcome does not depend on it.
-func (s *Store) tidy(least int) {
-	if err := s.collect(least); err != nil {
-		s.log.Warn("disk space was not freed", "err", fmt.Errorf("%s: %w", s.path, err))
+	if tx.locked {
+		<-tx.db.edits
 	}
 }
 
-// eachRow calls do for the rows of some blocks, hidden ones too.
-func (c *change) eachRow(
-	ctx context.Context, blocks []*block, do func(b *block, rows *Batch, i int) error,
+// collectQuietly is collect after a change, whose outcome does not depend on it.
+func (db *Store) collectQuietly(minimum int) {
+	if err := db.collect(minimum); err != nil {
+		db.log.Warn("disk space was not freed", "err", fmt.Errorf("%s: %w", db.path, err))
+	}
+}
+
+// EachRow calls do for the rows of some blocks, hidden ones too.
+func (tx *change) EachRow(
+	ctx context.Context, blocks []*Block, do func(b *Block, rows *Batch, i int) error,
 ) error {
 	var rows Batch
 	for _, b := range blocks {
-		if err := errors.Join(ctx.Err(), c.read(b.place, &rows)); err != nil {
+		if err := errors.Join(ctx.Err(), tx.Read(b.Place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Len() {

@@ -11,7 +11,7 @@ import (
 
 // value is some bytes that the store keeps under a name, beside its rows. A change writes values
 // and rows together. Backups carry all values, also those that this version does not know, except
-// those whose name starts with localPrefix.
+// those whose name starts with LocalPrefix.
 type value struct {
 	name   string
 	id     uint64 // of its slot, which must not show the name
@@ -20,7 +20,7 @@ type value struct {
 }
 
 const (
-	localPrefix = "~"
+	LocalPrefix = "~"
 	inlineBytes = 128
 	maxValue    = 32 << 20 // fits a frame of a backup
 )
@@ -60,63 +60,63 @@ func (v *value) read(dst []byte, from blobReader) ([]byte, error) {
 		return append([]byte{}, v.inline...), nil
 	}
 	b, err := from(dst, v.body)
-	if isUnsealed(err) {
-		return nil, withCure(damagef("its part %q: %v", v.name, err))
+	if isCorrupt(err) {
+		return nil, withRepairHint(damagef("its part %q: %v", v.name, err))
 	}
 	return b, err
 }
 
 // names returns the sorted names of values that have a prefix.
-func (s *Store) names(prefix string) []string { return s.state.Load().names(prefix) }
+func (db *Store) names(prefix string) []string { return db.state.Load().ValueNames(prefix) }
 
-// value returns the value of a name, nil if there is none.
-func (s *Store) value(name string) ([]byte, error) {
-	sn := s.snapshot(true)
+// Value returns the value of a name, nil if there is none.
+func (db *Store) Value(name string) ([]byte, error) {
+	sn := db.snapshot(true)
 	defer sn.Close()
-	return sn.state.value(name).read(nil, s.readBlob)
+	return sn.state.value(name).read(nil, db.readBlob)
 }
 
-// value returns the value of a name as the change has left it, nil if there is none.
-func (c *change) value(name string) ([]byte, error) {
-	return c.findValue(name).read(nil, c.readBlob)
+// Value returns the value of a name as the change has left it, nil if there is none.
+func (tx *change) Value(name string) ([]byte, error) {
+	return tx.findValue(name).read(nil, tx.readBlob)
 }
 
-func (c *change) findValue(name string) *value {
-	if v, changed := c.values[name]; changed {
+func (tx *change) findValue(name string) *value {
+	if v, changed := tx.values[name]; changed {
 		return v
 	}
-	return c.base.state.value(name)
+	return tx.base.state.value(name)
 }
 
-// put sets a value to a copy of b.
-func (c *change) put(name string, b []byte) (err error) {
+// PutValue sets a value to a copy of b.
+func (tx *change) PutValue(name string, b []byte) (err error) {
 	if len(b) > maxValue {
 		return fmt.Errorf("part %q of the store has %d bytes, want at most %d", name, len(b), maxValue)
 	}
-	v := &value{name: name, id: c.s.lastBlob.Add(1)}
+	v := &value{name: name, id: tx.db.lastBlob.Add(1)}
 	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) { // reading rows needs shapes
 		v.inline = bytes.Clone(b)
-	} else if v.body, err = c.stage(b); err != nil {
+	} else if v.body, err = tx.stage(b); err != nil {
 		return err
 	}
-	c.remove(name)
-	c.values[name] = v
+	tx.RemoveValue(name)
+	tx.values[name] = v
 	return nil
 }
 
-// remove removes a value, if there is one.
-func (c *change) remove(name string) {
-	if v := c.values[name]; v != nil {
-		c.unstage(v.body)
+// RemoveValue removes a value, if there is one.
+func (tx *change) RemoveValue(name string) {
+	if v := tx.values[name]; v != nil {
+		tx.unstage(v.body)
 	}
-	c.values[name] = nil
+	tx.values[name] = nil
 }
 
-// putJSON sets a value to the JSON of v.
-func (c *change) putJSON(name string, v any) error {
+// PutJSON sets a value to the JSON of v.
+func (tx *change) PutJSON(name string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
 	}
-	return c.put(name, b)
+	return tx.PutValue(name, b)
 }

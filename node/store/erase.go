@@ -5,7 +5,7 @@ import (
 )
 
 // Erasing reports whether an erasure is unfinished.
-func (t *Tables) Erasing() bool { return len(t.forgetting.tombstones().Orders()) > 0 }
+func (t *Tables) Erasing() bool { return len(t.policy.Tombstones().Orders()) > 0 }
 
 // Suspend hides the rows of exactly these owners in all tables, and those that arrive later. Rows
 // that an earlier call hid come back if their owner is not named. Nothing is lost. The tables
@@ -21,4 +21,4 @@ func (t *Tables) SuspendAlso(ctx context.Context, ids []string) error {
 
 // LostTombstones returns an error if neither the file of tombstones nor its spare is sound. Any new
 // row may then be an erased customer's, so the tables take none, and make no backup.
-func (t *Tables) LostTombstones() error { return t.forgetting.lostStones }
+func (t *Tables) LostTombstones() error { return t.policy.lostTombstones }

@@ -184,7 +184,7 @@ func TestReplacedRowAgesAnew(t *testing.T) {
 func TestLostExpiryConfirmsNoJump(t *testing.T) {
 	f := aging(t)
 	for _, dir := range []string{f.dir, filepath.Join(f.dir, "spare")} {
-		f.ok(os.Truncate(filepath.Join(dir, expiryFileName), 9))
+		f.ok(os.Truncate(filepath.Join(dir, ExpiryFileName), 9))
 	}
 	f.now = f.now.Add(35 * oneDay)
 	f.wantStored(f.keeping(90), "3 4 5", 2, "choir data expire --yes")

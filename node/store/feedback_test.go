@@ -83,7 +83,7 @@ func TestAnsweredPredictionsAreKept(t *testing.T) {
 			t.Errorf("%s names the prediction", path)
 		}
 	}
-	raw(t, dir, func(tx *bbolt.Tx) error { return empty(tx, bucketAnswers) })
+	raw(t, dir, func(btx *bbolt.Tx) error { return empty(btx, bucketFeedback) })
 	err := openTestStore(t, dir).AddExample("prediction-4711", schemas.Row{1, 1, 0, 1, 1}, time.Now())
 	if !errors.Is(err, ErrAnswered) {
 		t.Errorf("answered twice: %v", err)

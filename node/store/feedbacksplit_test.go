@@ -41,7 +41,7 @@ func partsBy(t *testing.T, s *Store, places ...int) map[string]Part {
 
 func wantShares(t *testing.T, s *Store, want Shares) {
 	t.Helper()
-	got := s.state.Load().feedback().public()
+	got := s.state.Load().Feedback().Public()
 	for _, c := range [][2]int{{got.Train, want.Train}, {got.Validation, want.Validation},
 		{got.Held, want.Held}} {
 		if off := 100*c[0]/got.Rows - c[1]; off < -4 || off > 4 || c[1] == 0 && c[0] > 0 {
@@ -84,16 +84,16 @@ func TestFeedbackHasTheUsualShares(t *testing.T) {
 // part, through corrections, other shares, a restart and a restore.
 func TestFeedbackKeepsItsPart(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
-	c, err := s.edit(t.Context())
+	tx, err := s.Edit(t.Context())
 	must(t, err)
-	old := c.newImport(FeedbackID, Shares{Train: 100})
-	old.record.Feedback = true
+	old := tx.NewImport(FeedbackID, Shares{Train: 100})
+	old.Import.Feedback = true
 	for i := range 30 {
-		key := answerKey(fmt.Sprint("p/", i))
-		c.hints[key], err = old.add(schemas.Row{1, float64(i), 0, 1, 1}, Meta{Part: Train, answer: key})
+		key := FeedbackKeyOf(fmt.Sprint("p/", i))
+		tx.hints[key], err = old.Add(schemas.Row{1, float64(i), 0, 1, 1}, Meta{Part: Train, feedbackKey: key})
 		must(t, err)
 	}
-	must(t, c.commit())
+	must(t, tx.Commit())
 	answerMany(t, s, 30, 1000, 1, false)
 	wantShares(t, s, DefaultShares())
 	before := partsBy(t, s, 1)

@@ -60,7 +60,7 @@ func TestRowsAfterARestoreGetNoSecondDay(t *testing.T) {
 	importOrders(t, s, ordersFrom(0, 300), Source{})
 	for range 2 {
 		wantFirst(t, s, 0, 90, first)
-		wantFirst(t, s, 90, 200, unknownFirst)
+		wantFirst(t, s, 90, 200, UnknownFirstSeen)
 		wantFirst(t, s, 200, 300, next)
 		deleteAll(t, s) // the index says the same
 		onDay(s, 20)

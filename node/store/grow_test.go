@@ -176,18 +176,18 @@ func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
 		more = append(more, schemas.Column{Name: fmt.Sprint("c", i), Kind: schemas.Numeric, Max: 9})
 	}
 	schema := growingStore(t, more...).Schema()
-	a := &absences{shape: shapeOf(schema), schema: schema}
+	a := &absentSets{shape: ShapeOf(schema), schema: schema}
 	for bits := 1; bits < 1<<11; bits++ {
 		stored := slices.Repeat(schemas.Row{1}, schema.Values())
 		row, want := slices.Repeat(schemas.Row{2}, len(stored)), slices.Repeat(schemas.Row{2}, len(stored))
 		var columns []int
 		for k := range 11 {
 			if bits>>k&1 != 0 {
-				columns, row[k], want[k] = append(columns, k), a.shape.blank[k], 1
+				columns, row[k], want[k] = append(columns, k), a.shape.Blank[k], 1
 			}
 		}
 		a.fill(a.number(columns), row, stored)
-		if !slices.Equal(row, want) || len(a.sets) > mostAbsences {
+		if !slices.Equal(row, want) || len(a.sets) > maxAbsentSets {
 			t.Fatalf("without %v: %v; %d sets", columns, row, len(a.sets))
 		}
 	}
@@ -201,7 +201,7 @@ func TestSingleRowsGrowATableInTheJournal(t *testing.T) {
 		items.Categories = append(items.Categories, fmt.Sprint("article-", i))
 	}
 	s := growingStore(t, items)
-	const rows = journalPages + 5
+	const rows = JournalPages + 5
 	pages := pagesWritten(s, rows, func(i int) {
 		_, err := s.Append(t.Context(),
 			strings.NewReader(fmt.Sprintf("item,kind,n,y\nnew%d,shoes,%[1]d,1\n", i)), Source{}, "")
@@ -223,12 +223,12 @@ func TestRebuildNoticesASchemaFromBeforeGrowth(t *testing.T) {
 	s := growingStore(t)
 	first := s.Schema()
 	importCSV(t, s, Train, "kind,n,y\nskis,1,1\n")
-	c, err := s.edit(t.Context())
+	tx, err := s.Edit(t.Context())
 	must(t, err)
-	defer c.abort()
-	now := c.outgrowsSchema()
-	c.schema = first
-	if now || !c.outgrowsSchema() {
-		t.Errorf("with the grown schema: %v; with the first: %v", now, c.outgrowsSchema())
+	defer tx.Abort()
+	now := tx.OutgrowsSchema()
+	tx.schema = first
+	if now || !tx.OutgrowsSchema() {
+		t.Errorf("with the grown schema: %v; with the first: %v", now, tx.OutgrowsSchema())
 	}
 }

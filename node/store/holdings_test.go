@@ -20,13 +20,13 @@ func TestNewestHoldings(t *testing.T) {
 	}
 	storetest.Import(t, s, store.Train, "user,at,item\n1,20,1\n1,40,2\n")
 	storetest.Import(t, s, store.Held, "user,at,item\n1,10,3\n1,20,4\n")
-	for most, want := range map[int][]int32{0: {3, 1, 4, 2}, 3: {3, 4, 2}, 9: {3, 1, 4, 2}} {
-		h, err := s.NewestHoldings(schema, most)
+	for limit, want := range map[int][]int32{0: {3, 1, 4, 2}, 3: {3, 4, 2}, 9: {3, 1, 4, 2}} {
+		h, err := s.NewestHoldings(schema, limit)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got, _ := h.Complete(schemas.Row{1, 50, 0, 0}, 0); !slices.Equal(got, want) {
-			t.Errorf("by %d rows: items %v, want %v", most, got, want)
+			t.Errorf("by %d rows: items %v, want %v", limit, got, want)
 		}
 	}
 }

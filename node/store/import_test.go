@@ -49,8 +49,8 @@ func wantNothing(t *testing.T, s *Store, imports int) {
 
 func countKeys(t *testing.T, s *Store, bucket []byte) (n int) {
 	t.Helper()
-	must(t, s.view(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucket).ForEach(func(_, _ []byte) error { n++; return nil })
+	must(t, s.view(func(btx *bbolt.Tx) error {
+		return btx.Bucket(bucket).ForEach(func(_, _ []byte) error { n++; return nil })
 	}))
 	return n
 }
@@ -217,23 +217,23 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 func TestImportTellsOfProgress(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	csv := nodetest.CSV(60_000)
-	var told []int64
+	var reported []int64
 	_, err := s.Import(t.Context(), strings.NewReader(csv),
 		Source{Name: "a.csv", Size: int64(len(csv)), Progress: func(done, size int64) {
 			if size != int64(len(csv)) {
 				t.Errorf("size %d", size)
 			}
-			told = append(told, done)
+			reported = append(reported, done)
 		}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(told) < 4 || told[len(told)-1] != int64(len(csv)) {
-		t.Errorf("told %v of %d bytes", told, len(csv))
+	if len(reported) < 4 || reported[len(reported)-1] != int64(len(csv)) {
+		t.Errorf("told %v of %d bytes", reported, len(csv))
 	}
-	for i := 1; i < len(told); i++ {
-		if told[i] <= told[i-1] {
-			t.Errorf("told %v", told)
+	for i := 1; i < len(reported); i++ {
+		if reported[i] <= reported[i-1] {
+			t.Errorf("told %v", reported)
 		}
 	}
 }
@@ -272,12 +272,12 @@ func TestKilledImportLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 * blockRows {
+	for range 2 * MaxBlockRows {
 		if err := f.add(0, schemas.Row{1, 1, 0, 1, 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := f.c.flush(nil); err != nil {
+	if err := f.tx.flush(nil); err != nil {
 		t.Fatal(err)
 	}
 	wantCount(t, s, Train, 3) // nobody sees them meanwhile
@@ -324,10 +324,10 @@ func TestLargeFileStreams(t *testing.T) {
 	line := []byte("0.5,1," + strings.Repeat("n", 500) + "\n")
 	r := &sessionsReader{line: line, left: size, rest: []byte("x,y,note\n")}
 	debug.FreeOSMemory() // what tests before left is no growth
-	before, most := anonymous(t), 0
+	before, limit := anonymous(t), 0
 	src := Source{Name: "large.csv", Size: size, Progress: func(done, _ int64) {
 		if done%(8<<20) < 1<<18 {
-			most = max(most, anonymous(t))
+			limit = max(limit, anonymous(t))
 		}
 	}}
 	start := time.Now()
@@ -336,8 +336,8 @@ func TestLargeFileStreams(t *testing.T) {
 		t.Fatalf("%d rows, %v", done.Added, err)
 	}
 	t.Logf("%d MB, %d rows in %v; memory grew by %d MB", size>>20, done.Added,
-		time.Since(start).Round(time.Millisecond), (most-before)>>20)
-	if grown := most - before; grown > 64<<20 {
+		time.Since(start).Round(time.Millisecond), (limit-before)>>20)
+	if grown := limit - before; grown > 64<<20 {
 		t.Errorf("memory grew by %d MB over a file of %d MB", grown>>20, size>>20)
 	}
 }
@@ -429,9 +429,9 @@ func TestOldLayoutIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = db.Update(func(tx *bbolt.Tx) error {
+	err = db.Update(func(btx *bbolt.Tx) error {
 		for _, name := range []string{"meta", "train", "validation", "held"} {
-			if _, err := tx.CreateBucket([]byte(name)); err != nil {
+			if _, err := btx.CreateBucket([]byte(name)); err != nil {
 				return err
 			}
 		}

@@ -94,10 +94,10 @@ func TestTheImportLogOutlivesImports(t *testing.T) {
 		f.now = f.start.AddDate(0, 0, 2*day)
 		f.add("t", fmt.Sprintf("7@0=%d", day))
 	}
-	c, err := s.edit(t.Context())
+	tx, err := s.Edit(t.Context())
 	must(t, err)
-	c.remove(importLogName)
-	must(t, c.commit())
+	tx.RemoveValue(importLogName)
+	must(t, tx.Commit())
 	f.wantImportLog("after an upgrade", "file 144, rows 144, gap 48")
 	for _, i := range s.List() {
 		_, err := s.Delete(i.ID)

@@ -8,10 +8,10 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// absences numbers the sets of columns that arriving rows do not have, because a replaced row keeps
+// absentSets numbers the sets of columns that arriving rows do not have, because a replaced row keeps
 // its values there. A CSV file has one set; each JSON object may have its own. 0 is the empty set.
-type absences struct {
-	shape   *shape
+type absentSets struct {
+	shape   *Shape
 	schema  *schemas.Schema
 	numbers map[string]uint16
 	sets    [][][2]int // by number, from 1: start and width of each column in a row
@@ -19,12 +19,12 @@ type absences struct {
 	row     schemas.Row
 }
 
-// mostAbsences bounds memory. The last set has all columns, and stands for any further one: such a
+// maxAbsentSets bounds memory. The last set has all columns, and stands for any further one: such a
 // row keeps every stored value that it lacks.
-const mostAbsences = 1024
+const maxAbsentSets = 1024
 
 // number returns the number of a set of columns.
-func (a *absences) number(columns []int) uint16 {
+func (a *absentSets) number(columns []int) uint16 {
 	if len(columns) == 0 {
 		return 0
 	}
@@ -35,13 +35,13 @@ func (a *absences) number(columns []int) uint16 {
 	if n, known := a.numbers[string(a.name)]; known {
 		return n
 	}
-	if len(a.sets) == mostAbsences {
-		return mostAbsences
+	if len(a.sets) == maxAbsentSets {
+		return maxAbsentSets
 	}
 	var set [][2]int
 	for k := range a.schema.Columns {
-		if len(a.sets) == mostAbsences-1 || slices.Contains(columns, k) {
-			set = append(set, a.shape.columns[a.schema.Columns[k].Name])
+		if len(a.sets) == maxAbsentSets-1 || slices.Contains(columns, k) {
+			set = append(set, a.shape.Columns[a.schema.Columns[k].Name])
 		}
 	}
 	if a.numbers == nil {
@@ -53,25 +53,25 @@ func (a *absences) number(columns []int) uint16 {
 }
 
 // without returns a stored row as it would arrive without a set. It is valid until the next call.
-func (a *absences) without(number uint16, stored schemas.Row) schemas.Row {
+func (a *absentSets) without(number uint16, stored schemas.Row) schemas.Row {
 	if number == 0 {
 		return stored
 	}
 	a.row = append(a.row[:0], stored...)
 	for _, at := range a.sets[number-1] {
-		copy(a.row[at[0]:at[0]+at[1]], a.shape.blank[at[0]:])
+		copy(a.row[at[0]:at[0]+at[1]], a.shape.Blank[at[0]:])
 	}
 	return a.row
 }
 
 // fill gives an arriving row the stored values of the columns that it does not have.
-func (a *absences) fill(number uint16, row, stored schemas.Row) {
+func (a *absentSets) fill(number uint16, row, stored schemas.Row) {
 	if number == 0 {
 		return
 	}
 	for _, at := range a.sets[number-1] {
 		from, to := at[0], at[0]+at[1]
-		if slices.EqualFunc(row[from:to], a.shape.blank[from:to], sameValue) {
+		if slices.EqualFunc(row[from:to], a.shape.Blank[from:to], sameValue) {
 			copy(row[from:to], stored[from:to])
 		}
 	}

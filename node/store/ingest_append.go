@@ -48,8 +48,8 @@ var ErrTooManyRows = errors.New("the batch has too many rows")
 
 // A batch has at most so many rows, and so many values in all.
 const (
-	batchRows   = 10_000
-	batchValues = 1 << 20
+	maxBatchRows   = 10_000
+	maxBatchValues = 1 << 20
 )
 
 // Append adds a batch of rows as they happen: all of them, or none. They are durable when it
@@ -63,7 +63,7 @@ func (s *Store) Append(
 	ctx context.Context, r io.Reader, src Source, token string,
 ) (Appended, error) {
 	src.Name, src.batch = cmp.Or(src.Name, "rows"), true
-	b := &arrivals{src: &src, token: token}
+	b := &batchWriter{src: &src, token: token}
 	err := b.read(ctx, r, s)
 	if err == nil {
 		if err = b.store(ctx, s); err != nil && !errors.Is(err, ErrRepeatedKey) &&
@@ -77,8 +77,8 @@ func (s *Store) Append(
 	return b.Appended, nil
 }
 
-// arrivals is a batch for Append.
-type arrivals struct {
+// batchWriter is a batch for Append.
+type batchWriter struct {
 	Appended
 	src    *Source
 	token  string
@@ -89,16 +89,16 @@ type arrivals struct {
 	lines  []int
 	absent [][]int // the columns that each row does not have
 
-	timings []forget.Timing // of the rows as they were read
-	numbers []int           // of the admitted rows among those, from 1
-	first   int64           // when the batch was stored, if Already
-	arrived int64           // no row of it is stored with an earlier time
+	timings     []forget.Timing // of the rows as they were read
+	numbers     []int           // of the admitted rows among those, from 1
+	firstStored int64           // when the batch was stored, if Already
+	arrived     int64           // no row of it is stored with an earlier time
 
 	corrects bool // whether it has replaced doubted numbers
 }
 
 // read reads the rows before the change starts, so that a slow sender holds up nobody.
-func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) {
+func (b *batchWriter) read(ctx context.Context, r io.Reader, s *Store) (err error) {
 	schema := s.Schema()
 	if schema == nil {
 		return fmt.Errorf("%w; set one first", ErrNoSchema)
@@ -107,13 +107,13 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 		return err
 	}
 	s.watchZones(b.src)
-	b.src.CSV.Review, b.src.CSV.Batch = s.reviewBatch(), true
-	in, most := newInput(ctx, r, b.src, 0), min(batchRows, max(batchValues/schema.Values(), 1))
+	b.src.CSV.Review, b.src.CSV.Batch = s.batchValidator(), true
+	in, limit := NewInput(ctx, r, b.src, 0), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
 	b.growth = data.NewGrowth(schema)
 	b.Skipped, err = s.readRows(in, b.growth,
 		func(line int, row schemas.Row) error {
-			if len(b.rows) == most {
-				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, most)
+			if len(b.rows) == limit {
+				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, limit)
 			}
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
 			b.timings, b.absent = append(b.timings, b.src.timing()), append(b.absent, b.growth.Absent())
@@ -130,80 +130,80 @@ func (b *arrivals) read(ctx context.Context, r io.Reader, s *Store) (err error) 
 }
 
 // importName returns the name of the batch's import.
-func (b *arrivals) importName() string {
+func (b *batchWriter) importName() string {
 	if b.shares == DefaultShares() {
 		return b.src.Name
 	}
 	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation, b.shares.Held)
 }
 
-func (b *arrivals) store(ctx context.Context, s *Store) error {
-	c, err := s.edit(ctx)
+func (b *batchWriter) store(ctx context.Context, s *Store) error {
+	tx, err := s.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	if _, _, err := b.growth.Rebase(c.schema); err != nil {
+	defer tx.Abort()
+	if _, _, err := b.growth.Rebase(tx.schema); err != nil {
 		return fmt.Errorf("%w; send the rows again", err)
 	}
 	b.arrived = s.now().Unix()
-	b.From, b.To = c.base.state.revision, c.base.state.revision
-	seen, err := b.openTokens(c)
+	b.From, b.To = tx.base.state.Revision, tx.base.state.Revision
+	seen, err := b.openTokens(tx)
 	if err != nil {
 		return err
 	}
-	if b.Already && b.confirms(c) {
-		return b.confirm(c)
+	if b.Already && b.confirms(tx) {
+		return b.confirm(tx)
 	}
 	if b.Already {
-		return b.refill(ctx, c)
+		return b.restoreLostRows(ctx, tx)
 	}
-	if err := b.admit(c); err != nil || len(b.rows) == 0 {
+	if err := b.admit(tx); err != nil || len(b.rows) == 0 {
 		return err
 	}
-	if c.schema.Keyed() {
-		err = b.merge(ctx, c)
+	if tx.schema.Keyed() {
+		err = b.merge(ctx, tx)
 	} else {
-		err = b.addAll(c)
+		err = b.addAll(tx)
 	}
 	if err == nil && seen != nil {
-		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(c)) })
+		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(tx)) })
 	}
-	if err == nil && len(b.After) == 0 && b.confirms(c) {
-		return b.confirm(c)
+	if err == nil && len(b.After) == 0 && b.confirms(tx) {
+		return b.confirm(tx)
 	}
 	if err != nil || len(b.After) == 0 && seen == nil {
 		return err
 	}
 	if len(b.After) > 0 {
 		b.To++
-		c.noteRows()
+		tx.LogRows()
 	}
-	b.keepReview(c)
-	c.small = len(b.rows) <= smallRows
-	return c.commit()
+	b.saveWarnings(tx)
+	tx.small = len(b.rows) <= smallRows
+	return tx.Commit()
 }
 
 // The tokens of batches are in an index of their own, with a part of the batch's digest as their
 // place.
 const (
-	tokenIndexName = localPrefix + "tokens"
+	tokenIndexName = LocalPrefix + "tokens"
 	tokenLife      = 7 * 24 * time.Hour
 )
 
 // openTokens returns the index of tokens, nil if the batch needs none. It sets Already.
-func (b *arrivals) openTokens(c *change) (*keyindex.Index, error) {
-	if b.token == "" && c.schema.Keyed() {
+func (b *batchWriter) openTokens(tx *change) (*keyindex.Index, error) {
+	if b.token == "" && tx.schema.Keyed() {
 		return nil, nil
 	}
-	seen, err := keyindex.Open(changeValues{c}, tokenIndexName)
+	seen, err := keyindex.Open(indexValues{tx}, tokenIndexName)
 	if err != nil {
 		return nil, err
 	}
-	seen.Since = c.s.now().Add(-tokenLife).Unix()
-	own := b.entry(c)
+	seen.Since = tx.db.now().Add(-tokenLife).Unix()
+	own := b.entry(tx)
 	old, found, err := seen.Find(own.Key)
-	b.Already, b.first = found && old.First >= seen.Since, old.First
+	b.Already, b.firstStored = found && old.First >= seen.Since, old.First
 	if b.Already && old.Place != own.Place {
 		return nil, ErrTokenReused
 	}
@@ -212,20 +212,20 @@ func (b *arrivals) openTokens(c *change) (*keyindex.Index, error) {
 
 // entry returns the batch's entry in the index of tokens. It names the import, so that the batches
 // of a deleted one can be sent again.
-func (b *arrivals) entry(c *change) keyindex.Entry {
+func (b *batchWriter) entry(tx *change) keyindex.Entry {
 	id := ""
-	if r := b.ownImport(c); r != nil {
+	if r := b.findImport(tx); r != nil {
 		id = r.ID
 	}
 	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
 	digest, _ := hex.DecodeString(b.digest)
 	return keyindex.Entry{Key: keyindex.KeyOf(key[:]), Place: binary.BigEndian.Uint64(digest) >> 16,
-		First: c.s.now().Unix()}
+		First: tx.db.now().Unix()}
 }
 
-// ownImport returns the import of the batch, nil if there is none yet.
-func (b *arrivals) ownImport(c *change) *record {
-	for _, r := range slices.Backward(c.allImports()) {
+// findImport returns the import of the batch, nil if there is none yet.
+func (b *batchWriter) findImport(tx *change) *ImportRecord {
+	for _, r := range slices.Backward(tx.Imports()) {
 		if r.Open && r.File == b.importName() {
 			return r
 		}
@@ -234,14 +234,14 @@ func (b *arrivals) ownImport(c *change) *record {
 }
 
 // addAll adds rows without a key. Their parts are dealt like those of a file.
-func (b *arrivals) addAll(c *change) error {
-	a, err := c.openImport(b.importName(), b.shares)
+func (b *batchWriter) addAll(tx *change) error {
+	a, err := tx.OpenImport(b.importName(), b.shares)
 	if err != nil {
 		return err
 	}
-	a.record.ByKey = false
+	a.Import.ByKey = false
 	for n, row := range b.rows {
-		if _, err := a.add(row, Meta{Part: b.part(n)}); err != nil {
+		if _, err := a.Add(row, Meta{Part: b.part(n)}); err != nil {
 			return err
 		}
 	}
@@ -250,11 +250,11 @@ func (b *arrivals) addAll(c *change) error {
 }
 
 // part returns the part of an admitted row without a key.
-func (b *arrivals) part(n int) Part { return b.shares.part(b.digest+b.token, b.numbers[n]) }
+func (b *batchWriter) part(n int) Part { return b.shares.part(b.digest+b.token, b.numbers[n]) }
 
 // merge adds and replaces rows by their keys.
-func (b *arrivals) merge(ctx context.Context, c *change) error {
-	u := c.newUpsert(b.src)
+func (b *batchWriter) merge(ctx context.Context, tx *change) error {
+	u := tx.newUpsert(b.src)
 	defer u.close()
 	u.onlyAdds = b.Already // later batches may have replaced its rows
 	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
@@ -265,7 +265,7 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 		}
 	}
 	for n, row := range b.rows {
-		if _, err := u.arrive(b.lines[n], row, b.absent[n]); err != nil {
+		if _, err := u.add(b.lines[n], row, b.absent[n]); err != nil {
 			return err
 		}
 	}
@@ -273,27 +273,27 @@ func (b *arrivals) merge(ctx context.Context, c *change) error {
 		return err
 	}
 	b.corrects = u.corrections.found
-	b.Added, b.Replaced, b.Unchanged = u.left(), u.counts.replaced, u.counts.unchanged
+	b.Added, b.Replaced, b.Unchanged = u.newRows(), u.counts.replaced, u.counts.unchanged
 	if b.Added == 0 {
 		return nil
 	}
-	a, err := c.openImport(b.importName(), b.shares)
+	a, err := tx.OpenImport(b.importName(), b.shares)
 	if err != nil {
 		return err
 	}
-	a.record.ByKey = a.record.ByKey || a.record.Rows+a.record.Hidden == 0
+	a.Import.ByKey = a.Import.ByKey || a.Import.Rows+a.Import.Hidden == 0
 	for n, row := range b.rows {
-		if !u.has(n) {
+		if !u.isMatched(n) {
 			b.After = append(b.After, row)
 		}
 	}
-	return u.addLeft(ctx, a)
+	return u.appendNewRows(ctx, a)
 }
 
 // admit removes the rows from a batch that the gate refuses, and grows the schema for the others.
-func (b *arrivals) admit(c *change) (err error) {
-	c.schema = b.growth.Schema()
-	gate, kept := c.gate(), 0
+func (b *batchWriter) admit(tx *change) (err error) {
+	tx.schema = b.growth.Schema()
+	gate, kept := tx.NewGate(), 0
 	for i, row := range b.rows {
 		if gate.Admit(row, b.timings[i]) {
 			b.rows[kept], b.lines[kept], b.absent[kept] = row, b.lines[i], b.absent[i]
@@ -302,7 +302,7 @@ func (b *arrivals) admit(c *change) (err error) {
 		}
 	}
 	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
-	b.Grown, err = c.grow(b.growth, b.rows)
-	b.Schema = c.schema
+	b.Grown, err = tx.grow(b.growth, b.rows)
+	b.Schema = tx.schema
 	return err
 }

@@ -13,22 +13,22 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// recognise gives their keys to stored rows without one that equal arriving rows. It returns the
+// backfillKeys gives their keys to stored rows without one that equal arriving rows. It returns the
 // number of further such rows, which were stored twice and stay without a key. The file lacks the
 // absent columns.
-func (u *upsert) recognise(ctx context.Context, absent []string) (copies int, err error) {
-	var blocks []*block
-	feedback := u.c.base.state.feedback()
-	for _, b := range u.c.base.state.inOrder() {
-		if b.place <= u.index.Keyless || feedback != nil && b.owner == feedback.ID {
+func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
+	var blocks []*Block
+	feedback := u.tx.base.state.Feedback()
+	for _, b := range u.tx.base.state.InOrder() {
+		if b.Place <= u.index.Keyless || feedback != nil && b.ImportID == feedback.ID {
 			blocks = append(blocks, b)
 		}
 	}
-	if len(blocks) == 0 || u.left() == 0 {
+	if len(blocks) == 0 || u.newRows() == 0 {
 		return 0, nil
 	}
-	lacks, kinds := lacking(u.c.schema), map[string]bool{}
-	err = u.c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+	lacks, kinds := missingIdentifiers(u.tx.schema), map[string]bool{}
+	err = u.tx.EachRow(ctx, blocks, func(_ *Block, rows *Batch, i int) error {
 		if names, keyless := lacks(rows.Row(i)); keyless && !kinds[string(names)] {
 			kinds[string(names)] = true
 		}
@@ -39,7 +39,7 @@ func (u *upsert) recognise(ctx context.Context, absent []string) (copies int, er
 			break
 		}
 		var n int
-		n, err = u.adopt(ctx, blocks, names, absent, func(row schemas.Row, _ *Meta) bool {
+		n, err = u.backfillKeysOf(ctx, blocks, names, absent, func(row schemas.Row, _ *Meta) bool {
 			own, keyless := lacks(row)
 			return keyless && string(own) == names
 		})
@@ -53,9 +53,9 @@ func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
 
-// lacking returns a function that names the keys and owners that a row without a whole key lacks,
+// missingIdentifiers returns a function that names the keys and owners that a row without a whole key lacks,
 // each between line ends. Its result is valid until the next call.
-func lacking(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
+func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
 	var columns []*schemas.Column
 	var places []int
 	for i := range schema.Columns {
@@ -81,27 +81,27 @@ func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
-// adopt is recognise for the stored rows that lack the named columns. It leaves imports alone whose
+// backfillKeysOf is recognise for the stored rows that lack the named columns. It leaves imports alone whose
 // rows may equal the arriving ones by chance.
-func (u *upsert) adopt(
-	ctx context.Context, blocks []*block, names string, absent []string, counts choice,
+func (u *upsert) backfillKeysOf(
+	ctx context.Context, blocks []*Block, names string, absent []string, counts Predicate,
 ) (copies int, err error) {
-	m := &matching{c: u.c, file: u.eachLeft, absent: absent, blocks: blocks, counts: counts,
+	m := &rowMatcher{tx: u.tx, file: u.eachNewRow, absent: absent, blocks: blocks, includes: counts,
 		skips:  namedIn(names),
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps || v.Distinct }}
-	pairs := u.c.newSorter()
+	pairs := u.tx.NewSorter()
 	defer pairs.Close()
 	err = m.run(ctx, func(n, stored uint64) error { return pairs.Add(sorter.Record{stored, n}) })
 	if err != nil {
 		return 0, err
 	}
-	every := make([]int, len(u.c.schema.Columns))
+	every := make([]int, len(u.tx.schema.Columns))
 	for k := range every {
 		every[k] = k
 	}
-	keep := u.absences.number(every) // it is the same row, so it loses no value
+	keep := u.absent.number(every) // it is the same row, so it loses no value
 	err = pairs.Each(func(r *sorter.Record) error {
-		u.mark(int(r[1]))
+		u.setMatched(int(r[1]))
 		u.counts.recognised++
 		u.pending = append(u.pending,
 			replacement{place: r[0] >> 16, i: int(r[0] & 0xffff), n: int(r[1]), absent: keep})
@@ -116,10 +116,10 @@ func (u *upsert) adopt(
 	return m.copies, u.replace(true)
 }
 
-// eachLeft yields the arriving rows that the table does not have.
-func (u *upsert) eachLeft(each func(n int, row schemas.Row) error) error {
+// eachNewRow yields the arriving rows that the table does not have.
+func (u *upsert) eachNewRow(each func(n int, row schemas.Row) error) error {
 	for n := range u.byKey.Len() {
-		if u.has(n) {
+		if u.isMatched(n) {
 			continue
 		}
 		row, err := u.row(n)

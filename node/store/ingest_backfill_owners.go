@@ -31,10 +31,10 @@ func (s *Store) mayGainOwners(r *Import) bool {
 }
 
 // importHas reports whether an import has such a row, which may be hidden.
-func (sn *Snapshot) importHas(id string, such choice) bool {
+func (sn *Snapshot) importHas(id string, such Predicate) bool {
 	var rows Batch
-	for _, b := range sn.state.blocks {
-		if b.owner != id || sn.read(b, &rows) != nil {
+	for _, b := range sn.state.Blocks {
+		if b.ImportID != id || sn.ReadBlock(b, &rows) != nil {
 			continue // others report damage
 		}
 		for i := range rows.Len() {
@@ -46,31 +46,31 @@ func (sn *Snapshot) importHas(id string, such choice) bool {
 	return false
 }
 
-// naming gives stored rows the owners of equal rows in a file. They keep their import, split and
+// ownerBackfill gives stored rows the owners of equal rows in a file. They keep their import, split and
 // arrival. Rows that are equal but for their owners are interchangeable, so any pairing will do.
-type naming struct {
-	c      *change
+type ownerBackfill struct {
+	tx     *change
 	file   *stagedRows
-	old    *record // the earlier import of the same file, which alone is compared; may be nil
+	old    *ImportRecord // the earlier import of the same file, which alone is compared; may be nil
 	owners forget.Owners
 	absent []string // the columns that the file lacks
-	paired marks    // the rows of the file that stored rows stand for
+	paired bitset   // the rows of the file that stored rows stand for
 }
 
-func (f *importWriter) newNaming(old *record, absent []string) *naming {
-	return &naming{c: f.c, file: &f.file, old: old, owners: forget.OwnersOf(f.c.schema),
-		absent: absent, paired: marks{}}
+func (f *fileWriter) newOwnerBackfill(old *ImportRecord, absent []string) *ownerBackfill {
+	return &ownerBackfill{tx: f.tx, file: &f.file, old: old, owners: forget.OwnersOf(f.tx.schema),
+		absent: absent, paired: bitset{}}
 }
 
 // run returns the number of stored rows that lacked an owner and now stand for rows of the file.
-func (n *naming) run(ctx context.Context) (recognised int, err error) {
+func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	if len(n.owners) == 0 {
 		return 0, nil
 	}
-	blocks := slices.DeleteFunc(slices.Clone(n.c.base.state.inOrder()),
-		func(b *block) bool { return n.old != nil && b.owner != n.old.ID })
-	lacks, kinds := lacking(n.c.schema), map[string]bool{}
-	err = n.c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+	blocks := slices.DeleteFunc(slices.Clone(n.tx.base.state.InOrder()),
+		func(b *Block) bool { return n.old != nil && b.ImportID != n.old.ID })
+	lacks, kinds := missingIdentifiers(n.tx.schema), map[string]bool{}
+	err = n.tx.EachRow(ctx, blocks, func(_ *Block, rows *Batch, i int) error {
 		// Rows with all their owners count only for the same file. Those of another one overlap.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) && !kinds[string(names)] {
 			kinds[string(names)] = true
@@ -95,14 +95,14 @@ func (n *naming) run(ctx context.Context) (recognised int, err error) {
 
 // pair is run for the stored rows that lack the named columns. It leaves imports alone whose rows
 // may equal those of the file by chance, and recognises nothing unless some row gains an owner.
-func (n *naming) pair(
-	ctx context.Context, blocks []*block, names string, counts choice,
+func (n *ownerBackfill) pair(
+	ctx context.Context, blocks []*Block, names string, counts Predicate,
 ) (int, error) {
-	m := &matching{c: n.c, file: n.file.without(n.paired), absent: n.absent, blocks: blocks,
-		counts: counts, skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
+	m := &rowMatcher{tx: n.tx, file: n.file.without(n.paired), absent: n.absent, blocks: blocks,
+		includes: counts, skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
 			return n.old != nil || v.Overlaps || v.Distinct && v.Equal == n.file.rows
 		}}
-	pairs, gains := n.c.newSorter(), n.c.newSorter()
+	pairs, gains := n.tx.NewSorter(), n.tx.NewSorter()
 	defer pairs.Close()
 	defer gains.Close()
 	err := m.run(ctx, func(i, stored uint64) error { return pairs.Add(sorter.Record{i, stored}) })
@@ -123,7 +123,7 @@ func (n *naming) pair(
 }
 
 // collect adds to gains the stored row, the place in it and the value of each owner that it gets.
-func (n *naming) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
+func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorter) error {
 	var places []int
 	for k, name := range n.owners.Names() {
 		if strings.Contains(names, "\n"+name+"\n") {
@@ -142,15 +142,15 @@ func (n *naming) collect(pairs *sorter.Sorter, names string, gains *sorter.Sorte
 }
 
 // write rewrites each block once. There is at least one gain.
-func (n *naming) write(ctx context.Context, gains *sorter.Sorter) error {
+func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
 	var rows Batch
 	err := gains.Each(func(r *sorter.Record) (err error) {
 		place := r[0] >> 16
 		if rows.Len() > 0 && rows.place != place {
-			err = n.c.rewrite(&rows)
+			err = n.tx.Rewrite(&rows)
 		}
 		if rows.place != place {
-			err = cmp.Or(err, ctx.Err(), n.c.read(place, &rows))
+			err = cmp.Or(err, ctx.Err(), n.tx.Read(place, &rows))
 		}
 		if err == nil {
 			rows.Row(int(r[0] & 0xffff))[r[1]] = math.Float64frombits(r[2])
@@ -160,5 +160,5 @@ func (n *naming) write(ctx context.Context, gains *sorter.Sorter) error {
 	if err != nil {
 		return err
 	}
-	return n.c.rewrite(&rows)
+	return n.tx.Rewrite(&rows)
 }

@@ -16,8 +16,8 @@ import (
 // Rows from before a column kept its texts have only hashes, which no encoder can read. An import
 // gives them their texts. In a table with a key, upsert does that.
 
-// hashedName holds the names of the columns that began to keep texts while the table had rows.
-const hashedName = "hashed texts"
+// hashedTextsValue holds the names of the columns that began to keep texts while the table had rows.
+const hashedTextsValue = "hashed texts"
 
 // hashedColumns are those columns.
 type hashedColumns []hashedColumn
@@ -29,9 +29,9 @@ type hashedColumn struct {
 	hashes   schemas.Row    // buffer
 }
 
-func hashedIn(schema *schemas.Schema, value func(string) ([]byte, error)) (all hashedColumns) {
+func hashedColumnsOf(schema *schemas.Schema, value func(string) ([]byte, error)) (all hashedColumns) {
 	var names []string
-	if b, _ := value(hashedName); json.Unmarshal(b, &names) != nil {
+	if b, _ := value(hashedTextsValue); json.Unmarshal(b, &names) != nil {
 		return nil
 	}
 	for _, c := range schema.Columns {
@@ -49,16 +49,16 @@ func hashedIn(schema *schemas.Schema, value func(string) ([]byte, error)) (all h
 }
 
 // noteHashed records the columns that begin to keep texts with the next schema.
-func (c *change) noteHashed(next *schemas.Schema) error {
-	if len(c.base.state.imports) == 0 {
-		c.remove(hashedName)
+func (tx *change) noteHashed(next *schemas.Schema) error {
+	if len(tx.base.state.Imports) == 0 {
+		tx.RemoveValue(hashedTextsValue)
 		return nil
 	}
 	var names []string
-	for _, known := range hashedIn(c.schema, c.value) {
+	for _, known := range hashedColumnsOf(tx.schema, tx.Value) {
 		names = append(names, known.name)
 	}
-	old, known := columnsOf(c.schema), len(names)
+	old, known := ColumnsByName(tx.schema), len(names)
 	for _, n := range next.Columns {
 		if was := old[n.Name]; was != nil && n.KeepsText() && !was.KeepsText() {
 			names = append(names, n.Name)
@@ -67,7 +67,7 @@ func (c *change) noteHashed(next *schemas.Schema) error {
 	if len(names) == known {
 		return nil
 	}
-	return c.putJSON(hashedName, names)
+	return tx.PutJSON(hashedTextsValue, names)
 }
 
 // lack reports whether a row has hashes in place of a text.
@@ -104,10 +104,10 @@ type hashedCounts struct {
 func (s *Store) HashedRows() (n int, columns []string) {
 	sn := s.snapshot(true)
 	defer sn.Close()
-	if !keepsTexts(sn.Schema()) {
+	if !KeepsTexts(sn.Schema()) {
 		return 0, nil
 	}
-	hashed := hashedIn(sn.Schema(), s.value)
+	hashed := hashedColumnsOf(sn.Schema(), s.Value)
 	if len(hashed) == 0 {
 		return 0, nil
 	}
@@ -118,8 +118,8 @@ func (s *Store) HashedRows() (n int, columns []string) {
 	defer s.hashed.mu.Unlock()
 	var rows Batch
 	counts := map[string]int{}
-	for i, b := range sn.state.inOrder() {
-		count, known := s.hashed.known[b.versionText()]
+	for i, b := range sn.state.InOrder() {
+		count, known := s.hashed.known[b.VersionTag()]
 		if !known && sn.Read(i, &rows) != nil {
 			continue
 		}
@@ -128,7 +128,7 @@ func (s *Store) HashedRows() (n int, columns []string) {
 				count++
 			}
 		}
-		counts[b.versionText()], n = count, n+count
+		counts[b.VersionTag()], n = count, n+count
 	}
 	s.hashed.known = counts
 	return n, columns
@@ -138,30 +138,30 @@ func (s *Store) HashedRows() (n int, columns []string) {
 func (s *Store) mayGainTexts(r *Import) bool {
 	sn := s.snapshot(true)
 	defer sn.Close()
-	hashed := hashedIn(sn.Schema(), s.value)
+	hashed := hashedColumnsOf(sn.Schema(), s.Value)
 	return len(hashed) > 0 && sn.importHas(r.ID, hashed.lack)
 }
 
-// giveTexts gives stored rows the texts of the file's rows that have the same hashes and values.
+// backfillTexts gives stored rows the texts of the file's rows that have the same hashes and values.
 // They keep their import, split and arrival. It marks those rows of the file, and returns their
 // number. If old is not nil, only that import is compared. Otherwise a few equal rows do not count:
 // a new row that is taken for a stored one is lost.
-func (f *importWriter) giveTexts(
-	ctx context.Context, old *record, absent []string, paired marks,
+func (f *fileWriter) backfillTexts(
+	ctx context.Context, old *ImportRecord, absent []string, paired bitset,
 ) (int, error) {
-	c := f.c
-	hashed := slices.DeleteFunc(hashedIn(c.schema, c.value),
+	tx := f.tx
+	hashed := slices.DeleteFunc(hashedColumnsOf(tx.schema, tx.Value),
 		func(h hashedColumn) bool { return slices.Contains(absent, h.name) })
 	if len(hashed) == 0 {
 		return 0, nil
 	}
-	blocks := slices.DeleteFunc(slices.Clone(c.base.state.inOrder()),
-		func(b *block) bool { return old != nil && b.owner != old.ID })
-	m := &matching{c: c, file: f.file.each, absent: absent, blocks: blocks, counts: hashed.lack,
+	blocks := slices.DeleteFunc(slices.Clone(tx.base.state.InOrder()),
+		func(b *Block) bool { return old != nil && b.ImportID != old.ID })
+	m := &rowMatcher{tx: tx, file: f.file.each, absent: absent, blocks: blocks, includes: hashed.lack,
 		trusts: func(v overlap.Verdict) bool {
 			return old != nil || v.Overlaps && v.Most || v.Distinct && v.Equal == f.file.rows
 		}}
-	pairs := c.newSorter()
+	pairs := tx.NewSorter()
 	defer pairs.Close()
 	err := m.run(ctx, func(n, stored uint64) error { return pairs.Add(sorter.Record{stored, n}) })
 	if err != nil || pairs.Len() == 0 {
@@ -171,9 +171,9 @@ func (f *importWriter) giveTexts(
 	err = pairs.Each(func(r *sorter.Record) (err error) {
 		if place := r[0] >> 16; rows.place != place {
 			if rows.Len() > 0 {
-				err = c.rewrite(&rows)
+				err = tx.Rewrite(&rows)
 			}
-			err = cmp.Or(err, ctx.Err(), c.read(place, &rows))
+			err = cmp.Or(err, ctx.Err(), tx.Read(place, &rows))
 		}
 		row, unread := f.file.row(int(r[1]))
 		if err = cmp.Or(err, unread); err != nil {
@@ -188,5 +188,5 @@ func (f *importWriter) giveTexts(
 	if err != nil {
 		return 0, err
 	}
-	return pairs.Len(), c.rewrite(&rows)
+	return pairs.Len(), tx.Rewrite(&rows)
 }

@@ -19,30 +19,30 @@ import (
 // it has the values of one, and belongs to an import of the same file, or to one that the file
 // overlaps and in which no row has an owner. In other imports a row without an owner is a guest's.
 type blockedRows struct {
-	c    *change
+	tx   *change
 	keys map[keyindex.Key]bool
 	rows stagedRows // in an import that is never committed; rows.to is nil before the first row
 
 	// Set by compare: the rows that equal a stored one, the blocks in which their copies may be,
 	// and the combinations of columns that possible copies lack, as lacking names them.
-	stored marks
-	blocks []*block
+	stored bitset
+	blocks []*Block
 	kinds  map[string]bool
 }
 
 // noteBlocked remembers a row that a tombstone has kept out.
-func (f *importWriter) noteBlocked(row schemas.Row) error {
+func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	b := &f.blocked
 	if b.rows.to == nil {
-		b.c, b.keys = f.c, map[keyindex.Key]bool{}
-		b.rows.to = f.c.newImport(f.src.Name, DefaultShares())
+		b.tx, b.keys = f.tx, map[keyindex.Key]bool{}
+		b.rows.to = f.tx.NewImport(f.src.Name, DefaultShares())
 	}
-	if f.keyed != nil {
-		if key, ok := rowKeyOf(f.keyed.keys, row); ok {
+	if f.upsert != nil {
+		if key, ok := RowKey(f.upsert.keys, row); ok {
 			b.keys[key] = true
 		}
 	}
-	if f.from.Check(row) != nil { // it has a new value, so no stored row equals it
+	if f.baseSchema.Check(row) != nil { // it has a new value, so no stored row equals it
 		return nil
 	}
 	return b.rows.add(row, Held)
@@ -53,17 +53,17 @@ func (f *importWriter) noteBlocked(row schemas.Row) error {
 // first, so that a blocked row never takes the equal row of a guest. old is the earlier import of
 // the same bytes, or nil. The change must hold the lock.
 func (b *blockedRows) compare(
-	ctx context.Context, admitted *stagedRows, old *record, absent []string,
+	ctx context.Context, admitted *stagedRows, old *ImportRecord, absent []string,
 ) error {
 	if b.rows.rows == 0 {
 		return nil
 	}
-	keyed := b.c.schema.Keyed()
+	keyed := b.tx.schema.Keyed()
 	sameFile := old != nil && !keyed
-	blocks := slices.DeleteFunc(slices.Clone(b.c.base.state.inOrder()),
-		func(one *block) bool { return sameFile && one.owner != old.ID })
+	blocks := slices.DeleteFunc(slices.Clone(b.tx.base.state.InOrder()),
+		func(one *Block) bool { return sameFile && one.ImportID != old.ID })
 	owned, err := b.findKinds(ctx, blocks)
-	blocks = slices.DeleteFunc(blocks, func(one *block) bool { return !sameFile && owned[one.owner] })
+	blocks = slices.DeleteFunc(blocks, func(one *Block) bool { return !sameFile && owned[one.ImportID] })
 	if err != nil || len(b.kinds) == 0 || len(blocks) == 0 {
 		return err
 	}
@@ -73,36 +73,36 @@ func (b *blockedRows) compare(
 		}
 		return b.rows.each(func(n int, row schemas.Row) error { return each(admitted.rows+n, row) })
 	}
-	m := &matching{c: b.c, file: whole, absent: absent, blocks: blocks,
-		counts: func(_ schemas.Row, m *Meta) bool { return m.Hidden&hiddenErased == 0 },
-		skips:  func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
+	m := &rowMatcher{tx: b.tx, file: whole, absent: absent, blocks: blocks,
+		includes: func(_ schemas.Row, m *Meta) bool { return m.Hidden&HiddenErased == 0 },
+		skips:    func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
 		trusts: func(v overlap.Verdict) bool { // as in naming.pair and upsert.adopt
 			return sameFile || v.Overlaps || v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
 		}}
-	b.stored = marks{}
+	b.stored = bitset{}
 	overlapped := map[string]bool{}
 	err = m.run(ctx, func(n, stored uint64) error {
-		overlapped[b.c.base.state.block(stored>>16).owner] = true
+		overlapped[b.tx.base.state.Block(stored>>16).ImportID] = true
 		if n >= uint64(admitted.rows) {
 			b.stored.add(n - uint64(admitted.rows))
 		}
 		return nil
 	})
-	b.blocks = slices.DeleteFunc(blocks, func(one *block) bool { return !overlapped[one.owner] })
+	b.blocks = slices.DeleteFunc(blocks, func(one *Block) bool { return !overlapped[one.ImportID] })
 	return err
 }
 
 // findKinds notes which columns the stored rows lack that only their values can identify. It
 // returns the imports in which some row has its owners.
-func (b *blockedRows) findKinds(ctx context.Context, blocks []*block) (map[string]bool, error) {
-	kindOf, owners := unidentified(b.c.schema), forget.OwnersOf(b.c.schema)
+func (b *blockedRows) findKinds(ctx context.Context, blocks []*Block) (map[string]bool, error) {
+	kindOf, owners := unidentified(b.tx.schema), forget.OwnersOf(b.tx.schema)
 	owned := map[string]bool{}
 	b.kinds = map[string]bool{}
-	v := &sieve{change: b.c, ctx: ctx} // damage is a gap of its own, and stops no import
-	return owned, v.each(blocks, func(one *block, rows *Batch) error {
+	pass := &RowPass{change: b.tx, ctx: ctx} // damage is a gap of its own, and stops no import
+	return owned, pass.EachBlock(blocks, func(one *Block, rows *Batch) error {
 		for i := range rows.Len() {
 			if !owners.Lacks(rows.Row(i)) {
-				owned[one.owner] = true
+				owned[one.ImportID] = true
 			} else if kind := kindOf(rows.Row(i)); kind != "" {
 				b.kinds[kind] = true
 			}
@@ -114,7 +114,7 @@ func (b *blockedRows) findKinds(ctx context.Context, blocks []*block) (map[strin
 // unidentified returns a function that gives the result of lacking for a row with neither all its
 // owners nor a key, and "" for any other row.
 func unidentified(schema *schemas.Schema) func(schemas.Row) string {
-	owners, lacks, keyed := forget.OwnersOf(schema), lacking(schema), schema.Keyed()
+	owners, lacks, keyed := forget.OwnersOf(schema), missingIdentifiers(schema), schema.Keyed()
 	return func(row schemas.Row) string {
 		if names, keyless := lacks(row); owners.Lacks(row) && keyless == keyed {
 			return string(names)
@@ -133,41 +133,41 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	if err != nil {
 		return 0, err
 	}
-	b.c.dropImport(b.rows.to.record.ID)
+	b.tx.DropImport(b.rows.to.Import.ID)
 	if len(copies)+len(b.keys) == 0 {
 		return 0, nil
 	}
-	v := &sieve{change: b.c, ctx: ctx}
-	found, err := b.hideCopies(v, copies)
+	pass := &RowPass{change: b.tx, ctx: ctx}
+	found, err := b.hideCopies(pass, copies)
 	if err != nil || found == 0 {
 		return 0, err
 	}
-	b.c.destroy()
-	b.c.erases = true
-	_, err = v.removeRows(func(_ schemas.Row, m *Meta) bool { return m.Hidden&hiddenErased != 0 })
+	b.tx.Destroy()
+	b.tx.erases = true
+	_, err = pass.RemoveRows(func(_ schemas.Row, m *Meta) bool { return m.Hidden&HiddenErased != 0 })
 	if err != nil {
 		return 0, err
 	}
-	return found, b.c.forgetWords(ctx)
+	return found, b.tx.PruneVocabulary(ctx)
 }
 
 // equalRows pairs blocked rows with stored rows that the merge has left without an owner, and
 // returns the latter as place<<16|index.
-func (b *blockedRows) equalRows(ctx context.Context, absent []string) (marks, error) {
-	copies, kindOf := marks{}, unidentified(b.c.schema)
+func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, error) {
+	copies, kindOf := bitset{}, unidentified(b.tx.schema)
 	if len(b.stored) == 0 {
 		return copies, nil
 	}
-	skipped := marks{}
+	skipped := bitset{}
 	for n := range uint64(b.rows.rows) {
 		if !b.stored.has(n) {
 			skipped.add(n)
 		}
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(b.kinds), fewerNames) {
-		m := &matching{c: b.c, file: b.rows.without(skipped), absent: absent, blocks: b.blocks,
-			counts: func(row schemas.Row, _ *Meta) bool { return kindOf(row) == kind },
-			skips:  namedIn(kind), trusts: func(overlap.Verdict) bool { return true }}
+		m := &rowMatcher{tx: b.tx, file: b.rows.without(skipped), absent: absent, blocks: b.blocks,
+			includes: func(row schemas.Row, _ *Meta) bool { return kindOf(row) == kind },
+			skips:    namedIn(kind), trusts: func(overlap.Verdict) bool { return true }}
 		err := m.run(ctx, func(n, stored uint64) error {
 			skipped.add(n)
 			copies.add(stored)
@@ -182,46 +182,46 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (marks, er
 
 // hideCopies marks the equal rows as erased, and the rows that have a blocked key and lack an
 // owner. It returns their number.
-func (b *blockedRows) hideCopies(v *sieve, equal marks) (found int, err error) {
-	owners, keys := forget.OwnersOf(b.c.schema), schemas.NewKeys(b.c.schema)
+func (b *blockedRows) hideCopies(pass *RowPass, equal bitset) (found int, err error) {
+	owners, keys := forget.OwnersOf(b.tx.schema), schemas.NewKeys(b.tx.schema)
 	hasBlockedKey := func(row schemas.Row) bool {
 		if keys == nil || !owners.Lacks(row) {
 			return false
 		}
-		key, ok := rowKeyOf(keys, row)
+		key, ok := RowKey(keys, row)
 		return ok && b.keys[key]
 	}
-	err = v.each(v.blocks(), func(one *block, rows *Batch) error {
+	err = pass.EachBlock(pass.Blocks(), func(one *Block, rows *Batch) error {
 		before := found
 		for i := range rows.Len() {
-			if equal.has(one.place<<16|uint64(i)) || hasBlockedKey(rows.Row(i)) {
-				rows.Meta[i].Hidden |= hiddenErased
+			if equal.has(one.Place<<16|uint64(i)) || hasBlockedKey(rows.Row(i)) {
+				rows.Meta[i].Hidden |= HiddenErased
 				found++
 			}
 		}
 		if found == before {
 			return nil
 		}
-		return v.hide(rows)
+		return pass.Hide(rows)
 	})
 	return found, err
 }
 
 // commitBlocked ends the import of a file of which no row was admitted. It returns the number of
 // copies that it has destroyed.
-func (f *importWriter) commitBlocked(
+func (f *fileWriter) commitBlocked(
 	ctx context.Context, digest string, absent []string,
 ) (int, error) {
-	defer f.c.abort()
+	defer f.tx.Abort()
 	if f.gate.Blocked == 0 {
 		return 0, nil
 	}
-	if err := f.c.lock(ctx); err != nil {
+	if err := f.tx.Lock(ctx); err != nil {
 		return 0, err
 	}
-	f.c.schema = f.c.base.state.schema // blocked rows do not grow it
-	f.c.dropImport(f.file.to.record.ID)
-	old := f.c.base.state.importOf(digest, &f.src)
+	f.tx.schema = f.tx.base.state.Schema // blocked rows do not grow it
+	f.tx.DropImport(f.file.to.Import.ID)
+	old := f.tx.base.state.importOf(digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, absent); err != nil {
 		return 0, err
 	}
@@ -229,5 +229,5 @@ func (f *importWriter) commitBlocked(
 	if err != nil || erased == 0 {
 		return 0, err
 	}
-	return erased, f.c.commit()
+	return erased, f.tx.Commit()
 }

@@ -17,7 +17,7 @@ import (
 // The same bytes are the same rows only if they are read in the same way. So a known file that
 // comes with other settings is read again, and compared with what its import has stored.
 
-func (src *Source) readWith() (w readWith) {
+func (src *Source) readSettings() (w ReadSettings) {
 	short := func(v any) string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q", v))
 		return fmt.Sprintf("%x", sum[:6])
@@ -46,46 +46,46 @@ func (src *Source) readWith() (w readWith) {
 	return w
 }
 
-// rereads reports whether the source has settings that an import of the same bytes did not have.
-func (src *Source) rereads(old *record) bool {
-	settings := src.readWith().Settings
+// hasNewSettings reports whether the source has settings that an import of the same bytes did not have.
+func (src *Source) hasNewSettings(old *ImportRecord) bool {
+	settings := src.readSettings().Settings
 	return settings != "" && settings != old.Settings
 }
 
 // importOf returns the import of a file, or nil. Of a workbook it is that of the same sheet.
-func (st *state) importOf(digest string, src *Source) *record {
-	sheet := src.readWith().Sheet
-	return st.importWhere(func(r *record) bool {
+func (st *State) importOf(digest string, src *Source) *ImportRecord {
+	sheet := src.readSettings().Sheet
+	return st.FindImport(func(r *ImportRecord) bool {
 		return r.Digest == digest && (sheet == "" || r.Sheet == sheet)
 	})
 }
 
 // whole reports whether an import has got all rows of its file, and damage has taken none.
-func (r *record) whole() bool { return r != nil && r.Lost == 0 && !r.Partial }
+func (r *ImportRecord) whole() bool { return r != nil && r.Lost == 0 && !r.Partial }
 
 // repeated returns the import to which reading the source again would add nothing, or nil.
-func (st *state) repeated(digest string, src *Source) *Import {
-	if r := st.importOf(digest, src); r.whole() && !src.rereads(r) {
+func (st *State) repeated(digest string, src *Source) *Import {
+	if r := st.importOf(digest, src); r.whole() && !src.hasNewSettings(r) {
 		return &r.Import
 	}
 	return nil
 }
 
-// misses reports whether an import has more rows than the file has found again or has left out.
-func (f *importWriter) misses(old *record, found int) bool {
+// missesRowsOf reports whether an import has more rows than the file has found again or has left out.
+func (f *fileWriter) missesRowsOf(old *ImportRecord, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
 
 // equalRows pairs the rows of a file without keys with equal rows of an import. It returns the
 // numbers of the former.
-func (f *importWriter) equalRows(
-	ctx context.Context, file arriving, old *record, absent []string,
-) (pairs marks, v overlap.Verdict, err error) {
-	c := f.c
-	blocks := slices.DeleteFunc(slices.Clone(c.base.state.blocks),
-		func(b *block) bool { return b.owner != old.ID })
-	filled := make([]bool, c.shape.width()) // the table may have gained columns since
-	err = c.eachRow(ctx, blocks, func(_ *block, rows *Batch, i int) error {
+func (f *fileWriter) equalRows(
+	ctx context.Context, file rowSource, old *ImportRecord, absent []string,
+) (pairs bitset, v overlap.Verdict, err error) {
+	tx := f.tx
+	blocks := slices.DeleteFunc(slices.Clone(tx.base.state.Blocks),
+		func(b *Block) bool { return b.ImportID != old.ID })
+	filled := make([]bool, tx.shape.Width()) // the table may have gained columns since
+	err = tx.EachRow(ctx, blocks, func(_ *Block, rows *Batch, i int) error {
 		for at, x := range rows.Row(i) {
 			filled[at] = filled[at] || !math.IsNaN(x)
 		}
@@ -94,10 +94,10 @@ func (f *importWriter) equalRows(
 	if err != nil {
 		return nil, v, err
 	}
-	m := &matching{c: c, file: file, absent: absent, blocks: blocks, counts: everyRow,
-		skips:  func(column *schemas.Column) bool { return !filled[c.shape.columns[column.Name][0]] },
+	m := &rowMatcher{tx: tx, file: file, absent: absent, blocks: blocks, includes: everyRow,
+		skips:  func(column *schemas.Column) bool { return !filled[tx.shape.Columns[column.Name][0]] },
 		trusts: func(overlap.Verdict) bool { return true }}
-	pairs, found := marks{}, 0
+	pairs, found := bitset{}, 0
 	err = m.run(ctx, func(n, _ uint64) error {
 		pairs.add(n)
 		found++
@@ -111,39 +111,39 @@ func (f *importWriter) equalRows(
 	return pairs, v, nil
 }
 
-// checkRowsAgain returns an error if the settings give a known file without keys other rows, which
+// checkReimportedRows returns an error if the settings give a known file without keys other rows, which
 // cannot replace the stored ones. old may be nil.
-func (f *importWriter) checkRowsAgain(ctx context.Context, old *record, read data.Skipped) error {
-	if old == nil || !f.src.rereads(old) {
+func (f *fileWriter) checkReimportedRows(ctx context.Context, old *ImportRecord, read data.Skipped) error {
+	if old == nil || !f.src.hasNewSettings(old) {
 		return nil
 	}
 	_, v, err := f.equalRows(ctx, f.file.each, old, nil)
-	if err == nil && (f.misses(old, v.Equal) || read.Rows < old.Skipped && v.Equal < f.file.rows) {
-		return f.readOtherwise(old, noKeyToReplace)
+	if err == nil && (f.missesRowsOf(old, v.Equal) || read.Rows < old.Skipped && v.Equal < f.file.rows) {
+		return f.reimportError(old, noKeyToReplace)
 	}
 	return err
 }
 
 const noKeyToReplace = "other rows, and the table has no key by which to replace them"
 
-// checkKeysAgain returns an error if the settings, or what the table remembers, give a known file
+// checkReimportedKeys returns an error if the settings, or what the table remembers, give a known file
 // other keys, so that its rows would stand beside those that they are to correct.
-func (f *importWriter) checkKeysAgain(old *record, done *Imported) error {
-	if old == nil || !old.ByKey || !f.src.rereads(old) && !f.keysHaveForms() {
+func (f *fileWriter) checkReimportedKeys(old *ImportRecord, done *Imported) error {
+	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
 		return nil
 	}
-	if done.Added > 0 && f.misses(old, f.file.rows-done.Added) {
-		return f.readOtherwise(old, "other keys, so its rows would count twice")
+	if done.Added > 0 && f.missesRowsOf(old, f.file.rows-done.Added) {
+		return f.reimportError(old, "other keys, so its rows would count twice")
 	}
-	if f.src.rereads(old) {
-		f.c.ownImport(old.ID).readWith = f.src.readWith()
+	if f.src.hasNewSettings(old) {
+		f.tx.EditImport(old.ID).ReadSettings = f.src.readSettings()
 	}
 	return nil
 }
 
-func (f *importWriter) readOtherwise(old *record, how string) error {
+func (f *fileWriter) reimportError(old *ImportRecord, how string) error {
 	why, again := "with these flags", " with these flags"
-	if !f.src.rereads(old) {
+	if !f.src.hasNewSettings(old) {
 		why, again = "as the table reads files now,", ""
 	}
 	err := fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+

@@ -31,15 +31,15 @@ var ErrOverlap = errors.New("the file repeats rows that the table has")
 
 // checkOverlap returns a warning if a file without keys repeats the rows of an earlier import. With
 // OverlapRefuse that is an error.
-func (c *change) checkOverlap(
+func (tx *change) checkOverlap(
 	ctx context.Context, file *stagedRows, absent []string, src *Source,
 ) (string, error) {
-	blocks := c.base.state.inOrder()
+	blocks := tx.base.state.InOrder()
 	if len(blocks) == 0 {
 		return "", nil
 	}
-	grown := slices.ContainsFunc(blocks, func(b *block) bool { return b.shape != c.shape.id })
-	m := &matching{c: c, file: file.each, absent: absent, blocks: blocks, counts: everyRow,
+	grown := slices.ContainsFunc(blocks, func(b *Block) bool { return b.ShapeID != tx.shape.ID })
+	m := &rowMatcher{tx: tx, file: file.each, absent: absent, blocks: blocks, includes: everyRow,
 		skips:  func(column *schemas.Column) bool { return column.Owner && grown },
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
 	equal := 0
@@ -50,10 +50,10 @@ func (c *change) checkOverlap(
 	if err != nil {
 		return "", err
 	}
-	var others []*record
+	var others []*ImportRecord
 	for i, v := range m.verdicts {
 		if v.Overlaps {
-			others = append(others, c.base.state.imports[i])
+			others = append(others, tx.base.state.Imports[i])
 		}
 	}
 	if len(others) == 0 {
@@ -61,24 +61,24 @@ func (c *change) checkOverlap(
 	}
 	text := fmt.Sprintf("%s overlaps %s: %d of its %s equal rows there", src.Name,
 		nameImports(others), equal, format.Count(file.rows, "row"))
-	const cure = "; give the column that identifies a row key: true in the schema, " +
+	const hint = "; give the column that identifies a row key: true in the schema, " +
 		"or export only new rows"
 	if src.Overlap == OverlapRefuse {
-		return "", usererr.WithKind(errors.New(text+", and each copy of a row would cost privacy again"+cure),
+		return "", usererr.WithKind(errors.New(text+", and each copy of a row would cost privacy again"+hint),
 			ErrOverlap)
 	}
-	return text + ", and count twice now" + cure, nil
+	return text + ", and count twice now" + hint, nil
 }
 
 // nameImports names the newest few of some imports, for a message.
-func nameImports(all []*record) string {
-	const most = 3
+func nameImports(all []*ImportRecord) string {
+	const limit = 3
 	var names []string
-	for _, r := range all[max(0, len(all)-most):] {
-		names = append(names, fmt.Sprintf("%s (import %s)", r.File, r.public().ID))
+	for _, r := range all[max(0, len(all)-limit):] {
+		names = append(names, fmt.Sprintf("%s (import %s)", r.File, r.Public().ID))
 	}
-	if len(all) > most {
-		names = append(names, format.Count(len(all)-most, "earlier import"))
+	if len(all) > limit {
+		names = append(names, format.Count(len(all)-limit, "earlier import"))
 	}
 	return strings.Join(names, " and ")
 }

@@ -15,52 +15,52 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// arriving yields the rows of a file that are to be compared, with their numbers.
-type arriving func(each func(n int, row schemas.Row) error) error
+// rowSource yields the rows of a file that are to be compared, with their numbers.
+type rowSource func(each func(n int, row schemas.Row) error) error
 
-// matching pairs the rows of a file with stored rows that have the same values. A stored row may
+// rowMatcher pairs the rows of a file with stored rows that have the same values. A stored row may
 // have come without a gained column, so a missing value there equals any. Exact pairs come first.
-type matching struct {
-	c      *change
-	file   arriving
-	absent []string // the columns that the file lacks
-	blocks []*block
-	counts choice                     // the stored rows that take part
-	skips  func(*schemas.Column) bool // further columns that do not count; may be nil
-	trusts func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
+type rowMatcher struct {
+	tx       *change
+	file     rowSource
+	absent   []string // the columns that the file lacks
+	blocks   []*Block
+	includes Predicate                  // the stored rows that take part
+	skips    func(*schemas.Column) bool // further columns that do not count; may be nil
+	trusts   func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
 
 	verdicts []overlap.Verdict // after run, for each import
 	copies   int               // after run: stored rows that equal a row of the file, but are left
 
-	paired [2]marks // rows of the file, and stored rows; only if a further comparison follows
+	paired [2]bitset // rows of the file, and stored rows; only if a further comparison follows
 }
 
-// marks is a set of numbers that lie close together.
-type marks map[uint64]uint64
+// bitset is a set of numbers that lie close together.
+type bitset map[uint64]uint64
 
-func (m marks) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
-func (m marks) has(n uint64) bool { return m[n/64]>>(n%64)&1 != 0 }
+func (m bitset) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
+func (m bitset) has(n uint64) bool { return m[n/64]>>(n%64)&1 != 0 }
 
-func (m marks) count() (n int) {
+func (m bitset) count() (n int) {
 	for _, word := range m {
 		n += bits.OnesCount64(word)
 	}
 	return n
 }
 
-func (m marks) addAll(other marks) {
+func (m bitset) addAll(other bitset) {
 	for k, word := range other {
 		m[k] |= word
 	}
 }
 
 // run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
-func (m *matching) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
-	gained := m.gained()
-	chosen := make([]bool, len(m.c.base.state.imports))
+func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
+	gained := m.addedColumns()
+	chosen := make([]bool, len(m.tx.base.state.Imports))
 	var loose []overlap.Verdict
 	if len(gained) > 0 {
-		loose, m.copies, err = m.compare(ctx, gained, m.counts, chosen, m.trusts,
+		loose, m.copies, err = m.compare(ctx, gained, m.includes, chosen, m.trusts,
 			func(_, _ uint64) error { return nil })
 	}
 	if err != nil {
@@ -68,7 +68,7 @@ func (m *matching) run(ctx context.Context, do func(n, stored uint64) error) (er
 	}
 	if !slices.Contains(chosen, true) {
 		var copies int
-		m.verdicts, copies, err = m.compare(ctx, nil, m.counts, chosen, m.trusts, do)
+		m.verdicts, copies, err = m.compare(ctx, nil, m.includes, chosen, m.trusts, do)
 		m.copies = max(m.copies, copies)
 		return err
 	}
@@ -80,18 +80,18 @@ func (m *matching) run(ctx context.Context, do func(n, stored uint64) error) (er
 	return err
 }
 
-// gained returns the gained columns that count.
-func (m *matching) gained() (names []string) {
-	all := m.c.gained()
-	for i := range m.c.schema.Columns {
-		if c := &m.c.schema.Columns[i]; isAmong(all, c) && m.compares(c) {
+// addedColumns returns the gained columns that count.
+func (m *rowMatcher) addedColumns() (names []string) {
+	all := m.tx.gained()
+	for i := range m.tx.schema.Columns {
+		if c := &m.tx.schema.Columns[i]; isAmong(all, c) && m.compares(c) {
 			names = append(names, c.Name)
 		}
 	}
 	return names
 }
 
-func (m *matching) compares(c *schemas.Column) bool {
+func (m *rowMatcher) compares(c *schemas.Column) bool {
 	return !isAmong(m.absent, c) && (m.skips == nil || !m.skips(c))
 }
 
@@ -102,13 +102,13 @@ func isAmong(names []string, c *schemas.Column) bool {
 
 // pairByKind pairs equal rows, and then each kind of stored row without the columns that it lacks.
 // It returns the number of pairs for each import.
-func (m *matching) pairByKind(
+func (m *rowMatcher) pairByKind(
 	ctx context.Context, gained []string, chosen []bool, do func(n, stored uint64) error,
 ) (pairs []int, err error) {
-	m.paired, pairs = [2]marks{{}, {}}, make([]int, len(chosen))
+	m.paired, pairs = [2]bitset{{}, {}}, make([]int, len(chosen))
 	numbers, imports := m.importNumbers(), map[uint64]int{}
 	for _, b := range m.blocks {
-		imports[b.place] = numbers[b.owner]
+		imports[b.Place] = numbers[b.ImportID]
 	}
 	pair := func(n, stored uint64) error {
 		m.paired[0].add(n)
@@ -116,9 +116,9 @@ func (m *matching) pairByKind(
 		pairs[imports[stored>>16]]++
 		return do(n, stored)
 	}
-	kinds := &rowKinds{shape: m.c.shape, columns: gained, seen: map[string]bool{}}
+	kinds := &rowKinds{shape: m.tx.shape, columns: gained, seen: map[string]bool{}}
 	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *Meta) bool {
-		counts := m.counts(row, meta)
+		counts := m.includes(row, meta)
 		if counts {
 			kinds.of(row)
 		}
@@ -127,7 +127,7 @@ func (m *matching) pairByKind(
 	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
 		if err == nil {
 			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
-				func(row schemas.Row, meta *Meta) bool { return m.counts(row, meta) && kinds.of(row) == kind },
+				func(row schemas.Row, meta *Meta) bool { return m.includes(row, meta) && kinds.of(row) == kind },
 				chosen, func(overlap.Verdict) bool { return false }, pair)
 		}
 	}
@@ -139,14 +139,14 @@ func (m *matching) pairByKind(
 
 // compare compares the rows that have no pair yet, without some columns. It adds the imports that
 // it trusts to chosen, and pairs the rows of all chosen ones.
-func (m *matching) compare(
-	ctx context.Context, without []string, counts choice, chosen []bool,
+func (m *rowMatcher) compare(
+	ctx context.Context, without []string, counts Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
 ) (verdicts []overlap.Verdict, copies int, err error) {
-	h := newContent(m.c.schema,
+	h := newRowHasher(m.tx.schema,
 		func(c *schemas.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
-	h.hashed = hashedIn(m.c.schema, m.c.value)
-	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.c.s.path), len(chosen))
+	h.hashed = hashedColumnsOf(m.tx.schema, m.tx.Value)
+	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.tx.db.path), len(chosen))
 	defer f.Close()
 	err = m.file(func(n int, row schemas.Row) error {
 		if m.paired[0].has(uint64(n)) {
@@ -155,12 +155,12 @@ func (m *matching) compare(
 		return f.Add(overlap.File, h.hash(row), uint64(n))
 	})
 	if err == nil {
-		err = m.c.eachRow(ctx, m.blocks, func(b *block, rows *Batch, i int) error {
-			stored := b.place<<16 | uint64(i)
+		err = m.tx.EachRow(ctx, m.blocks, func(b *Block, rows *Batch, i int) error {
+			stored := b.Place<<16 | uint64(i)
 			if m.paired[1].has(stored) || !counts(rows.Row(i), &rows.Meta[i]) {
 				return nil
 			}
-			return f.Add(numbers[b.owner], h.hash(rows.Row(i)), stored)
+			return f.Add(numbers[b.ImportID], h.hash(rows.Row(i)), stored)
 		})
 	}
 	if err == nil {
@@ -175,9 +175,9 @@ func (m *matching) compare(
 	return verdicts, copies, err
 }
 
-func (m *matching) importNumbers() map[string]int {
+func (m *rowMatcher) importNumbers() map[string]int {
 	numbers := map[string]int{}
-	for i, r := range m.c.base.state.imports {
+	for i, r := range m.tx.base.state.Imports {
 		numbers[r.ID] = i
 	}
 	return numbers
@@ -185,33 +185,33 @@ func (m *matching) importNumbers() map[string]int {
 
 // rowKinds sorts stored rows by which of some columns they lack.
 type rowKinds struct {
-	shape   *shape
+	shape   *Shape
 	columns []string
 	seen    map[string]bool
 }
 
-// mostKinds bounds the number of comparisons. Rows of further kinds pair only exactly.
-const mostKinds = 16
+// maxKinds bounds the number of comparisons. Rows of further kinds pair only exactly.
+const maxKinds = 16
 
 // of returns the names of the columns that a row lacks, each with a line end. It returns none
 // for a row of a further kind.
 func (k *rowKinds) of(row schemas.Row) (kind string) {
 	for _, name := range k.columns {
-		at := k.shape.columns[name]
-		if slices.EqualFunc(row[at[0]:][:at[1]], k.shape.blank[at[0]:][:at[1]], sameValue) {
+		at := k.shape.Columns[name]
+		if slices.EqualFunc(row[at[0]:][:at[1]], k.shape.Blank[at[0]:][:at[1]], sameValue) {
 			kind += name + "\n"
 		}
 	}
-	if kind == "" || !k.seen[kind] && len(k.seen) >= mostKinds {
+	if kind == "" || !k.seen[kind] && len(k.seen) >= maxKinds {
 		return ""
 	}
 	k.seen[kind] = true
 	return kind
 }
 
-// content hashes the values of rows, to compare them. Its hashes are keyed by chance, and are never
+// rowHasher hashes the values of rows, to compare them. Its hashes are keyed by chance, and are never
 // stored. It is not safe for concurrent use.
-type content struct {
+type rowHasher struct {
 	places []int // of the values that count
 	seeds  [2]maphash.Seed
 	buffer []byte
@@ -220,10 +220,10 @@ type content struct {
 	row    schemas.Row   // buffer
 }
 
-// newContent returns a hash of the columns that count. Gathered histories never do: they follow
+// newRowHasher returns a hash of the columns that count. Gathered histories never do: they follow
 // from the other rows of a file.
-func newContent(schema *schemas.Schema, counts func(*schemas.Column) bool) *content {
-	h := &content{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+func newRowHasher(schema *schemas.Schema, counts func(*schemas.Column) bool) *rowHasher {
+	h := &rowHasher{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 	at := 0
 	for i := range schema.Columns {
 		c := &schema.Columns[i]
@@ -239,7 +239,7 @@ func newContent(schema *schemas.Schema, counts func(*schemas.Column) bool) *cont
 	return h
 }
 
-func (h *content) hash(row schemas.Row) overlap.Hash {
+func (h *rowHasher) hash(row schemas.Row) overlap.Hash {
 	row = h.hashed.asHashes(row, &h.row)
 	for i, at := range h.places {
 		x := row[at]

@@ -32,10 +32,10 @@ func isWorkbook(file io.Reader) bool {
 
 // workbookImports returns the imports of the same bytes: first those of the same sheet, then those
 // of an unknown sheet, then the others.
-func (f *importWriter) workbookImports() []*record {
-	var same, unknown, others []*record
-	staged := f.file.to.record
-	for _, r := range f.c.base.state.imports {
+func (f *fileWriter) workbookImports() []*ImportRecord {
+	var same, unknown, others []*ImportRecord
+	staged := f.file.to.Import
+	for _, r := range f.tx.base.state.Imports {
 		switch {
 		case r.Digest != staged.Digest:
 		case r.Sheet == staged.Sheet:
@@ -49,14 +49,14 @@ func (f *importWriter) workbookImports() []*record {
 	return slices.Concat(same, unknown, others)
 }
 
-func formsOf(read data.Skipped, schema *schemas.Schema) sheetForms {
+func sheetFormatOf(read data.Skipped, schema *schemas.Schema) SheetFormat {
 	d := cmp.Or(read.Dialect, &data.Dialect{})
 	hours := cmp.Or(read.Zone, schema.Zone())
-	return sheetForms{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
+	return SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
 }
 
 // differ reports whether one cell may have two values. Without a form, a sheet had no cell for it.
-func (a sheetForms) differ(b sheetForms) bool {
+func (a SheetFormat) differ(b SheetFormat) bool {
 	other := func(a, b string) bool { return a != b && a != "" && b != "" }
 	return other(a.Numbers, b.Numbers) || other(a.Dates, b.Dates) || a.Zone != b.Zone ||
 		a.Hours != b.Hours
@@ -64,40 +64,40 @@ func (a sheetForms) differ(b sheetForms) bool {
 
 // sharedRows says which rows of a sheet the imports of its workbook have.
 type sharedRows struct {
-	rows    marks     // by their numbers in the sheet
-	count   int       // of rows
-	holders []*record // the imports that have them
+	rows    bitset          // by their numbers in the sheet
+	count   int             // of rows
+	holders []*ImportRecord // the imports that have them
 
-	foreign int       // of count, those in imports that are not known to be of this sheet
-	unsure  int       // further rows that equal stored ones, perhaps by chance
-	apart   []*record // the imports of which the sheet seems to lack rows
-	damaged *record   // a holder that may be of this sheet, and has lost rows
+	foreign  int             // of count, those in imports that are not known to be of this sheet
+	unsure   int             // further rows that equal stored ones, perhaps by chance
+	disjoint []*ImportRecord // the imports of which the sheet seems to lack rows
+	damaged  *ImportRecord   // a holder that may be of this sheet, and has lost rows
 }
 
 // findShared compares a sheet without keys with each import of its workbook. old is the import of
 // the same sheet, or nil.
-func (f *importWriter) findShared(
-	ctx context.Context, old *record, absent []string,
+func (f *fileWriter) findShared(
+	ctx context.Context, old *ImportRecord, absent []string,
 ) (s sharedRows, err error) {
-	s.rows = marks{}
+	s.rows = bitset{}
 	for _, r := range f.workbookImports() {
 		pairs, v, err := f.equalRows(ctx, f.file.without(s.rows), r, absent)
 		if err != nil {
 			return s, err
 		}
 		same := old != nil && r.Sheet == old.Sheet
-		mayBeSame := same || r.Sheet == "" && !f.misses(r, v.Equal)
+		mayBeSame := same || r.Sheet == "" && !f.missesRowsOf(r, v.Equal)
 		left := f.file.rows - s.count
 		switch {
-		case same && f.misses(r, v.Equal):
-			return s, f.readOtherwise(r, noKeyToReplace)
+		case same && f.missesRowsOf(r, v.Equal):
+			return s, f.reimportError(r, noKeyToReplace)
 		case !mayBeSame && !f.shares(old, r, v, left):
-			s.unsure, s.apart = s.unsure+min(v.Equal, left-s.unsure), append(s.apart, r)
+			s.unsure, s.disjoint = s.unsure+min(v.Equal, left-s.unsure), append(s.disjoint, r)
 			continue
 		case mayBeSame && r.Lost > 0:
 			s.damaged = r
-		case f.misses(r, v.Equal): // its other rows may be here too, read in another way
-			s.apart = append(s.apart, r)
+		case f.missesRowsOf(r, v.Equal): // its other rows may be here too, read in another way
+			s.disjoint = append(s.disjoint, r)
 		}
 		s.rows.addAll(pairs)
 		s.count, s.holders = s.count+v.Equal, append(s.holders, r)
@@ -110,47 +110,47 @@ func (f *importWriter) findShared(
 
 // shares reports whether the equal rows of another sheet's import are the same rows as those that
 // are left of this sheet: if chance does not explain them, or if that was found the first time.
-func (f *importWriter) shares(old, other *record, v overlap.Verdict, left int) bool {
+func (f *fileWriter) shares(old, other *ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
 	}
-	contained := v.Equal == left || !f.misses(other, v.Equal)
+	contained := v.Equal == left || !f.missesRowsOf(other, v.Equal)
 	return v.Overlaps || v.Distinct && contained || old != nil && old.Partial
 }
 
 // mergeSheet is merge for a sheet without keys that has no whole import. old may be nil.
-func (f *importWriter) mergeSheet(
-	ctx context.Context, old *record, done *Imported,
-) (added, repeats *record, err error) {
+func (f *fileWriter) mergeSheet(
+	ctx context.Context, old *ImportRecord, done *Imported,
+) (added, repeats *ImportRecord, err error) {
 	s, err := f.findShared(ctx, old, done.Skipped.Absent)
 	if err == nil {
-		done.Named, err = f.nameShared(ctx, s.holders, done.Skipped.Absent)
+		done.Named, err = f.backfillSharedOwners(ctx, s.holders, done.Skipped.Absent)
 	}
 	for i := 0; err == nil && i < len(s.holders); i++ {
 		var filled int
-		filled, err = f.giveTexts(ctx, s.holders[i], done.Skipped.Absent, marks{})
+		filled, err = f.backfillTexts(ctx, s.holders[i], done.Skipped.Absent, bitset{})
 		done.Replaced += filled
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	done.Added, done.Unchanged = f.file.rows-s.count, max(0, s.count-max(done.Named, done.Replaced))
-	staged := f.file.to.record
+	staged := f.file.to.Import
 	if f.repeatsCommand(&s, done) {
-		f.c.dropImport(staged.ID)
+		f.tx.DropImport(staged.ID)
 		return nil, s.holders[0], nil
 	}
-	f.warnOfShared(&s)
+	f.warnSharedRows(&s)
 	switch {
 	case done.Added == 0:
-		f.c.dropImport(staged.ID)
+		f.tx.DropImport(staged.ID)
 		return nil, s.holders[0], nil
 	case s.damaged != nil:
-		added, err = f.c.giveBack(&f.file, s.damaged, done.Added,
+		added, err = f.tx.giveBack(&f.file, s.damaged, done.Added,
 			func(n int) bool { return s.rows.has(uint64(n)) })
 		return added, nil, err
 	case old == nil:
-		err = f.checkApart(s.apart, true)
+		err = f.checkDisjoint(s.disjoint, true)
 	}
 	if err == nil && s.count > 0 {
 		staged.Partial = true
@@ -161,41 +161,41 @@ func (f *importWriter) mergeSheet(
 	}
 	if s.unsure > 0 && done.Overlap == "" {
 		done.Overlap = fmt.Sprintf("%s: other sheets have the values of %s of this one, perhaps by "+
-			"chance, and all are stored; %s", f.src.Name, format.Count(s.unsure, "row"), ifSheetsShare)
+			"chance, and all are stored; %s", f.src.Name, format.Count(s.unsure, "row"), sharedRowsHint)
 	}
 	return added, nil, err
 }
 
 // repeatsCommand reports whether a sheet comes without flags, and seems to be the one that an
 // earlier release has imported. That release did not fill merged cells, so some rows may differ.
-func (f *importWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
-	if f.src.readWith().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
+func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
+	if f.src.readSettings().Settings != "" || s.damaged != nil || len(s.holders) != 1 ||
 		s.holders[0].Sheet != "" {
 		return false
 	}
 	old := s.holders[0]
 	asLong := f.file.rows == old.Rows || f.file.rows == old.Rows+old.Skipped
-	if !asLong || done.Added > 0 && !f.misses(old, s.count) ||
+	if !asLong || done.Added > 0 && !f.missesRowsOf(old, s.count) ||
 		done.Added == 0 && f.src.CSV.Sheet != "" { // it may be another with the same values
 		return false
 	}
 	if done.Added > 0 {
-		f.warnOfSheet("sheet %.40q has %s that import %s lacks, or has read in another way; to have "+
-			"them, %s", f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID, deleteFirst(old))
+		f.warnSheet("sheet %.40q has %s that import %s lacks, or has read in another way; to have "+
+			"them, %s", f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID, deleteFirstHint(old))
 	}
 	done.Added = 0
 	return true
 }
 
-const ifSheetsShare = "if the sheets share rows, these count twice: delete the workbook's " +
+const sharedRowsHint = "if the sheets share rows, these count twice: delete the workbook's " +
 	"imports with choir data delete, and import only sheets that share none"
 
-// nameShared gives the rows of some imports the owners that the sheet has for them. It returns the
+// backfillSharedOwners gives the rows of some imports the owners that the sheet has for them. It returns the
 // number of these rows.
-func (f *importWriter) nameShared(
-	ctx context.Context, holders []*record, absent []string,
+func (f *fileWriter) backfillSharedOwners(
+	ctx context.Context, holders []*ImportRecord, absent []string,
 ) (named int, err error) {
-	n := f.newNaming(nil, absent)
+	n := f.newOwnerBackfill(nil, absent)
 	for _, n.old = range holders {
 		more, err := n.run(ctx)
 		if err != nil {
@@ -206,70 +206,70 @@ func (f *importWriter) nameShared(
 	return named, nil
 }
 
-// warnOfShared says that rows are left out. Only equal values have shown them to be the same rows.
-func (f *importWriter) warnOfShared(s *sharedRows) {
+// warnSharedRows says that rows are left out. Only equal values have shown them to be the same rows.
+func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	if s.foreign == 0 {
 		return
 	}
-	sheet := f.file.to.record.Sheet
+	sheet := f.file.to.Import.Sheet
 	others := slices.DeleteFunc(slices.Clone(s.holders),
-		func(r *record) bool { return r.Sheet == sheet })
-	cure := "add --allow-overlap"
+		func(r *ImportRecord) bool { return r.Sheet == sheet })
+	hint := "add --allow-overlap"
 	if others[0].Sheet == "" {
-		cure = deleteFirst(others[0]) + " and --allow-overlap"
+		hint = deleteFirstHint(others[0]) + " and --allow-overlap"
 	}
-	f.warnOfSheet("left out %s of sheet %.40q that the table has from %s; if they are other rows "+
+	f.warnSheet("left out %s of sheet %.40q that the table has from %s; if they are other rows "+
 		"with equal values, %s", format.Count(s.foreign, "row"), f.src.CSV.Review.Sheet,
-		nameImports(others), cure)
+		nameImports(others), hint)
 }
 
-// checkKeyedSheet is checkApart for a merged sheet with keys that has no import. It returns an
+// checkKeyedSheet is checkDisjoint for a merged sheet with keys that has no import. It returns an
 // import of an unknown sheet that it may repeat, or nil.
-func (f *importWriter) checkKeyedSheet(done *Imported) (repeats *record, err error) {
-	var apart []*record
+func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *ImportRecord, err error) {
+	var apart []*ImportRecord
 	for _, r := range f.workbookImports() {
 		switch {
-		case r.ByKey && done.Added > 0 && f.misses(r, f.file.rows-done.Added) && f.keysHaveForms():
+		case r.ByKey && done.Added > 0 && f.missesRowsOf(r, f.file.rows-done.Added) && f.keysDependOnFormat():
 			apart = append(apart, r)
 		case r.Sheet == "":
 			repeats = r
 		}
 	}
-	return repeats, f.checkApart(apart, f.src.readWith().Settings != "")
+	return repeats, f.checkDisjoint(apart, f.src.readSettings().Settings != "")
 }
 
-// keysHaveForms reports whether a key has a time or a number, which can be read in several ways.
-func (f *importWriter) keysHaveForms() bool {
-	return slices.ContainsFunc(f.c.schema.Columns, func(c schemas.Column) bool {
+// keysDependOnFormat reports whether a key has a time or a number, which can be read in several ways.
+func (f *fileWriter) keysDependOnFormat() bool {
+	return slices.ContainsFunc(f.tx.schema.Columns, func(c schemas.Column) bool {
 		return c.Key && (c.Kind == schemas.Time || c.Kind == schemas.Numeric)
 	})
 }
 
-// checkApart is given the imports whose rows a new sheet does not seem to have. It may still have
+// checkDisjoint is given the imports whose rows a new sheet does not seem to have. It may still have
 // them, if it reads them in another way. With strict, an import of an unknown sheet is an error.
-func (f *importWriter) checkApart(apart []*record, strict bool) error {
+func (f *fileWriter) checkDisjoint(apart []*ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
 			return usererr.WithKind(fmt.Errorf("%s was imported before as %s, from a sheet that is not known; "+
 				"sheet %.40q has other rows, or reads those in another way, and then they would count "+
-				"twice; to be sure, %s", f.src.Name, r.File, f.src.CSV.Review.Sheet, deleteFirst(r)),
+				"twice; to be sure, %s", f.src.Name, r.File, f.src.CSV.Review.Sheet, deleteFirstHint(r)),
 				ErrOverlap)
 		}
 	}
-	at := slices.IndexFunc(apart, func(r *record) bool {
-		return r.Sheet == "" || f.src.rereads(r) || r.Forms.differ(f.file.to.record.Forms)
+	at := slices.IndexFunc(apart, func(r *ImportRecord) bool {
+		return r.Sheet == "" || f.src.hasNewSettings(r) || r.Forms.differ(f.file.to.Import.Forms)
 	})
 	if at >= 0 {
-		f.warnOfSheet("import %s may have read the workbook with other flags or in another zone, "+
-			"which can make equal rows differ; %s", apart[at].ID, ifSheetsShare)
+		f.warnSheet("import %s may have read the workbook with other flags or in another zone, "+
+			"which can make equal rows differ; %s", apart[at].ID, sharedRowsHint)
 	}
 	return nil
 }
 
-func deleteFirst(r *record) string {
+func deleteFirstHint(r *ImportRecord) string {
 	return "run choir data delete " + r.ID + ", then import each sheet that you want with its --sheet"
 }
 
-func (f *importWriter) warnOfSheet(text string, args ...any) {
+func (f *fileWriter) warnSheet(text string, args ...any) {
 	f.sheetWarnings = append(f.sheetWarnings, f.src.Name+": "+fmt.Sprintf(text, args...))
 }

@@ -12,12 +12,12 @@ import (
 	"choir.example/model/data"
 )
 
-// dialectValue is the name of the value that says how the table's files are written.
-const dialectValue = "dialect"
+// DialectValue is the name of the value that says how the table's files are written.
+const DialectValue = "dialect"
 
 // Dialect returns how the table's earlier files were written.
 func (s *Store) Dialect() (d data.Dialect, err error) {
-	b, err := s.value(dialectValue)
+	b, err := s.Value(DialectValue)
 	if err != nil || b == nil {
 		return d, err
 	}
@@ -27,21 +27,21 @@ func (s *Store) Dialect() (d data.Dialect, err error) {
 // SetDialect stores how the table's files are written. It is for a file that was converted before
 // its import; see Source.Unrelated.
 func (s *Store) SetDialect(ctx context.Context, to data.Dialect) error {
-	c, err := s.edit(ctx)
+	tx, err := s.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	if err := c.editDialect(func(d *data.Dialect) { *d = to }); err != nil {
+	defer tx.Abort()
+	if err := tx.editDialect(func(d *data.Dialect) { *d = to }); err != nil {
 		return err
 	}
-	return c.commit()
+	return tx.Commit()
 }
 
-// recall adds to the settings of a source what the table remembers. A file may bring its zone only
+// formatOptions adds to the settings of a source what the table remembers. A file may bring its zone only
 // to an empty table: stored rows, and requests to their models, have their hours in the old one.
 // While a release is served, only a zone that a person has named counts, and UTC does not.
-func (s *Store) recall(src *Source, served bool) (data.CSV, error) {
+func (s *Store) formatOptions(src *Source, served bool) (data.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
 	how.SetsZone = s.takesFirstFile(src) && (named || !served)
@@ -55,12 +55,12 @@ func (s *Store) recall(src *Source, served bool) (data.CSV, error) {
 func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && s.state.Load().isEmpty() }
 
 // hasFile reports whether a file was imported. Feedback and batches may have brought rows before.
-func (st *state) hasFile() bool {
-	return slices.ContainsFunc(st.imports, func(r *record) bool { return !r.Feedback && !r.Open })
+func (st *State) hasFile() bool {
+	return slices.ContainsFunc(st.Imports, func(r *ImportRecord) bool { return !r.Feedback && !r.Open })
 }
 
-func (st *state) isEmpty() bool {
-	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.count(p) > 0 })
+func (st *State) isEmpty() bool {
+	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.Count(p) > 0 })
 }
 
 // zoneNotes says what has become of a file's zone.
@@ -71,7 +71,7 @@ func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string
 			"; imports, requests and feedback take hours and days in it; " +
 			"a release takes them so outside a node only if the job's schema has that zone too"}
 	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil && how.Zone != how.Earlier.Zone &&
-		hasParts(schema):
+		hasTimeParts(schema):
 		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+
 			"written; choir data schema --zone %s gives it one, also for requests", how.Zone)}
 	}
@@ -79,27 +79,27 @@ func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string
 }
 
 // keepDialect stores what a file has said about itself. The change holds the edit lock.
-func (c *change) keepDialect(read data.Skipped) error {
-	if read.Zone != "" && c.schema.Zone() != read.Zone {
-		if !c.base.state.isEmpty() {
+func (tx *change) keepDialect(read data.Skipped) error {
+	if read.Zone != "" && tx.schema.Zone() != read.Zone {
+		if !tx.base.state.isEmpty() {
 			return errors.New("the table has got its first rows in the meantime; try again")
 		}
-		c.setSchema(c.schema.WithZone(read.Zone))
+		tx.SetSchema(tx.schema.WithZone(read.Zone))
 	}
 	if read.Dialect == nil {
 		return nil
 	}
-	return c.editDialect(func(d *data.Dialect) { *d = *read.Dialect })
+	return tx.editDialect(func(d *data.Dialect) { *d = *read.Dialect })
 }
 
 // leaveZone prepares a change of the schema. If that brings another zone, the one that earlier
 // files were said to be in no longer holds.
-func (c *change) leaveZone(next *schemas.Schema) error {
-	if c.schema == nil || next.Zone() == c.schema.Zone() {
+func (tx *change) leaveZone(next *schemas.Schema) error {
+	if tx.schema == nil || next.Zone() == tx.schema.Zone() {
 		return nil
 	}
-	return c.editDialect(func(d *data.Dialect) {
-		if d.Zone == c.schema.Zone() {
+	return tx.editDialect(func(d *data.Dialect) {
+		if d.Zone == tx.schema.Zone() {
 			d.Zone = ""
 		}
 	})
@@ -107,16 +107,16 @@ func (c *change) leaveZone(next *schemas.Schema) error {
 
 // takeHoursAsWritten prepares a change of the schema. A table that starts without a zone takes the
 // hours of all Parquet files as a request would write them.
-func (c *change) takeHoursAsWritten(next *schemas.Schema) error {
-	if next.Zone() != "" || !hasParts(next) || !c.base.state.isEmpty() {
+func (tx *change) takeHoursAsWritten(next *schemas.Schema) error {
+	if next.Zone() != "" || !hasTimeParts(next) || !tx.base.state.isEmpty() {
 		return nil
 	}
-	return c.editDialect(func(d *data.Dialect) { d.ArrowZones = true })
+	return tx.editDialect(func(d *data.Dialect) { d.ArrowZones = true })
 }
 
-func (c *change) editDialect(edit func(*data.Dialect)) error {
+func (tx *change) editDialect(edit func(*data.Dialect)) error {
 	var old data.Dialect
-	b, err := c.value(dialectValue)
+	b, err := tx.Value(DialectValue)
 	if b != nil {
 		err = errors.Join(err, json.Unmarshal(b, &old))
 	}
@@ -125,5 +125,5 @@ func (c *change) editDialect(edit func(*data.Dialect)) error {
 	if err != nil || d == old {
 		return err
 	}
-	return c.putJSON(dialectValue, d)
+	return tx.PutJSON(DialectValue, d)
 }

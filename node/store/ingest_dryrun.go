@@ -24,7 +24,7 @@ func (d *dryRun) identifies() bool {
 // beginFor starts the change of an import. A dry run sees the table as if it had got its schema.
 func (s *Store) beginFor(dry *dryRun) (*change, error) {
 	if dry == nil {
-		return s.begin(), nil
+		return s.Begin(), nil
 	}
 	var next *schemaChange
 	var err error
@@ -37,32 +37,32 @@ func (s *Store) beginFor(dry *dryRun) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := s.begin()
-	c.dry = dry
+	tx := s.Begin()
+	tx.dry = dry
 	if next != nil && next.schema != nil {
 		dry.next = next.schema
-		err = cmp.Or(c.stageSchema(next), c.pretend())
+		err = cmp.Or(tx.stageSchema(next), tx.assumeSchema())
 	}
 	if err != nil {
-		c.abort()
+		tx.Abort()
 		return nil, err
 	}
-	return c, nil
+	return tx, nil
 }
 
-// pretend gives the base of a dry run the schema that the table would have.
-func (c *change) pretend() error {
-	if c.dry == nil || c.dry.next == nil {
+// assumeSchema gives the base of a dry run the schema that the table would have.
+func (tx *change) assumeSchema() error {
+	if tx.dry == nil || tx.dry.next == nil {
 		return nil
 	}
-	st := c.base.state
-	if st.schema != c.dry.held {
+	st := tx.base.state
+	if st.Schema != tx.dry.held {
 		return errors.New("the table's schema has changed in the meantime; try again")
 	}
-	c.s.pins.Lock()
-	defer c.s.pins.Unlock()
-	c.base.state = &state{root: st.root, version: st.version, revision: st.revision,
-		restores: st.restores, schema: c.dry.next, shape: shapeOf(c.dry.next), imports: st.imports,
-		blocks: st.blocks, values: st.values}
+	tx.db.pins.Lock()
+	defer tx.db.pins.Unlock()
+	tx.base.state = &State{root: st.root, version: st.version, Revision: st.Revision,
+		restores: st.restores, Schema: tx.dry.next, Shape: ShapeOf(tx.dry.next), Imports: st.Imports,
+		Blocks: st.Blocks, values: st.values}
 	return nil
 }

@@ -47,20 +47,20 @@ type Taken struct {
 func (s *Store) GrowByOutcomes(
 	g *data.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
-	c, err := s.edit(context.Background())
+	tx, err := s.Edit(context.Background())
 	if err != nil {
 		return Taken{}, err
 	}
-	defer c.abort()
-	plan := &feedbackPlan{shares: c.base.state.usualShares()}
-	if outcomes, err = c.admitOutcomes(g, outcomes, &plan.Taken); err == nil {
-		plan.schema, plan.keys = c.schema, c.newFeedbackKeys()
+	defer tx.Abort()
+	plan := &feedbackPlan{shares: tx.base.state.usualShares()}
+	if outcomes, err = tx.admitOutcomes(g, outcomes, &plan.Taken); err == nil {
+		plan.schema, plan.keys = tx.schema, tx.newFeedbackKeys()
 		defer plan.keys.close()
-		err = c.planOutcomes(plan, outcomes, replace)
+		err = tx.planOutcomes(plan, outcomes, replace)
 	}
 	if err == nil && len(plan.writes)+plan.Corrected > 0 {
-		c.noteRows()
-		err = c.carryOut(plan, s.forgetting.arrival(at))
+		tx.LogRows()
+		err = tx.carryOut(plan, s.policy.Arrival(at))
 	} else {
 		plan.Grown = nil
 	}
@@ -76,13 +76,13 @@ type feedbackPlan struct {
 	schema  *schemas.Schema
 	shares  Shares
 	keys    *feedbackKeys
-	writes  []answer
-	removed []answer
+	writes  []feedbackRow
+	removed []feedbackRow
 }
 
-// answer is a row of the feedback.
-type answer struct {
-	key   digest
+// feedbackRow is a row of the feedback.
+type feedbackRow struct {
+	key   FeedbackKey
 	place uint64 // of its block; 0 for a new row
 	row   schemas.Row
 	meta  Meta
@@ -90,31 +90,31 @@ type answer struct {
 
 // itemKey is the key of row i of an outcome, from 0. Keys count the items instead of naming them,
 // because they are not encrypted.
-func itemKey(id string, i int) digest {
+func itemKey(id string, i int) FeedbackKey {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
 	}
-	return answerKey(id)
+	return FeedbackKeyOf(id)
 }
 
 // admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
 // that the gate refuses has no rows.
-func (c *change) admitOutcomes(
+func (tx *change) admitOutcomes(
 	g *data.Growth, outcomes []Outcome, t *Taken,
 ) (_ []Outcome, err error) {
-	if c.schema == nil {
+	if tx.schema == nil {
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	grows := g != nil && (g.Changed() || g.Outdated(c.schema))
+	grows := g != nil && (g.Changed() || g.Outdated(tx.schema))
 	if grows {
-		c.schema = g.Schema()
+		tx.schema = g.Schema()
 	}
-	gate, seen := c.gate(), map[string]bool{}
+	gate, seen := tx.NewGate(), map[string]bool{}
 	outcomes = slices.Clone(outcomes)
 	var rows []schemas.Row
 	for i := range outcomes {
 		o := &outcomes[i]
-		if err := o.check(c.schema, seen); err != nil {
+		if err := o.check(tx.schema, seen); err != nil {
 			return nil, err
 		}
 		if !o.admit(gate) {
@@ -124,16 +124,16 @@ func (c *change) admitOutcomes(
 	}
 	t.Expired, t.Blocked = gate.Expired, gate.Blocked
 	if grows {
-		t.Grown, err = c.grow(g, rows)
-		t.Schema = c.schema
+		t.Grown, err = tx.grow(g, rows)
+		t.Schema = tx.schema
 	} else if g != nil {
 		t.Grown = g.Grown() // values that count as unknown
 	}
 	return outcomes, err
 }
 
-func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
-	if err := c.s.mendAnswers(); err != nil {
+func (tx *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
+	if err := tx.db.repairFeedbackIndex(); err != nil {
 		return err
 	}
 	for _, o := range outcomes {
@@ -142,7 +142,7 @@ func (c *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bo
 			continue
 		}
 		given := o.Rows
-		known, err := c.answersTo(o.ID, &plan.keys.rows)
+		known, err := tx.answersTo(o.ID, &plan.keys.rows)
 		if err == nil {
 			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
 		}
@@ -189,14 +189,14 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 }
 
 // answersTo returns the stored rows of an outcome. rows keeps the last block between calls.
-func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
+func (tx *change) answersTo(id string, rows *Batch) (known []feedbackRow, err error) {
 	for {
-		a := answer{key: itemKey(id, len(known))}
-		if a.place, err = c.s.hintFor(a.key); err != nil || c.block(a.place) == nil {
+		a := feedbackRow{key: itemKey(id, len(known))}
+		if a.place, err = tx.db.hintFor(a.key); err != nil || tx.Block(a.place) == nil {
 			return known, err
 		}
 		if rows.place != a.place {
-			if err := c.read(a.place, rows); err != nil {
+			if err := tx.Read(a.place, rows); err != nil {
 				return nil, err
 			}
 		}
@@ -210,7 +210,7 @@ func (c *change) answersTo(id string, rows *Batch) (known []answer, err error) {
 }
 
 // add plans the way from the known rows of an outcome to the wanted ones.
-func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
+func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	at, meta := p.schema.LabelPlace(), Meta{}
 	var inputs schemas.Row
 	var labels []float64
@@ -234,7 +234,7 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 	var added, after []schemas.Row
 	corrected := p.Corrected
 	for i, label := range labels {
-		a := answer{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
+		a := feedbackRow{key: itemKey(o.ID, i), row: slices.Clone(inputs), meta: meta}
 		a.row[at], after = label, append(after, a.row)
 		a.meta.Part = p.partOf(o.ID, a.row, i, known)
 		switch {
@@ -259,10 +259,10 @@ func (p *feedbackPlan) add(o Outcome, known []answer, replace bool) error {
 }
 
 // carryOut changes the feedback and commits.
-func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
-	c.urgent = true // an outcome cannot be sent again later, and is small
-	c.small = len(p.writes) <= smallRows
-	edits := map[uint64]map[digest]answer{} // by place; a nil row is removed
+func (tx *change) carryOut(p *feedbackPlan, at time.Time) error {
+	tx.usesReserve = true // an outcome cannot be sent again later, and is small
+	tx.small = len(p.writes) <= smallRows
+	edits := map[uint64]map[FeedbackKey]feedbackRow{} // by place; a nil row is removed
 	for _, a := range p.removed {
 		a.row = nil
 		p.writes = append(p.writes, a)
@@ -272,35 +272,35 @@ func (c *change) carryOut(p *feedbackPlan, at time.Time) error {
 			continue
 		}
 		if edits[a.place] == nil {
-			edits[a.place] = map[digest]answer{}
+			edits[a.place] = map[FeedbackKey]feedbackRow{}
 		}
 		edits[a.place][a.key] = a
 	}
 	var rows Batch
 	for place, edit := range edits {
-		if err := c.correct(place, edit, &rows); err != nil {
+		if err := tx.correct(place, edit, &rows); err != nil {
 			return err
 		}
 	}
 	if len(p.writes) == 0 { // only rows of other imports were corrected
-		return c.commit()
+		return tx.Commit()
 	}
-	to := c.feedback()
-	to.now, to.record.Time = at.Unix(), at.UTC()
+	to := tx.feedback()
+	to.Now, to.Import.Time = at.Unix(), at.UTC()
 	for _, a := range p.writes {
-		if err := p.store(to, a); err != nil {
+		if err := p.write(to, a); err != nil {
 			return err
 		}
 	}
 	if err := p.keys.flush(); err != nil {
 		return err
 	}
-	return c.commit()
+	return tx.Commit()
 }
 
-// store appends a row if it is new, and adds its key to the index. The key of a corrected row is
+// write appends a row if it is new, and adds its key to the index. The key of a corrected row is
 // new if it includes the label.
-func (p *feedbackPlan) store(to *appender, a answer) error {
+func (p *feedbackPlan) write(to *Appender, a feedbackRow) error {
 	if a.row == nil {
 		return nil
 	}
@@ -308,31 +308,31 @@ func (p *feedbackPlan) store(to *appender, a answer) error {
 	if err != nil {
 		return err
 	}
-	a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.now)
+	a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.Now)
 	if a.place == 0 {
-		a.meta.answer = a.key
-		if a.place, err = to.addUnchecked(a.row, a.meta); err != nil {
+		a.meta.feedbackKey = a.key
+		if a.place, err = to.AddUnchecked(a.row, a.meta); err != nil {
 			return err
 		}
-		to.c.hints[a.key] = a.place
+		to.tx.hints[a.key] = a.place
 	}
 	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
 }
 
 // correct replaces and removes rows of a block by their answers.
-func (c *change) correct(place uint64, edit map[digest]answer, rows *Batch) error {
-	if err := c.read(place, rows); err != nil {
+func (tx *change) correct(place uint64, edit map[FeedbackKey]feedbackRow, rows *Batch) error {
+	if err := tx.Read(place, rows); err != nil {
 		return err
 	}
 	rows.deleteFunc(func(i int) bool {
-		a, edited := edit[rows.Meta[i].answer]
+		a, edited := edit[rows.Meta[i].feedbackKey]
 		if a.row != nil {
 			copy(rows.Row(i), a.row)
 			rows.Meta[i].Part = a.meta.Part
 		}
 		return edited && a.row == nil
 	})
-	return c.rewrite(rows)
+	return tx.Rewrite(rows)
 }
 
 func (o *Outcome) timing() forget.Timing {
@@ -357,23 +357,23 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 }
 
 // feedback returns the appender for the import that holds feedback, which it makes if need be.
-func (c *change) feedback() (a *appender) {
-	if r := c.base.state.feedback(); r != nil {
-		a = c.appendTo(r.ID)
+func (tx *change) feedback() (a *Appender) {
+	if r := tx.base.state.Feedback(); r != nil {
+		a = tx.AppendTo(r.ID)
 	} else {
-		a = c.newImport(FeedbackID, Shares{})
+		a = tx.NewImport(FeedbackID, Shares{})
 	}
-	a.record.Feedback, a.record.ByKey, a.record.Shares = true, true, c.base.state.usualShares()
+	a.Import.Feedback, a.Import.ByKey, a.Import.Shares = true, true, tx.base.state.usualShares()
 	return a
 }
 
 // usualShares returns the shares by which most imports were split into rows to train on and rows to
 // validate on. Of equally many it takes the later ones.
-func (st *state) usualShares() Shares {
+func (st *State) usualShares() Shares {
 	usual, uses := DefaultShares(), map[Shares]int{}
-	for _, r := range st.imports {
+	for _, r := range st.Imports {
 		switch s := r.Shares; {
-		case s.Train == 0 || s.Validation == 0 || r.File == recoveredName:
+		case s.Train == 0 || s.Validation == 0 || r.File == RecoveredFile:
 		case !r.Feedback:
 			if uses[s]++; uses[s] >= uses[usual] {
 				usual = s
@@ -389,16 +389,16 @@ func (st *state) usualShares() Shares {
 // and the row is to be number i among them. A stored label keeps its part, wherever a correction
 // moves it, and so does a stored row whose label is corrected. A new row is split by its key, as in
 // an import. Without one it follows the outcome's id, so a basket stays together.
-func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []answer) Part {
+func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) Part {
 	at := p.schema.LabelPlace()
-	if k := slices.IndexFunc(known, func(a answer) bool { return a.row[at] == row[at] }); k >= 0 {
+	if k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] }); k >= 0 {
 		return known[k].meta.Part
 	}
 	if i < len(known) {
 		return known[i].meta.Part
 	}
 	if p.keys.keys != nil {
-		if key, ok := rowKeyOf(p.keys.keys, row); ok {
+		if key, ok := RowKey(p.keys.keys, row); ok {
 			return p.shares.at(key.High)
 		}
 	}

@@ -13,18 +13,18 @@ import (
 // feedbackKeys keeps feedback from adding a row whose key the table has. That row came from an
 // export, or from another prediction, and its label counts as the earlier outcome.
 type feedbackKeys struct {
-	c      *change
+	tx     *change
 	keys   *schemas.Keys            // nil if the table has none
-	index  *keyIndex                // nil until a row has a key
+	index  *KeyIndex                // nil until a row has a key
 	labels map[keyindex.Key]float64 // of the keys of this request
 	rows   Batch                    // the block that was read last, with its corrections
 }
 
-func (c *change) newFeedbackKeys() *feedbackKeys {
-	if c.schema == nil {
+func (tx *change) newFeedbackKeys() *feedbackKeys {
+	if tx.schema == nil {
 		return &feedbackKeys{}
 	}
-	return &feedbackKeys{c: c, keys: schemas.NewKeys(c.schema), labels: map[keyindex.Key]float64{}}
+	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.schema), labels: map[keyindex.Key]float64{}}
 }
 
 // keyOf returns the key of a row, if it has one, and opens the index for it.
@@ -32,27 +32,27 @@ func (f *feedbackKeys) keyOf(row schemas.Row) (key keyindex.Key, ok bool, err er
 	if f.keys == nil {
 		return key, false, nil
 	}
-	if key, ok = rowKeyOf(f.keys, row); ok && f.index == nil {
-		f.index, err = f.c.openKeys(context.Background())
+	if key, ok = RowKey(f.keys, row); ok && f.index == nil {
+		f.index, err = f.tx.OpenKeyIndex(context.Background())
 	}
 	return key, ok && err == nil, err
 }
 
 func (f *feedbackKeys) close() {
 	if f.index != nil {
-		f.index.close()
+		f.index.Close()
 	}
 }
 
 // others returns those rows of an outcome whose keys no other row has. known are the outcome's
 // stored rows. With replace, it corrects the labels of the other rows.
 func (f *feedbackKeys) others(
-	o Outcome, known []answer, replace bool, taken *Taken,
+	o Outcome, known []feedbackRow, replace bool, taken *Taken,
 ) (rows []schemas.Row, err error) {
 	if f.keys == nil {
 		return o.Rows, nil
 	}
-	at := f.c.schema.LabelPlace()
+	at := f.tx.schema.LabelPlace()
 	for _, row := range o.Rows {
 		if len(known) > 0 { // it will get their inputs
 			label := row[at]
@@ -80,30 +80,30 @@ func (f *feedbackKeys) others(
 }
 
 // among reports whether one of some rows has a key.
-func (f *feedbackKeys) among(known []answer, key keyindex.Key) bool {
-	return slices.ContainsFunc(known, func(a answer) bool {
-		own, ok := rowKeyOf(f.keys, a.row)
+func (f *feedbackKeys) among(known []feedbackRow, key keyindex.Key) bool {
+	return slices.ContainsFunc(known, func(a feedbackRow) bool {
+		own, ok := RowKey(f.keys, a.row)
 		return ok && own == key
 	})
 }
 
 // elsewhere reports whether a row other than the known ones has a key.
 func (f *feedbackKeys) elsewhere(
-	key keyindex.Key, label float64, known []answer, replace bool, taken *Taken,
+	key keyindex.Key, label float64, known []feedbackRow, replace bool, taken *Taken,
 ) (bool, error) {
 	e, found, err := f.index.Find(key)
 	if !found {
 		return false, err
 	}
-	if err := f.c.read(e.Place, &f.rows); err != nil {
-		return false, onlyIf(!errors.Is(err, errNoBlock), err)
+	if err := f.tx.Read(e.Place, &f.rows); err != nil {
+		return false, onlyIf(!errors.Is(err, ErrNoBlock), err)
 	}
 	for i := range f.rows.Len() {
-		row, at := f.rows.Row(i), f.c.schema.LabelPlace()
-		switch own, ok := rowKeyOf(f.keys, row); {
+		row, at := f.rows.Row(i), f.tx.schema.LabelPlace()
+		switch own, ok := RowKey(f.keys, row); {
 		case !ok || own != key:
 			continue
-		case slices.ContainsFunc(known, func(a answer) bool { return a.key == f.rows.Meta[i].answer }):
+		case slices.ContainsFunc(known, func(a feedbackRow) bool { return a.key == f.rows.Meta[i].feedbackKey }):
 			return false, nil
 		case row[at] == label:
 			return true, nil
@@ -113,7 +113,7 @@ func (f *feedbackKeys) elsewhere(
 		taken.Before = append(taken.Before, slices.Clone(row))
 		row[at] = label
 		taken.After, taken.Corrected = append(taken.After, slices.Clone(row)), taken.Corrected+1
-		return true, f.c.rewrite(&f.rows)
+		return true, f.tx.Rewrite(&f.rows)
 	}
 	return false, nil
 }
@@ -134,7 +134,7 @@ func (f *feedbackKeys) note(row schemas.Row, place uint64, first int64) error {
 	if !ok {
 		return err
 	}
-	return f.index.note(key, place, first)
+	return f.index.Note(key, place, first)
 }
 
 // flush completes the index.
@@ -142,5 +142,5 @@ func (f *feedbackKeys) flush() error {
 	if f.index == nil {
 		return nil
 	}
-	return f.index.flush()
+	return f.index.Flush()
 }

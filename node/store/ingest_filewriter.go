@@ -12,59 +12,59 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// importWriter writes the rows of a file.
-type importWriter struct {
-	c     *change
-	src   Source
-	file  stagedRows
-	gate  *forget.Gate
-	part  Part    // of all rows; empty if keys or the file's digest deal them
-	keyed *upsert // nil without a key
+// fileWriter writes the rows of a file.
+type fileWriter struct {
+	tx     *change
+	src    Source
+	file   stagedRows
+	gate   *forget.Gate
+	part   Part    // of all rows; empty if keys or the file's digest deal them
+	upsert *upsert // nil without a key
 
 	blocked blockedRows
 
 	sheetWarnings []string // about rows that a sheet may share with others
 
-	from   *schemas.Schema // the table's, when the import began
-	growth *data.Growth    // its schema is the change's until the lock is taken
+	baseSchema *schemas.Schema // the table's, when the import began
+	growth     *data.Growth    // its schema is the change's until the lock is taken
 }
 
 // beginImport starts a change for a new import. The caller must close it.
-func (s *Store) beginImport(src Source) (*importWriter, error) {
+func (s *Store) beginImport(src Source) (*fileWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
 		return nil, err
 	}
-	c, err := s.beginFor(src.dry)
+	tx, err := s.beginFor(src.dry)
 	if err != nil {
 		return nil, err
 	}
-	if c.schema == nil {
-		c.abort()
+	if tx.schema == nil {
+		tx.Abort()
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
 	}
-	from, growth := c.schema, data.NewGrowth(c.schema)
-	c.schema = growth.Schema()
-	f := &importWriter{c: c, src: src, gate: c.gate(), part: shares.only(), from: from, growth: growth,
-		file: stagedRows{to: c.newImport(src.Name, shares)}}
-	if c.schema.Keyed() {
-		f.keyed, f.file.to.record.ByKey = c.newUpsert(&src), true
-		f.keyed.place, f.keyed.news = src.CSV.Place, newNews(c.schema, c.shape)
+	from, growth := tx.schema, data.NewGrowth(tx.schema)
+	tx.schema = growth.Schema()
+	f := &fileWriter{tx: tx, src: src, gate: tx.NewGate(), part: shares.only(), baseSchema: from, growth: growth,
+		file: stagedRows{to: tx.NewImport(src.Name, shares)}}
+	if tx.schema.Keyed() {
+		f.upsert, f.file.to.Import.ByKey = tx.newUpsert(&src), true
+		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.schema, tx.shape)
 		earlier, _ := s.Dialect() // reading the file reports the error
-		f.keyed.moved.explainBy(src.CSV, c.schema.Zone(), earlier.Zone)
+		f.upsert.timeChanges.explainBy(src.CSV, tx.schema.Zone(), earlier.Zone)
 	}
 	return f, nil
 }
 
-func (f *importWriter) close() {
-	if f.keyed != nil {
-		f.keyed.close()
+func (f *fileWriter) close() {
+	if f.upsert != nil {
+		f.upsert.close()
 	}
-	f.c.abort()
+	f.tx.Abort()
 }
 
 // add adds one row.
-func (f *importWriter) add(line int, row schemas.Row) error {
+func (f *fileWriter) add(line int, row schemas.Row) error {
 	blocked := f.gate.Blocked
 	admitted := f.gate.Admit(row, f.src.timing())
 	f.file.count(admitted)
@@ -74,28 +74,28 @@ func (f *importWriter) add(line int, row schemas.Row) error {
 	if !admitted {
 		return nil
 	}
-	if f.keyed == nil {
+	if f.upsert == nil {
 		return f.file.add(row, f.part)
 	}
-	key, err := f.keyed.arrive(line, row, f.growth.Absent())
+	key, err := f.upsert.add(line, row, f.growth.Absent())
 	if err != nil {
 		return err
 	}
-	return f.file.add(row, f.file.to.record.Shares.at(key.High))
+	return f.file.add(row, f.file.to.Import.Shares.at(key.High))
 }
 
 // commit makes the rows visible, unless the table has got them all meanwhile.
-func (f *importWriter) commit(
+func (f *fileWriter) commit(
 	ctx context.Context, digest string, skipped data.Skipped,
 ) (Imported, error) {
-	r, done := f.file.to.record, Imported{Added: f.file.rows, Skipped: skipped}
-	r.Digest, r.Skipped, r.readWith = digest, skipped.Rows, f.src.readWith()
+	r, done := f.file.to.Import, Imported{Added: f.file.rows, Skipped: skipped}
+	r.Digest, r.Skipped, r.ReadSettings = digest, skipped.Rows, f.src.readSettings()
 	if r.Sheet != "" {
-		r.Forms = formsOf(skipped, f.c.schema)
+		r.Forms = sheetFormatOf(skipped, f.tx.schema)
 	}
-	err := f.file.to.deal(ctx, f.file.numbers())
+	err := f.file.to.assignParts(ctx, f.file.numbers())
 	if err == nil {
-		err = f.c.lock(ctx)
+		err = f.tx.Lock(ctx)
 	}
 	if err == nil {
 		done.Grown, err = f.grow(ctx)
@@ -103,11 +103,11 @@ func (f *importWriter) commit(
 	if err != nil {
 		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
-	schema := f.c.schema.Digest()
-	r.Time, r.Schema = f.c.s.now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
+	schema := f.tx.schema.Digest()
+	r.Time, r.Schema = f.tx.db.now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
 	r, old, err := f.merge(ctx, &done)
 	if err == nil {
-		err = f.judgeNews(&done)
+		err = f.validateMerged(&done)
 	}
 	if err == nil {
 		done.Erased, err = f.blocked.destroyCopies(ctx, skipped.Absent)
@@ -119,22 +119,22 @@ func (f *importWriter) commit(
 	case unchanged && old != nil:
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
 		done.Skipped.Warnings = f.sheetWarnings
-		if f.src.rereads(old) { // the rows are the same, but the settings hold for later files
+		if f.src.hasNewSettings(old) { // the rows are the same, but the settings hold for later files
 			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
 		}
 		return done, nil
-	case unchanged && f.src.readWith().Settings == "":
+	case unchanged && f.src.readSettings().Settings == "":
 		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file is no second witness
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
-	f.c.keepReview(r, &f.src)
+	f.tx.keepReview(r, &f.src)
 	if unchanged {
-		f.c.noteIdleFile(digest, true)
+		f.tx.LogIdleFile(digest, true)
 	} else {
-		f.c.noteFile(digest)
+		f.tx.LogFile(digest)
 	}
-	if err = f.c.keepDialect(skipped); err == nil {
-		err = f.c.commit()
+	if err = f.tx.keepDialect(skipped); err == nil {
+		err = f.tx.Commit()
 	}
 	if err != nil {
 		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
@@ -147,17 +147,17 @@ func (f *importWriter) commit(
 
 // merge merges the staged file into the table. It returns the import of the rows that it adds, and
 // the import that the file repeats. Either may be nil.
-func (f *importWriter) merge(ctx context.Context, done *Imported) (added, old *record, err error) {
-	staged := f.file.to.record
-	old = f.c.base.state.importOf(staged.Digest, &f.src)
+func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *ImportRecord, err error) {
+	staged := f.file.to.Import
+	old = f.tx.base.state.importOf(staged.Digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
 		return nil, nil, err
 	}
 	switch {
-	case f.keyed != nil:
-		added, err = f.keyed.mergeFile(ctx, &f.file, done)
+	case f.upsert != nil:
+		added, err = f.upsert.mergeFile(ctx, &f.file, done)
 		if err == nil {
-			err = f.checkKeysAgain(old, done)
+			err = f.checkReimportedKeys(old, done)
 		}
 		if err == nil && old == nil {
 			old, err = f.checkKeyedSheet(done)
@@ -165,10 +165,10 @@ func (f *importWriter) merge(ctx context.Context, done *Imported) (added, old *r
 	case staged.Sheet != "" && !old.whole():
 		return f.mergeSheet(ctx, old, done)
 	case old != nil && old.Lost > 0:
-		added, done.Added, err = f.c.refill(ctx, &f.file, old)
+		added, done.Added, err = f.tx.refill(ctx, &f.file, old)
 		done.Unchanged, old = f.file.rows-done.Added, nil
 	default:
-		err = f.checkRowsAgain(ctx, old, done.Skipped)
+		err = f.checkReimportedRows(ctx, old, done.Skipped)
 		if err == nil {
 			added, err = f.mergeKeyless(ctx, old, done)
 		}
@@ -179,15 +179,15 @@ func (f *importWriter) merge(ctx context.Context, done *Imported) (added, old *r
 // mergeKeyless merges a staged file into a table without a key. old is the earlier import of the
 // same bytes, or nil. It returns the import of the rows that are new, nil if there are none. The
 // change must hold the lock.
-func (f *importWriter) mergeKeyless(
-	ctx context.Context, old *record, done *Imported,
-) (_ *record, err error) {
-	n := f.newNaming(old, done.Skipped.Absent)
+func (f *fileWriter) mergeKeyless(
+	ctx context.Context, old *ImportRecord, done *Imported,
+) (_ *ImportRecord, err error) {
+	n := f.newOwnerBackfill(old, done.Skipped.Absent)
 	named, err := n.run(ctx)
 	if err != nil {
 		return nil, err
 	}
-	filled, err := f.giveTexts(ctx, old, n.absent, n.paired)
+	filled, err := f.backfillTexts(ctx, old, n.absent, n.paired)
 	if err != nil {
 		return nil, err
 	}
@@ -197,21 +197,21 @@ func (f *importWriter) mergeKeyless(
 			"them, and was not added. Only a key, or the very file of the first import, tells them apart",
 			format.Count(filled, "row"), f.src.Name))
 	}
-	staged, known := f.file.to.record, n.paired.count()
+	staged, known := f.file.to.Import, n.paired.count()
 	done.Named, done.Replaced, done.Added = done.Named+named, done.Replaced+filled, done.Added-known
 	if old != nil || done.Added == 0 {
 		done.Added = 0
-		f.c.dropImport(staged.ID)
+		f.tx.DropImport(staged.ID)
 		return nil, nil
 	}
 	if known > 0 {
 		err = f.file.drop(n.paired)
 	}
 	if err == nil {
-		done.Overlap, err = f.c.checkOverlap(ctx, &f.file, n.absent, &f.src)
+		done.Overlap, err = f.tx.checkOverlap(ctx, &f.file, n.absent, &f.src)
 	}
 	if err == nil {
-		err = f.c.addGained(n.absent)
+		err = f.tx.addGained(n.absent)
 	}
 	return staged, err
 }

@@ -17,8 +17,8 @@ import (
 
 // grow converts admitted rows that g has read to the table's schema, in place, and makes the change
 // grow that schema for them. The change must hold the lock.
-func (c *change) grow(g *data.Growth, rows []schemas.Row) (data.Grown, error) {
-	return c.rebase(g, func(adopt func(schemas.Row) error) (err error) {
+func (tx *change) grow(g *data.Growth, rows []schemas.Row) (data.Grown, error) {
+	return tx.rebase(g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
 			err = adopt(rows[i])
 		}
@@ -27,48 +27,48 @@ func (c *change) grow(g *data.Growth, rows []schemas.Row) (data.Grown, error) {
 }
 
 // rebase is grow for rows that each passes to adopt. It is not called if they need nothing new.
-func (c *change) rebase(
+func (tx *change) rebase(
 	g *data.Growth, each func(adopt func(schemas.Row) error) error,
 ) (data.Grown, error) {
-	c.schema = c.base.state.schema
-	next, adopt, err := g.Rebase(c.schema)
-	if err == nil && (g.Changed() || g.Outdated(c.schema)) {
+	tx.schema = tx.base.state.Schema
+	next, adopt, err := g.Rebase(tx.schema)
+	if err == nil && (g.Changed() || g.Outdated(tx.schema)) {
 		err = each(adopt)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return c.takeGrowth(next)
+	return tx.takeGrowth(next)
 }
 
 // takeGrowth makes a growth of the table's present schema part of the change.
-func (c *change) takeGrowth(g *data.Growth) (data.Grown, error) {
-	c.schema = c.base.state.schema
+func (tx *change) takeGrowth(g *data.Growth) (data.Grown, error) {
+	tx.schema = tx.base.state.Schema
 	if g.Changed() {
 		if err := g.Schema().Validate(); err != nil {
 			return nil, fmt.Errorf("grow: %w", err)
 		}
-		c.setSchema(g.Schema())
+		tx.SetSchema(g.Schema())
 	}
 	return g.Grown(), nil
 }
 
 // grow makes the change grow the table's schema for the staged rows. It must hold the lock.
-func (f *importWriter) grow(ctx context.Context) (grown data.Grown, err error) {
-	c, renumbered := f.c, false
-	if c.base.state.schema == f.from && f.gate.Expired+f.gate.Blocked == 0 {
-		return c.takeGrowth(f.growth)
+func (f *fileWriter) grow(ctx context.Context) (grown data.Grown, err error) {
+	tx, renumbered := f.tx, false
+	if tx.base.state.Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
+		return tx.takeGrowth(f.growth)
 	}
-	grown, err = c.rebase(f.growth, func(adopt func(schemas.Row) error) (err error) {
+	grown, err = tx.rebase(f.growth, func(adopt func(schemas.Row) error) (err error) {
 		renumbered, err = f.file.convert(ctx, adopt)
 		return err
 	})
-	if err != nil || f.keyed == nil {
+	if err != nil || f.upsert == nil {
 		return grown, err
 	}
-	f.keyed.keys = schemas.NewKeys(c.schema)
+	f.upsert.keys = schemas.NewKeys(tx.schema)
 	if renumbered {
-		err = f.keyed.rehash(&f.file)
+		err = f.upsert.rehash(&f.file)
 	}
 	return grown, err
 }
@@ -80,13 +80,13 @@ func (f *stagedRows) convert(
 	var rows Batch
 	var before []float64
 	for _, place := range f.places {
-		err := cmp.Or(ctx.Err(), f.to.c.read(place, &rows))
+		err := cmp.Or(ctx.Err(), f.to.tx.Read(place, &rows))
 		before = append(before[:0], rows.values...)
 		for i := 0; err == nil && i < rows.Len(); i++ {
 			err = edit(rows.Row(i))
 		}
 		if err == nil && !slices.EqualFunc(before, rows.values, sameValue) {
-			changed, err = true, f.to.c.rewrite(&rows)
+			changed, err = true, f.to.tx.Rewrite(&rows)
 		}
 		if err != nil {
 			return false, err
@@ -99,22 +99,22 @@ func (f *stagedRows) convert(
 // rehash computes the contents of the arriving rows anew. Their keys depend on words, not on their
 // numbers, so they stay.
 func (u *upsert) rehash(file *stagedRows) error {
-	inOrder := u.c.newSorter()
+	inOrder := u.tx.NewSorter()
 	defer inOrder.Close()
 	err := u.byKey.Each(func(r *sorter.Record) error {
-		key, n := splitKey(r[0], r[1])
+		key, n := SplitKey(r[0], r[1])
 		return inOrder.Add(sorter.Record{uint64(n), key.High, r[1], r[3], r[4]})
 	})
 	if err != nil {
 		return err
 	}
 	u.byKey.Close()
-	u.byKey = u.c.newSorter()
+	u.byKey = u.tx.NewSorter()
 	return inOrder.Each(func(r *sorter.Record) error {
 		row, err := file.row(int(r[0]))
 		if err != nil {
 			return err
 		}
-		return u.byKey.Add(sorter.Record{r[1], r[2], u.content.hash(row)[0], r[3], r[4]})
+		return u.byKey.Add(sorter.Record{r[1], r[2], u.hasher.hash(row)[0], r[3], r[4]})
 	})
 }

@@ -68,7 +68,7 @@ func (i Imported) String() string {
 	if i.Skipped.NoOwner > 0 {
 		text += fmt.Sprintf(", %s without an owner left out", format.Count(i.Skipped.NoOwner, "row"))
 	}
-	text += forgottenText(i.Expired, i.Blocked)
+	text += refusedRowsText(i.Expired, i.Blocked)
 	if i.Erased > 0 {
 		text += fmt.Sprintf(", %s of these customers erased", format.Count(i.Erased, "stored row"))
 	}
@@ -91,9 +91,9 @@ func (i Imported) String() string {
 // rows that are stored, in the same commit. The result says what happened.
 func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	done, err := s.importFile(ctx, r, src)
-	s.noteIfRefused(ctx, src, done, err)
+	s.logRefusal(ctx, src, done, err)
 	if err == nil && done.Already && src.CSV.AsIs && src.dry == nil {
-		err = s.confirm(ctx, done.Import.ID)
+		err = s.confirmWarnings(ctx, done.Import.ID)
 	}
 	if err == nil && done.Already && done.Skipped.Dialect != nil && src.dry == nil {
 		err = s.SetDialect(ctx, *done.Skipped.Dialect)
@@ -111,9 +111,9 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 	}
 	s.watchZones(&src)
 	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
-	src.CSV.Review = s.reviewFile()
-	in := newInput(ctx, r, &src, 0)
-	done, err := s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+	src.CSV.Review = s.fileValidator()
+	in := NewInput(ctx, r, &src, 0)
+	done, err := s.importRows(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
 		src.CSV.Review.Strict = g.Schema().Grow
 		skipped, err := s.readRows(in, g, add)
 		if err == nil { // the digest covers what follows the last row, too
@@ -136,10 +136,10 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 func (s *Store) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
 ) (done Imported, err error) {
-	defer func() { s.noteIfRefused(ctx, src, done, err) }()
-	x := newInput(ctx, images, &src, 0)
-	y := newInput(ctx, labels, &Source{}, 0)
-	return s.load(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+	defer func() { s.logRefusal(ctx, src, done, err) }()
+	x := NewInput(ctx, images, &src, 0)
+	y := NewInput(ctx, labels, &Source{}, 0)
+	return s.importRows(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
 		err := data.ReadIDX(x, y, g.Schema(), src.Positive, add)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", strings.TrimSuffix(src.Name+", "+src.Labels, ", "), err)
@@ -156,14 +156,14 @@ func (s *Store) ImportIDX(
 // it say which sheet of a workbook is meant.
 func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*Import, error) {
 	file, ok := r.(io.ReadSeeker)
-	if !ok || keyColumns(s.Schema()) != nil {
+	if !ok || KeyColumns(s.Schema()) != nil {
 		return nil, nil
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
 	if err != nil {
 		return nil, nil // a pipe has the type of a file, but cannot seek
 	}
-	in := newInput(ctx, file, &Source{CSV: src.CSV}, 0)
+	in := NewInput(ctx, file, &Source{CSV: src.CSV}, 0)
 	workbook := isWorkbook(in)
 	if _, err := io.Copy(io.Discard, in); err != nil {
 		return nil, err
@@ -185,8 +185,8 @@ func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, e
 	return Imported{Import: *old, Already: true}, nil
 }
 
-// load writes rows in many transactions. The last one makes them visible.
-func (s *Store) load(
+// importRows writes rows in many transactions. The last one makes them visible.
+func (s *Store) importRows(
 	ctx context.Context, src Source, read func(*data.Growth, rowAdder) (data.Skipped, error),
 	digest func() string,
 ) (_ Imported, err error) {
@@ -201,7 +201,7 @@ func (s *Store) load(
 	admitted := f.file.rows // a merge drops those that the table has
 	err = errors.Join(err, ctx.Err())
 	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
-		err = noRows(f.from, src.Name, src.withoutTotals(skipped))
+		err = noRows(f.baseSchema, src.Name, src.withoutTotals(skipped))
 	}
 	done.Skipped = skipped
 	if err == nil && admitted > 0 {
@@ -211,7 +211,7 @@ func (s *Store) load(
 	}
 	if err == nil && admitted == 0 && src.dry == nil {
 		hasRows := f.gate.Expired+f.gate.Blocked > 0
-		err = s.saveImportLog(ctx, func(c *change) { c.noteIdleFile(digest(), hasRows) })
+		err = s.SaveImportLog(ctx, func(tx *change) { tx.LogIdleFile(digest(), hasRows) })
 	}
 	if err != nil {
 		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
@@ -236,9 +236,9 @@ func noRows(schema *schemas.Schema, name string, skipped data.Skipped) error {
 		name, skipped.Rows, skipped.First[0]), importlog.BadRows)
 }
 
-// noteIfRefused records the outcome of an import that was not taken. The import's result does not
+// logRefusal records the outcome of an import that was not taken. The import's result does not
 // depend on it.
-func (s *Store) noteIfRefused(ctx context.Context, src Source, done Imported, err error) {
+func (s *Store) logRefusal(ctx context.Context, src Source, done Imported, err error) {
 	switch {
 	case src.dry != nil || ctx.Err() != nil || errors.Is(err, context.Canceled):
 	case err != nil:
@@ -252,7 +252,7 @@ func refusalKind(err error) importlog.Kind {
 	switch {
 	case errors.Is(err, ErrDiskFull), errors.Is(err, ErrTooLarge), IsDiskFull(err):
 		return importlog.DiskFull
-	case errors.Is(err, ErrNotStored), errors.Is(err, errDamaged):
+	case errors.Is(err, ErrNotStored), errors.Is(err, ErrDamaged):
 		return importlog.NotStored
 	case errors.Is(err, ErrOverlap):
 		return importlog.ImportedBefore
@@ -262,8 +262,8 @@ func refusalKind(err error) importlog.Kind {
 	return importlog.KindOf(err)
 }
 
-// forgottenText describes the rows that a gate has refused, as the end of a sentence.
-func forgottenText(expired, blocked int) (text string) {
+// refusedRowsText describes the rows that a gate has refused, as the end of a sentence.
+func refusedRowsText(expired, blocked int) (text string) {
 	if expired > 0 {
 		text += fmt.Sprintf(", %s older than keep left out", format.Count(expired, "row"))
 	}

@@ -50,7 +50,7 @@ func (src *Source) shares() (Shares, error) {
 // watchZones makes the reader of a source tell which times name no zone, if a tombstone may ask.
 func (s *Store) watchZones(src *Source) {
 	src.CSV.Zoneless = nil
-	if len(s.forgetting.tombstones()) > 0 {
+	if len(s.policy.Tombstones()) > 0 {
 		src.CSV.Zoneless = new(bool)
 	}
 }
@@ -66,15 +66,15 @@ func (src *Source) timing() forget.Timing {
 // input reads a file. It counts bytes, computes the digest, reports progress and stops when ctx
 // ends.
 type input struct {
-	ctx  context.Context
-	r    io.Reader
-	sum  hash.Hash
-	src  *Source
-	done int64
-	told int64
+	ctx      context.Context
+	r        io.Reader
+	sum      hash.Hash
+	src      *Source
+	done     int64
+	reported int64
 }
 
-func newInput(ctx context.Context, r io.Reader, src *Source, done int64) *input {
+func NewInput(ctx context.Context, r io.Reader, src *Source, done int64) *input {
 	return &input{ctx: ctx, r: r, sum: sha256.New(), src: src, done: done}
 }
 
@@ -88,8 +88,8 @@ func (in *input) Read(b []byte) (int, error) {
 	n, err := in.r.Read(b)
 	in.sum.Write(b[:n])
 	in.done += int64(n)
-	if in.src.Progress != nil && (in.done-in.told >= progressStep || err != nil && in.done > in.told) {
-		in.told = in.done
+	if in.src.Progress != nil && (in.done-in.reported >= progressStep || err != nil && in.done > in.reported) {
+		in.reported = in.done
 		in.src.Progress(in.done, in.src.Size)
 	}
 	return n, err
@@ -109,16 +109,16 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 	schema := g.Schema()
 	release, served := "", false
 	st := s.state.Load()
-	if !in.src.batch && hasParts(schema) && (st.isEmpty() || !st.hasFile()) {
+	if !in.src.batch && hasTimeParts(schema) && (st.isEmpty() || !st.hasFile()) {
 		release, served = s.tables.servedZone(schema.Name)
 	}
-	how, err := s.recall(in.src, served)
+	how, err := s.formatOptions(in.src, served)
 	if err != nil {
 		return data.Skipped{}, err
 	}
 	how.Growth = g
 	if how.Room == nil {
-		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.checkSpace}
+		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.CheckSpace}
 	}
 	each := func(line int, row schemas.Row) error {
 		if err := in.ctx.Err(); err != nil { // such files are copied before their first row
@@ -131,7 +131,7 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 	case in.src.batch: // one sender must not change how the nightly files are read
 		read.Dialect, read.Notes = nil, nil
 	case served && zone != release:
-		read.Notes = append([]string{otherThanServed(zone, release)}, read.Notes...)
+		read.Notes = append([]string{zoneMismatchNote(zone, release)}, read.Notes...)
 	default:
 		read.Notes = append(zoneNotes(schema, how, read), read.Notes...)
 	}

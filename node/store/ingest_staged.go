@@ -10,7 +10,7 @@ import (
 
 // stagedRows are the rows of a file, in the blocks of an import that is not committed yet.
 type stagedRows struct {
-	to     *appender
+	to     *Appender
 	rows   int
 	places []uint64 // of the blocks
 	starts []int    // number of each block's first row, from 0
@@ -45,7 +45,7 @@ func (f *stagedRows) numbers() func() int {
 }
 
 func (f *stagedRows) add(row schemas.Row, part Part) error {
-	place, err := f.to.add(row, Meta{Part: part})
+	place, err := f.to.Add(row, Meta{Part: part})
 	if n := len(f.places); n == 0 || f.places[n-1] != place {
 		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
 	}
@@ -66,7 +66,7 @@ func (f *stagedRows) find(n int) (place uint64, i int) {
 func (f *stagedRows) row(n int) (schemas.Row, error) {
 	place, i := f.find(n)
 	if f.batch.place != place {
-		if err := f.to.c.read(place, &f.batch); err != nil {
+		if err := f.to.tx.Read(place, &f.batch); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +87,7 @@ func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
 }
 
 // without yields the rows that are not marked.
-func (f *stagedRows) without(marked marks) arriving {
+func (f *stagedRows) without(marked bitset) rowSource {
 	return func(each func(n int, row schemas.Row) error) error {
 		return f.each(func(n int, row schemas.Row) error {
 			if marked.has(uint64(n)) {
@@ -99,15 +99,15 @@ func (f *stagedRows) without(marked marks) arriving {
 }
 
 // drop removes the marked rows.
-func (f *stagedRows) drop(marked marks) error {
+func (f *stagedRows) drop(marked bitset) error {
 	left := stagedRows{to: f.to}
 	var rows Batch
 	for k, place := range f.places {
-		if err := f.to.c.read(place, &rows); err != nil {
+		if err := f.to.tx.Read(place, &rows); err != nil {
 			return err
 		}
 		rows.deleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
-		if err := f.to.c.rewrite(&rows); err != nil {
+		if err := f.to.tx.Rewrite(&rows); err != nil {
 			return err
 		}
 		if rows.Len() > 0 {
@@ -119,21 +119,21 @@ func (f *stagedRows) drop(marked marks) error {
 	return nil
 }
 
-// deal gives the rows the parts that the record's shares and digest say, unless they all have one.
+// assignParts gives the rows the parts that the record's shares and digest say, unless they all have one.
 // number gives each in turn its number in the file.
-func (a *appender) deal(ctx context.Context, number func() int) error {
+func (a *Appender) assignParts(ctx context.Context, number func() int) error {
 	var rows Batch
-	for _, b := range a.c.blocks() {
-		if b.owner != a.record.ID || b.visible()+int(b.hidden) == b.rows() {
+	for _, b := range a.tx.Blocks() {
+		if b.ImportID != a.Import.ID || b.Visible()+int(b.hidden) == b.Len() {
 			continue
 		}
-		if err := cmp.Or(ctx.Err(), a.c.read(b.place, &rows)); err != nil {
+		if err := cmp.Or(ctx.Err(), a.tx.Read(b.Place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Meta {
-			rows.Meta[i].Part = a.record.part(number())
+			rows.Meta[i].Part = a.Import.PartOf(number())
 		}
-		if err := a.c.rewrite(&rows); err != nil {
+		if err := a.tx.Rewrite(&rows); err != nil {
 			return err
 		}
 	}

@@ -28,18 +28,18 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // A changed row is replaced where it is. It keeps its import, part and first period. It arrives
 // anew, or its newer time would look like one in the future, and it would expire early.
 type upsert struct {
-	c       *change
-	name    string // of the file, for errors
-	keys    *schemas.Keys
-	content *content
-	times   forget.Times
+	tx     *change
+	name   string // of the file, for errors
+	keys   *schemas.Keys
+	hasher *rowHasher
+	times  forget.Times
 	// Rows are stored without these. A copy in another row would outlive a replaced row.
-	histories *forget.Histories
-	index     *keyIndex // nil before match
-	absences  absences
-	moved     movedTimes
-	news      news             // nil for a batch
-	review    *validate.Review // of the arriving rows; may be nil
+	histories   *forget.Histories
+	index       *KeyIndex // nil before match
+	absent      absentSets
+	timeChanges timeChanges
+	changed     changedValues    // nil for a batch
+	review      *validate.Review // of the arriving rows; may be nil
 
 	corrections corrections // zero before match
 
@@ -51,62 +51,62 @@ type upsert struct {
 	onlyAdds bool                                            // stored rows count as unchanged
 
 	byKey     *sorter.Sorter // key and number, hash of the content, line, absent columns
-	had       []uint64       // a bit for each arriving row that the table has
+	matched   []uint64       // a bit for each arriving row that the table has
 	returning *sorter.Sorter // number, 0, first seen: the table had the key, but has lost the row
 	pending   []replacement
 	counts    struct{ replaced, unchanged, recognised int }
 }
 
-func (c *change) newUpsert(src *Source) *upsert {
-	return &upsert{c: c, name: src.Name, review: src.CSV.Review,
-		keys: schemas.NewKeys(c.schema), byKey: c.newSorter(),
-		times: forget.TimesOf(c.schema), histories: forget.HistoriesOf(c.schema),
-		moved:     newMovedTimes(c.schema, c.shape),
-		absences:  absences{shape: c.shape, schema: c.schema},
-		returning: c.newSorter(), content: newContent(c.schema, func(*schemas.Column) bool { return true })}
+func (tx *change) newUpsert(src *Source) *upsert {
+	return &upsert{tx: tx, name: src.Name, review: src.CSV.Review,
+		keys: schemas.NewKeys(tx.schema), byKey: tx.NewSorter(),
+		times: forget.TimesOf(tx.schema), histories: forget.HistoriesOf(tx.schema),
+		timeChanges: newTimeChanges(tx.schema, tx.shape),
+		absent:      absentSets{shape: tx.shape, schema: tx.schema},
+		returning:   tx.NewSorter(), hasher: newRowHasher(tx.schema, func(*schemas.Column) bool { return true })}
 }
 
 func (u *upsert) close() {
 	u.byKey.Close()
 	u.returning.Close()
 	if u.index != nil {
-		u.index.close()
+		u.index.Close()
 	}
 }
 
-// arrive notes the next row, empties its gathered histories, and returns its key. absent are the
+// add notes the next row, empties its gathered histories, and returns its key. absent are the
 // columns that the row does not have.
-func (u *upsert) arrive(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
-	key, ok := rowKeyOf(u.keys, row)
+func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
+	key, ok := RowKey(u.keys, row)
 	if !ok {
 		return key, errors.New("the key is missing")
 	}
 	u.histories.Empty(row)
 	n := u.byKey.Len()
 	if n%64 == 0 {
-		u.had = append(u.had, 0)
+		u.matched = append(u.matched, 0)
 	}
-	r := keyRecord(key, n, u.content.hash(row)[0], uint64(line))
-	r[4] = uint64(u.absences.number(absent))
+	r := KeyRecord(key, n, u.hasher.hash(row)[0], uint64(line))
+	r[4] = uint64(u.absent.number(absent))
 	return key, u.byKey.Add(r)
 }
 
-func (u *upsert) has(n int) bool { return u.had[n/64]>>(n%64)&1 != 0 }
-func (u *upsert) mark(n int)     { u.had[n/64] |= 1 << (n % 64) }
+func (u *upsert) isMatched(n int) bool { return u.matched[n/64]>>(n%64)&1 != 0 }
+func (u *upsert) setMatched(n int)     { u.matched[n/64] |= 1 << (n % 64) }
 
-// left returns the number of arriving rows that the table does not have.
-func (u *upsert) left() int {
+// newRows returns the number of arriving rows that the table does not have.
+func (u *upsert) newRows() int {
 	return u.byKey.Len() - u.counts.replaced - u.counts.unchanged - u.counts.recognised
 }
 
 // match finds the arriving rows that the table has, and replaces the changed ones. The change must
 // hold the lock.
 func (u *upsert) match(ctx context.Context) (err error) {
-	if u.index, err = u.c.openKeys(ctx); err != nil {
+	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
 		return err
 	}
-	u.corrections = u.c.newCorrections()
-	known := u.c.newSorter() // place, key and number, hash of the content, first seen and absences
+	u.corrections = u.tx.newCorrections()
+	known := u.tx.NewSorter() // place, key and number, hash of the content, first seen and absences
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
 		return err
@@ -135,8 +135,8 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	var lines [2]uint64 // of the first repeat in the file
 	seen, repeats := 0, 0
 	err := u.byKey.Each(func(r *sorter.Record) error {
-		key, _ := splitKey(r[0], r[1])
-		if before, _ := splitKey(last[0], last[1]); seen > 0 && key == before {
+		key, _ := SplitKey(r[0], r[1])
+		if before, _ := SplitKey(last[0], last[1]); seen > 0 && key == before {
 			pair := [2]uint64{min(last[3], r[3]), max(last[3], r[3])}
 			if repeats++; repeats == 1 || pair[1] < lines[1] {
 				lines = pair
@@ -158,11 +158,11 @@ func (u *upsert) lookUp(known *sorter.Sorter) error {
 	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s), and %s a key; %s", u.name,
 		twoLines(u.place, lines), strings.Join(u.index.Columns, ", "),
 		format.Plural(fmt.Sprint(repeats), "of its rows repeats", "of its rows repeat"),
-		u.repeatCure()), ErrRepeatedKey)
+		u.repeatedKeyHint()), ErrRepeatedKey)
 }
 
-// repeatCure says what to do about keys that repeat. A further column would hide rounded ones.
-func (u *upsert) repeatCure() string {
+// repeatedKeyHint says what to do about keys that repeat. A further column would hide rounded ones.
+func (u *upsert) repeatedKeyHint() string {
 	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
 		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
 			return fmt.Sprintf("column %s: %s; %s", d.Column, d.Message, d.Hint)
@@ -174,21 +174,21 @@ func (u *upsert) repeatCure() string {
 // compare compares arriving rows with the block that got their keys. They are sorted by key.
 func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 	place := group[0][0]
-	err := u.c.read(place, rows)
-	if err != nil && !errors.Is(err, errNoBlock) {
+	err := u.tx.Read(place, rows)
+	if err != nil && !errors.Is(err, ErrNoBlock) {
 		return err
 	}
 	for i := 0; err == nil && i < rows.Len(); i++ {
-		key, ok := rowKeyOf(u.keys, rows.Row(i))
+		key, ok := RowKey(u.keys, rows.Row(i))
 		at := sort.Search(len(group), func(k int) bool { return group[k][1] >= key.High })
 		for ; ok && at < len(group) && group[at][1] == key.High; at++ {
-			arriving, n := splitKey(group[at][1], group[at][2])
-			if arriving != key || u.has(n) {
+			arriving, n := SplitKey(group[at][1], group[at][2])
+			if arriving != key || u.isMatched(n) {
 				continue
 			}
-			u.mark(n)
+			u.setMatched(n)
 			absent := uint16(group[at][4])
-			equal := u.content.hash(u.absences.without(absent, rows.Row(i)))[0] == group[at][3]
+			equal := u.hasher.hash(u.absent.without(absent, rows.Row(i)))[0] == group[at][3]
 			if u.onlyAdds || equal && !u.revives(rows, i) {
 				u.counts.unchanged++
 			} else {
@@ -198,7 +198,7 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 		}
 	}
 	for _, r := range group {
-		if _, n := splitKey(r[1], r[2]); !u.has(n) {
+		if _, n := SplitKey(r[1], r[2]); !u.isMatched(n) {
 			if err := u.returning.Add(sorter.Record{uint64(n), 0, uint64(int64(r[4]) >> 16)}); err != nil {
 				return err
 			}
@@ -214,7 +214,7 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 // life, as it would once the row is destroyed.
 func (u *upsert) revives(rows *Batch, i int) bool {
 	m := &rows.Meta[i]
-	if m.Hidden&hiddenExpired == 0 {
+	if m.Hidden&HiddenExpired == 0 {
 		return false
 	}
 	_, dated := u.times.Of(rows.Row(i), m.Arrived)
@@ -230,11 +230,11 @@ type replacement struct {
 }
 
 // full reports whether the rows of the pending replacements would take some 4 MiB.
-func (u *upsert) full() bool { return len(u.pending)*(u.c.shape.width()+6) >= 1<<19 }
+func (u *upsert) full() bool { return len(u.pending)*(u.tx.shape.Width()+6) >= 1<<19 }
 
 // replace carries out the pending replacements. newKeys says that the stored rows had no keys.
 func (u *upsert) replace(newKeys bool) error {
-	all, now := u.pending, u.c.s.now().Unix()
+	all, now := u.pending, u.tx.db.now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
 	for i := range all {
 		row, err := u.row(all[i].n)
@@ -247,26 +247,26 @@ func (u *upsert) replace(newKeys bool) error {
 	var rows Batch
 	for len(all) > 0 {
 		place := all[0].place
-		err := u.c.read(place, &rows)
+		err := u.tx.Read(place, &rows)
 		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
 			r := &all[0]
-			u.absences.fill(r.absent, r.row, rows.Row(r.i))
-			u.moved.see(r.n, rows.Row(r.i), r.row)
-			u.news.replace(r.n, rows.Row(r.i), r.row)
-			u.corrections.see(place, rows.Row(r.i), r.row)
+			u.absent.fill(r.absent, r.row, rows.Row(r.i))
+			u.timeChanges.observe(r.n, rows.Row(r.i), r.row)
+			u.changed.replace(r.n, rows.Row(r.i), r.row)
+			u.corrections.observe(place, rows.Row(r.i), r.row)
 			if u.replaced != nil {
 				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
 			}
 			copy(rows.Row(r.i), r.row)
 			if newKeys {
-				key, _ := rowKeyOf(u.keys, r.row)
-				err = u.index.note(key, place, rows.Meta[r.i].FirstSeen)
+				key, _ := RowKey(u.keys, r.row)
+				err = u.index.Note(key, place, rows.Meta[r.i].FirstSeen)
 			} else {
 				rows.Meta[r.i].Arrived, rows.Meta[r.i].Hidden = now, 0
 			}
 		}
 		if err == nil {
-			err = u.c.rewrite(&rows)
+			err = u.tx.Rewrite(&rows)
 		}
 		if err != nil {
 			return err
@@ -277,20 +277,20 @@ func (u *upsert) replace(newKeys bool) error {
 	return nil
 }
 
-// addLeft appends the rows that the table does not have, and completes the index.
-func (u *upsert) addLeft(ctx context.Context, a *appender) error {
+// appendNewRows appends the rows that the table does not have, and completes the index.
+func (u *upsert) appendNewRows(ctx context.Context, a *Appender) error {
 	next := 0
 	addUpTo := func(end int, first int64) error { // first is that of the last row
 		for ; next <= end; next++ {
-			if u.has(next) {
+			if u.isMatched(next) {
 				continue
 			}
 			row, err := u.row(next)
 			if err == nil && !u.mostlyNew() {
-				u.news.add(next, row)
+				u.changed.add(next, row)
 			}
 			if err == nil {
-				_, err = u.index.add(a, row, Meta{FirstSeen: onlyFor(next == end, first)})
+				_, err = u.index.Append(a, row, Meta{FirstSeen: onlyFor(next == end, first)})
 			}
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return err
@@ -305,7 +305,7 @@ func (u *upsert) addLeft(ctx context.Context, a *appender) error {
 	if err != nil {
 		return err
 	}
-	return u.index.flush()
+	return u.index.Flush()
 }
 
 func onlyFor(wanted bool, x int64) int64 {
@@ -317,50 +317,50 @@ func onlyFor(wanted bool, x int64) int64 {
 
 // mergeFile merges a staged file into the table. It returns the import of the rows that the table
 // did not have, nil if there are none. The change must hold the lock.
-func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*record, error) {
-	c, staged := u.c, file.to
+func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*ImportRecord, error) {
+	tx, staged := u.tx, file.to
 	u.row = file.row
 	if err := u.match(ctx); err != nil {
 		return nil, err
 	}
-	copies, err := u.recognise(ctx, done.Skipped.Absent)
+	copies, err := u.backfillKeys(ctx, done.Skipped.Absent)
 	if err != nil {
 		return nil, err
 	}
-	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.left(), u.counts.replaced,
+	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.newRows(), u.counts.replaced,
 		u.counts.unchanged, u.counts.recognised
 	if copies += u.index.Copies; copies > 0 {
 		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, "+
 			"and the copies still count; delete the earlier imports, and import their files again",
 			format.Plural(fmt.Sprint(copies), "row was", "rows were"), strings.Join(u.index.Columns, ", "))
 	}
-	if u.left() == 0 {
-		c.dropImport(staged.record.ID)
-		return nil, u.index.flush()
+	if u.newRows() == 0 {
+		tx.DropImport(staged.Import.ID)
+		return nil, u.index.Flush()
 	}
-	switch first, err := u.index.firstOfNew(staged.now); {
+	switch first, err := u.index.FirstSeenOfNew(staged.Now); {
 	case err != nil:
 		return nil, err
-	case u.left() == file.rows && u.returning.Len() == 0 && first == staged.now:
-		return staged.record, u.indexAll(file)
+	case u.newRows() == file.rows && u.returning.Len() == 0 && first == staged.Now:
+		return staged.Import, u.indexAll(file)
 	}
 	// A copy fills its blocks. Deleting the other rows could leave very many small ones.
-	own := *staged.record
-	own.ID = c.newID()
-	a := c.addImport(own)
-	a.now = staged.now
-	err = u.addLeft(ctx, a)
-	c.dropImport(staged.record.ID)
-	return a.record, err
+	own := *staged.Import
+	own.ID = tx.NewImportID()
+	a := tx.AddImport(own)
+	a.Now = staged.Now
+	err = u.appendNewRows(ctx, a)
+	tx.DropImport(staged.Import.ID)
+	return a.Import, err
 }
 
 // indexAll adds the keys of a file to the index, all of which are new.
 func (u *upsert) indexAll(file *stagedRows) error {
 	return u.index.Add(file.rows, func(add func(keyindex.Entry) error) error {
 		return u.byKey.Each(func(r *sorter.Record) error {
-			key, n := splitKey(r[0], r[1])
+			key, n := SplitKey(r[0], r[1])
 			place, _ := file.find(n)
-			return add(keyindex.Entry{Key: key, Place: place, First: file.to.now})
+			return add(keyindex.Entry{Key: key, Place: place, First: file.to.Now})
 		})
 	})
 }

@@ -7,12 +7,12 @@ import (
 	"choir.example/model/data"
 )
 
-// reviewFile returns the review for a file.
-func (s *Store) reviewFile() *validate.Review {
+// fileValidator returns the review for a file.
+func (s *Store) fileValidator() *validate.Review {
 	sn := s.Snapshot()
 	defer sn.Close()
 	past, _ := sn.past()
-	review := &validate.Review{Past: past, Keyed: keyColumns(sn.Schema()) != nil}
+	review := &validate.Review{Past: past, Keyed: KeyColumns(sn.Schema()) != nil}
 	review.Newest, review.Daily = sn.newestTime()
 	return review
 }
@@ -25,17 +25,17 @@ func (src *Source) withoutTotals(skipped data.Skipped) data.Skipped {
 	return skipped
 }
 
-// judgeNews decides on the doubts that need the file merged, and adds to its warnings.
-func (f *importWriter) judgeNews(done *Imported) (err error) {
+// validateMerged decides on the doubts that need the file merged, and adds to its warnings.
+func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
 	if review == nil {
 		return nil
 	}
 	var all []validate.Warning
-	if u := f.keyed; u != nil {
-		all = u.doubtKey()
+	if u := f.upsert; u != nil {
+		all = u.validateKey()
 		if !u.mostlyNew() {
-			all = append(all, u.news.judge(review, asIs)...)
+			all = append(all, u.changed.validate(review, asIs)...)
 		}
 		if err := u.findLines(all); err != nil {
 			return err
@@ -54,9 +54,9 @@ func (f *importWriter) judgeNews(done *Imported) (err error) {
 	return err
 }
 
-// stream is what the reviews of batches share, so that a single row reads no others. It is in
+// batchHistory is what the reviews of batches share, so that a single row reads no others. It is in
 // memory only, and ends with any erasure.
-type stream struct {
+type batchHistory struct {
 	mu      sync.Mutex
 	past    map[string]*validate.History
 	recent  map[string][]float64 // replaced, never changed
@@ -65,32 +65,32 @@ type stream struct {
 	stop    func() bool          // of waiting for an erasure
 }
 
-// reviewBatch returns the review for a batch.
-func (s *Store) reviewBatch() *validate.Review {
-	sn, m := s.Snapshot(), &s.stream
+// batchValidator returns the review for a batch.
+func (s *Store) batchValidator() *validate.Review {
+	sn, m := s.Snapshot(), &s.batchHistory
 	defer sn.Close()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.left <= 0 || m.imports != len(sn.state.imports) {
+	if m.left <= 0 || m.imports != len(sn.state.Imports) {
 		var read int
 		m.past, read = sn.past()
-		m.imports, m.left = len(sn.state.imports), max(recentRows, read/2)
+		m.imports, m.left = len(sn.state.Imports), max(recentRows, read/2)
 		if m.stop != nil {
 			m.stop()
 		}
-		m.stop = sn.AfterErase(m.forget)
+		m.stop = sn.AfterErase(m.clear)
 	}
 	return &validate.Review{Past: m.past, Recent: m.recent}
 }
 
-// outdate makes the next batch read the past again.
-func (m *stream) outdate() {
+// invalidate makes the next batch read the past again.
+func (m *batchHistory) invalidate() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.left = 0
 }
 
-func (m *stream) forget() {
+func (m *batchHistory) clear() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.past, m.recent, m.left = nil, nil, 0

@@ -13,13 +13,13 @@ import (
 // A file is compared with a sample of the table's newest rows, which is read for the purpose. So
 // the table keeps no summary that could outlive a row, and one of an earlier release needs none.
 const (
-	pastImports = 32     // about a month of nights
-	pastRows    = 12_000 // enough to know what one row in a thousand looks like
-	leastRows   = 1000   // older imports count too, until they have so many
-	recentRows  = 8      // single rows are judged together with so many before them
+	historyImports = 32     // about a month of nights
+	historyRows    = 12_000 // enough to know what one row in a thousand looks like
+	minHistoryRows = 1000   // older imports count too, until they have so many
+	recentRows     = 8      // single rows are judged together with so many before them
 
-	// doubtLife is how long a table shows a doubt: until a weekly look has seen it.
-	doubtLife = 7 * 24 * time.Hour
+	// warningLife is how long a table shows a doubt: until a weekly look has seen it.
+	warningLife = 7 * 24 * time.Hour
 )
 
 // past returns what the newest imports show of each column, and the number of rows that it read.
@@ -36,16 +36,16 @@ func (sn *Snapshot) past() (all map[string]*validate.History, read int) {
 		}
 	}
 	var rows Batch
-	sample, numbers := sn.state.sample(), numberColumns(schema, sn.state.shape)
-	for _, r := range slices.Backward(sn.state.imports) {
-		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= leastRows {
+	sample, numbers := sn.state.sample(), numberColumns(schema, sn.state.Shape)
+	for _, r := range slices.Backward(sn.state.Imports) {
+		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= minHistoryRows {
 			continue
 		}
 		for name, past := range all {
 			past.StartImport(r.Notes[name])
 		}
 		for _, b := range sample[r.ID] {
-			if len(numbers) == 0 || sn.read(b, &rows) != nil { // damage must not stop an import
+			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
 				continue
 			}
 			rows.deleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
@@ -61,11 +61,11 @@ func (sn *Snapshot) past() (all map[string]*validate.History, read int) {
 }
 
 // numberColumns returns the places of a schema's numbers in a row, by name.
-func numberColumns(schema *schemas.Schema, sh *shape) map[string]int {
+func numberColumns(schema *schemas.Schema, sh *Shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" {
-			all[c.Name] = sh.columns[c.Name][0]
+			all[c.Name] = sh.Columns[c.Name][0]
 		}
 	}
 	return all
@@ -74,30 +74,30 @@ func numberColumns(schema *schemas.Schema, sh *shape) map[string]int {
 // sample chooses blocks by import: of the newest imports, and spread over all their rows, because a
 // file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
 // confirmed file is always among them.
-func (st *state) sample() map[string][]*block {
-	of := map[string][]*block{}
-	for _, b := range st.blocks {
-		if b.visible() > 0 {
-			of[b.owner] = append(of[b.owner], b)
+func (st *State) sample() map[string][]*Block {
+	of := map[string][]*Block{}
+	for _, b := range st.Blocks {
+		if b.Visible() > 0 {
+			of[b.ImportID] = append(of[b.ImportID], b)
 		}
 	}
-	var newest []*record
+	var newest []*ImportRecord
 	rows, blocks := 0, 0
-	for i, r := range slices.Backward(st.imports) {
-		if !r.Open && len(st.imports)-i > pastImports && rows >= leastRows {
+	for i, r := range slices.Backward(st.Imports) {
+		if !r.Open && len(st.Imports)-i > historyImports && rows >= minHistoryRows {
 			continue
 		}
 		if r.Open || r.Feedback {
-			of[r.ID] = of[r.ID][max(0, len(of[r.ID])-pastRows/1024):]
+			of[r.ID] = of[r.ID][max(0, len(of[r.ID])-historyRows/1024):]
 		}
 		for _, b := range of[r.ID] {
-			rows, blocks = rows+b.visible(), blocks+1
+			rows, blocks = rows+b.Visible(), blocks+1
 		}
 		newest = append(newest, r)
 	}
 	// wide rows have smaller blocks, and cost as much
-	every := max(1, rows/pastRows, blocks/(2*pastImports))
-	sample, n := map[string][]*block{}, 0
+	every := max(1, rows/historyRows, blocks/(2*historyImports))
+	sample, n := map[string][]*Block{}, 0
 	for _, r := range newest {
 		for i, b := range of[r.ID] {
 			if n%every == 0 || i == len(of[r.ID])-1 && r.confirmed() {
@@ -109,7 +109,7 @@ func (st *state) sample() map[string][]*block {
 	return sample
 }
 
-func (r *reviewed) confirmed() bool {
+func (r *ValidationResult) confirmed() bool {
 	for _, note := range r.Notes {
 		if note.Confirmed || note.Since > 0 {
 			return true
@@ -121,7 +121,7 @@ func (r *reviewed) confirmed() bool {
 // newestTime returns the latest time in the last block of rows; zero if there is none. daily says
 // that this block, or the last of one of the imports before, has another day within a few weeks.
 func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
-	blocks := sn.state.inOrder()
+	blocks := sn.state.InOrder()
 	if len(blocks) == 0 {
 		return newest, false
 	}
@@ -137,30 +137,30 @@ func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
 		return apart >= day && apart < weeks
 	}
 	daily = slices.ContainsFunc(times, otherDay)
-	owner, left := last.owner, 25 // a day may come as a file for each hour
+	owner, left := last.ImportID, 25 // a day may come as a file for each hour
 	for _, b := range slices.Backward(blocks) {
 		if daily || left == 0 {
 			break
 		}
-		if b.owner != owner {
-			daily, owner, left = slices.ContainsFunc(sn.times(b), otherDay), b.owner, left-1
+		if b.ImportID != owner {
+			daily, owner, left = slices.ContainsFunc(sn.times(b), otherDay), b.ImportID, left-1
 		}
 	}
 	return newest, daily
 }
 
 // times returns the times of a block's visible rows.
-func (sn *Snapshot) times(b *block) (all []time.Time) {
+func (sn *Snapshot) times(b *Block) (all []time.Time) {
 	schema := sn.Schema()
 	if schema == nil {
 		return nil
 	}
 	k := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	var rows Batch
-	if k < 0 || sn.read(b, &rows) != nil { // damage must not stop an import
+	if k < 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
 		return nil
 	}
-	at := sn.state.shape.columns[schema.Columns[k].Name][0]
+	at := sn.state.Shape.Columns[schema.Columns[k].Name][0]
 	for i := range rows.Len() {
 		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
 			all = append(all, data.TimeOf(x))

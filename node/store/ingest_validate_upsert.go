@@ -17,43 +17,43 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// news shows package doubt what a file changes in a table with a key. Its lines are the numbers of
+// changedValues shows package doubt what a file changes in a table with a key. Its lines are the numbers of
 // arriving rows, from 1. A nil news sees nothing.
-type news []newsColumn
+type changedValues []changedColumn
 
-type newsColumn struct {
+type changedColumn struct {
 	validate.Changes
 	name  string
 	at    int  // its place in a row
 	pixel bool // of an image
 }
 
-func newNews(schema *schemas.Schema, sh *shape) (all news) {
+func newChangedValues(schema *schemas.Schema, sh *Shape) (all changedValues) {
 	places := numberColumns(schema, sh)
 	for _, name := range slices.Sorted(maps.Keys(places)) {
-		all = append(all, newsColumn{name: name, at: places[name],
+		all = append(all, changedColumn{name: name, at: places[name],
 			pixel: schema.Image != nil && name != schema.Label})
 	}
 	return all
 }
 
-func (all news) add(n int, row schemas.Row) {
+func (all changedValues) add(n int, row schemas.Row) {
 	for i := range all {
 		all[i].Add(n+1, row[all[i].at])
 	}
 }
 
-func (all news) replace(n int, before, after schemas.Row) {
+func (all changedValues) replace(n int, before, after schemas.Row) {
 	for i := range all {
 		all[i].Replace(n+1, before[all[i].at], after[all[i].at])
 	}
 }
 
-// judge returns the doubts about the news. As in a whole file, pixels count only if most are odd.
-func (all news) judge(review *validate.Review, asIs bool) (found []validate.Warning) {
-	judgePixels := len(review.Held) > 0 || all.mostPixelsAreOdd(review.Past)
+// validate returns the doubts about the news. As in a whole file, pixels count only if most are odd.
+func (all changedValues) validate(review *validate.Review, asIs bool) (found []validate.Warning) {
+	checkPixels := len(review.Held) > 0 || all.mostPixelsAreOutliers(review.Past)
 	for i := range all {
-		if all[i].pixel && !judgePixels {
+		if all[i].pixel && !checkPixels {
 			continue
 		}
 		if d := review.CheckChanges(all[i].name, &all[i].Changes, asIs); d != nil {
@@ -63,21 +63,21 @@ func (all news) judge(review *validate.Review, asIs bool) (found []validate.Warn
 	return found
 }
 
-func (all news) mostPixelsAreOdd(past map[string]*validate.History) bool {
-	trial, pixels, odd := validate.Review{Past: past}, 0, 0
+func (all changedValues) mostPixelsAreOutliers(past map[string]*validate.History) bool {
+	trial, pixels, outliers := validate.Review{Past: past}, 0, 0
 	for i := range all {
 		if all[i].pixel {
 			pixels++
 			if trial.CheckChanges(all[i].name, &all[i].Changes, false) != nil {
-				odd++
+				outliers++
 			}
 		}
 	}
-	return 2*odd > pixels
+	return 2*outliers > pixels
 }
 
 // mostlyNew reports whether the whole file stands for its news, which then need no second look.
-func (u *upsert) mostlyNew() bool { return 2*u.left() > u.byKey.Len() }
+func (u *upsert) mostlyNew() bool { return 2*u.newRows() > u.byKey.Len() }
 
 // findLines turns the numbers of rows in doubts about news into lines of the file.
 func (u *upsert) findLines(all []validate.Warning) error {
@@ -86,7 +86,7 @@ func (u *upsert) findLines(all []validate.Warning) error {
 	}
 	numbered := slices.Clone(all)
 	return u.byKey.Each(func(r *sorter.Record) error {
-		_, n := splitKey(r[0], r[1])
+		_, n := SplitKey(r[0], r[1])
 		for i := range numbered {
 			if numbered[i].Line == n+1 {
 				all[i].Line = int(r[3])
@@ -96,9 +96,9 @@ func (u *upsert) findLines(all []validate.Warning) error {
 	})
 }
 
-// movedTimes counts the replaced rows that get another time. If most do, the key probably starts
+// timeChanges counts the replaced rows that get another time. If most do, the key probably starts
 // again in each export, and the file would replace other rows.
-type movedTimes struct {
+type timeChanges struct {
 	column string // empty if the schema has no time
 	at     int    // its place in a row
 	rows   int
@@ -110,10 +110,10 @@ type movedTimes struct {
 	readIn  []*time.Location // the zones in which a time that named none may have been read
 }
 
-func newMovedTimes(schema *schemas.Schema, sh *shape) (m movedTimes) {
+func newTimeChanges(schema *schemas.Schema, sh *Shape) (m timeChanges) {
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Time {
-			m.column, m.at = c.Name, sh.columns[c.Name][0]
+			m.column, m.at = c.Name, sh.Columns[c.Name][0]
 		}
 	}
 	return m
@@ -121,7 +121,7 @@ func newMovedTimes(schema *schemas.Schema, sh *shape) (m movedTimes) {
 
 // explainBy takes the settings that correct how stored times were read, and the zones that the
 // table has used so far.
-func (m *movedTimes) explainBy(how data.CSV, zones ...string) {
+func (m *timeChanges) explainBy(how data.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
 		m.zone = zone
@@ -135,7 +135,7 @@ func (m *movedTimes) explainBy(how data.CSV, zones ...string) {
 
 // sameClock reports whether a stored time was written like an arriving one on the clock of the
 // file's zone, or so but for the order of day and month.
-func (m *movedTimes) sameClock(before, after time.Time) (same, swapped bool) {
+func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 	for _, zone := range m.readIn {
 		a, b := before.In(zone), after.In(cmp.Or(m.zone, zone))
 		if a.Year() != b.Year() || a.Hour() != b.Hour() || a.Minute() != b.Minute() ||
@@ -148,8 +148,8 @@ func (m *movedTimes) sameClock(before, after time.Time) (same, swapped bool) {
 	return same, swapped
 }
 
-// see notes that arriving row n replaces a stored one.
-func (m *movedTimes) see(n int, before, after schemas.Row) {
+// observe notes that arriving row n replaces a stored one.
+func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
 		data.TimeOf(before[m.at]).Equal(data.TimeOf(after[m.at])) {
 		return
@@ -166,10 +166,10 @@ func (m *movedTimes) see(n int, before, after schemas.Row) {
 	}
 }
 
-// doubtKey returns a doubt if the file gives other times to most rows that it replaces. A file that
+// validateKey returns a doubt if the file gives other times to most rows that it replaces. A file that
 // leaves more rows as they are has a sound key, and only corrects some. Its line is that of news.
-func (u *upsert) doubtKey() []validate.Warning {
-	m := &u.moved
+func (u *upsert) validateKey() []validate.Warning {
+	m := &u.timeChanges
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
 		return nil
 	}

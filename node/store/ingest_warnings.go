@@ -15,12 +15,12 @@ import (
 
 // splitWarnings returns the record's warnings that do not match, with their codes, and the codes
 // of those that do. numbers has the table's numeric columns.
-func (r *reviewed) splitWarnings(
+func (r *ValidationResult) splitWarnings(
 	numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
-	for i, text := range r.Doubts {
+	for i, text := range r.Warnings {
 		var w reasons.Warning
-		if len(r.Codes) == len(r.Doubts) {
+		if len(r.Codes) == len(r.Warnings) {
 			w = r.Codes[i]
 		} else {
 			w = reasons.DecodeWarning(text, maps.Keys(numbers))
@@ -35,30 +35,32 @@ func (r *reviewed) splitWarnings(
 }
 
 // shows reports whether the doubts are recent enough to be shown.
-func (r *reviewed) shows(now time.Time) bool { return now.Sub(time.Unix(r.Doubted, 0)) < doubtLife }
+func (r *ValidationResult) shows(now time.Time) bool {
+	return now.Sub(time.Unix(r.WarnedAt, 0)) < warningLife
+}
 
-// keepReview writes the results of a file's review into its record. That is nil if the file has
+// saveWarnings writes the results of a file's review into its record. That is nil if the file has
 // only replaced rows; the newest import then stands for it.
-func (c *change) keepReview(r *record, src *Source) {
+func (tx *change) keepReview(r *ImportRecord, src *Source) {
 	review := src.CSV.Review
 	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
 		return
 	}
-	c.settle(review)
-	c.s.stream.outdate()
+	tx.settle(review)
+	tx.db.batchHistory.invalidate()
 	notes := maps.Clone(review.Notes)
-	if all := c.allImports(); r == nil && len(all) > 0 {
+	if all := tx.Imports(); r == nil && len(all) > 0 {
 		maps.DeleteFunc(notes, func(_ string, note validate.Note) bool { return note.Absent })
-		r = c.ownImport(all[len(all)-1].ID)
+		r = tx.EditImport(all[len(all)-1].ID)
 	}
 	if r == nil {
 		return
 	}
-	r.Notes = merged(r.Notes, notes)
-	r.keepDoubts(src, c.s.now())
+	r.Notes = mergeNotes(r.Notes, notes)
+	r.keepDoubts(src, tx.db.now())
 }
 
-func merged(old, later validate.Notes) validate.Notes {
+func mergeNotes(old, later validate.Notes) validate.Notes {
 	all := validate.Notes{}
 	maps.Copy(all, old)
 	maps.Copy(all, later)
@@ -66,25 +68,25 @@ func merged(old, later validate.Notes) validate.Notes {
 }
 
 // settle confirms the stored jumps that are like those which a review has confirmed.
-func (c *change) settle(review *validate.Review) {
-	for _, r := range c.allImports() {
-		if len(r.Doubts) == 0 {
+func (tx *change) settle(review *validate.Review) {
+	for _, r := range tx.Imports() {
+		if len(r.Warnings) == 0 {
 			continue
 		}
-		left, codes, settled := r.splitWarnings(numberColumns(c.schema, c.shape), review.Confirms)
+		left, codes, settled := r.splitWarnings(numberColumns(tx.schema, tx.shape), review.Confirms)
 		notes := validate.Notes{}
 		for _, w := range settled {
 			note := r.Notes[w.Column]
 			note.Confirmed = note.Jumped
 			if r.Open {
-				note.Since = r.Doubted
+				note.Since = r.WarnedAt
 			}
 			notes[w.Column] = note
 		}
 		if len(notes) > 0 {
-			r = c.ownImport(r.ID)
-			r.Doubts, r.Codes = left, codes
-			r.Notes, r.Pending = merged(r.Notes, notes), maps.Clone(r.Pending)
+			r = tx.EditImport(r.ID)
+			r.Warnings, r.Codes = left, codes
+			r.Notes, r.Pending = mergeNotes(r.Notes, notes), maps.Clone(r.Pending)
 			for column := range notes {
 				delete(r.Pending, column)
 			}
@@ -93,13 +95,13 @@ func (c *change) settle(review *validate.Review) {
 }
 
 // keepDoubts replaces the doubts of a record, if a review has any.
-func (r *reviewed) keepDoubts(src *Source, now time.Time) {
-	const most = 3 // a record is written again with each single row
+func (r *ValidationResult) keepDoubts(src *Source, now time.Time) {
+	const limit = 3 // a record is written again with each single row
 	var kept []string
 	var codes []reasons.Warning
 	pending := map[string]validate.Pending{}
 	for _, d := range src.CSV.Review.Warned {
-		if d.Kind == validate.Notation || len(kept) == most { // those quote values
+		if d.Kind == validate.Notation || len(kept) == limit { // those quote values
 			continue
 		}
 		d.Hint = ""
@@ -112,83 +114,83 @@ func (r *reviewed) keepDoubts(src *Source, now time.Time) {
 		}
 	}
 	if kept != nil {
-		r.Doubts, r.Codes, r.Doubted, r.Pending = kept, codes, now.Unix(), pending
+		r.Warnings, r.Codes, r.WarnedAt, r.Pending = kept, codes, now.Unix(), pending
 	}
 }
 
-// confirm ends the doubts about an import whose file has come again, and is said to be right.
-func (s *Store) confirm(ctx context.Context, id string) error {
-	c, err := s.edit(ctx)
+// confirmWarnings ends the doubts about an import whose file has come again, and is said to be right.
+func (s *Store) confirmWarnings(ctx context.Context, id string) error {
+	tx, err := s.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	r := c.ownImport(id)
-	if r == nil || r.Doubts == nil {
+	defer tx.Abort()
+	r := tx.EditImport(id)
+	if r == nil || r.Warnings == nil {
 		return nil
 	}
-	r.reviewed = reviewed{Notes: maps.Clone(r.Notes)}
+	r.ValidationResult = ValidationResult{Notes: maps.Clone(r.Notes)}
 	for name, note := range r.Notes {
 		note.Confirmed = note.Jumped
 		r.Notes[name] = note
 	}
-	return c.commit()
+	return tx.Commit()
 }
 
-// doubts returns the doubts with which rows were stored lately.
-func (s *Store) doubts() (all []string) {
-	for _, r := range s.state.Load().imports {
-		at := time.Unix(r.Doubted, 0).UTC()
+// Warnings returns the doubts with which rows were stored lately.
+func (s *Store) Warnings() (all []string) {
+	for _, r := range s.state.Load().Imports {
+		at := time.Unix(r.WarnedAt, 0).UTC()
 		if !r.shows(s.now()) || r.Rows == 0 {
 			continue
 		}
-		for _, text := range r.Doubts {
-			all = append(all, "import "+r.public().ID+" of "+at.Format(time.DateOnly)+": "+text)
+		for _, text := range r.Warnings {
+			all = append(all, "import "+r.Public().ID+" of "+at.Format(time.DateOnly)+": "+text)
 		}
 	}
 	return all
 }
 
 // confirms reports whether a batch that has come again answers doubts. Lost rows come back first.
-func (b *arrivals) confirms(c *change) bool {
-	r := b.ownImport(c)
-	return b.src.CSV.AsIs && r != nil && len(r.Doubts) > 0 && r.Lost == 0
+func (b *batchWriter) confirms(tx *change) bool {
+	r := b.findImport(tx)
+	return b.src.CSV.AsIs && r != nil && len(r.Warnings) > 0 && r.Lost == 0
 }
 
 // confirm ends the doubts about the batch's import, and lets later rows be like the batch.
-func (b *arrivals) confirm(c *change) error {
-	r, review := c.ownImport(b.ownImport(c).ID), b.src.CSV.Review
-	r.reviewed = reviewed{Notes: r.Notes.With(review.Notes, cmp.Or(b.first, r.Doubted))}
-	if err := c.commit(); err != nil {
+func (b *batchWriter) confirm(tx *change) error {
+	r, review := tx.EditImport(b.findImport(tx).ID), b.src.CSV.Review
+	r.ValidationResult = ValidationResult{Notes: r.Notes.With(review.Notes, cmp.Or(b.firstStored, r.WarnedAt))}
+	if err := tx.Commit(); err != nil {
 		return err
 	}
-	c.s.stream.outdate()
+	tx.db.batchHistory.invalidate()
 	return nil
 }
 
-// keepReview writes the results of a batch's review into its import, and notes its last rows.
-func (b *arrivals) keepReview(c *change) {
-	review, m := b.src.CSV.Review, &c.s.stream
+// saveWarnings writes the results of a batch's review into its import, and notes its last rows.
+func (b *batchWriter) saveWarnings(tx *change) {
+	review, m := b.src.CSV.Review, &tx.db.batchHistory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c.settle(review)
+	tx.settle(review)
 	if b.corrects { // the sample of the past has the wrong numbers
 		m.left = 0
 	}
-	if r := b.ownImport(c); r != nil && len(b.After) > 0 {
+	if r := b.findImport(tx); r != nil && len(b.After) > 0 {
 		notes := r.Notes.With(review.Notes, b.arrived)
 		changed := !maps.Equal(notes, r.Notes)
 		if changed {
 			m.left = 0
 		}
 		if changed || len(review.Warned) > 0 {
-			r = c.ownImport(r.ID)
+			r = tx.EditImport(r.ID)
 			r.Notes = notes
 			r.keepDoubts(b.src, time.Unix(b.arrived, 0))
 		}
 	}
 	recent := map[string][]float64{}
-	for name, at := range numberColumns(c.schema, c.shape) {
+	for name, at := range numberColumns(tx.schema, tx.shape) {
 		values := slices.Clone(m.recent[name])
 		for _, row := range b.After[max(0, len(b.After)-recentRows):] {
 			if math.Abs(row[at]) > 0 {
@@ -202,35 +204,35 @@ func (b *arrivals) keepReview(c *change) {
 
 // corrections ends the doubts about stored rows that a change replaces by corrected ones.
 type corrections struct {
-	c       *change
-	doubted []string       // ids of the imports that show doubts about numbers, newest first
-	places  map[string]int // of the numbers in a row
-	found   bool           // whether a number was corrected
+	tx     *change
+	warned []string       // ids of the imports that show doubts about numbers, newest first
+	places map[string]int // of the numbers in a row
+	found  bool           // whether a number was corrected
 }
 
 // newCorrections needs a change that holds the lock.
-func (c *change) newCorrections() corrections {
-	k := corrections{c: c}
-	for _, r := range slices.Backward(c.allImports()) {
-		if len(r.Pending) > 0 && r.shows(c.s.now()) {
-			k.doubted, k.places = append(k.doubted, r.ID), numberColumns(c.schema, c.shape)
+func (tx *change) newCorrections() corrections {
+	k := corrections{tx: tx}
+	for _, r := range slices.Backward(tx.Imports()) {
+		if len(r.Pending) > 0 && r.shows(tx.db.now()) {
+			k.warned, k.places = append(k.warned, r.ID), numberColumns(tx.schema, tx.shape)
 		}
 	}
 	return k
 }
 
-// see takes a replaced row of the block at a place. The row counts for the doubt of its own import
+// observe takes a replaced row of the block at a place. The row counts for the doubt of its own import
 // or else for the newest one, since a doubted file may have replaced the rows of other imports.
-func (k *corrections) see(place uint64, before, after schemas.Row) {
+func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {
 			continue
 		}
-		var found *record
-		for _, id := range k.doubted {
-			r := k.c.ownImport(id)
+		var found *ImportRecord
+		for _, id := range k.warned {
+			r := k.tx.EditImport(id)
 			if r.Pending[name].Corrects(before[at], after[at]) &&
-				(found == nil || id == k.c.block(place).owner) {
+				(found == nil || id == k.tx.Block(place).ImportID) {
 				found = r
 			}
 		}
@@ -243,7 +245,7 @@ func (k *corrections) see(place uint64, before, after schemas.Row) {
 
 // correct counts a corrected number, and ends the column's doubt after the last. Older states
 // share the maps and the list, so it replaces them.
-func (r *reviewed) correct(column string, numbers map[string]int) {
+func (r *ValidationResult) correct(column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]
 	p.Mended++
@@ -252,10 +254,10 @@ func (r *reviewed) correct(column string, numbers map[string]int) {
 		return
 	}
 	delete(r.Pending, column)
-	r.Doubts, r.Codes, _ = r.splitWarnings(numbers,
+	r.Warnings, r.Codes, _ = r.splitWarnings(numbers,
 		func(w reasons.Warning) bool { return w.Column == column })
 	if note := r.Notes[column]; note.Jumped && !note.Confirmed {
 		note.Jumped, note.Part = false, false
-		r.Notes = merged(r.Notes, validate.Notes{column: note})
+		r.Notes = mergeNotes(r.Notes, validate.Notes{column: note})
 	}
 }

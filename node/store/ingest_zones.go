@@ -19,23 +19,23 @@ func (t *Tables) servedZone(table string) (zone string, ok bool) {
 		return "", false
 	}
 	for _, schema := range t.served() {
-		if schema.Name == table && hasParts(schema) {
+		if schema.Name == table && hasTimeParts(schema) {
 			return schema.Zone(), true
 		}
 	}
 	return "", false
 }
 
-func hasParts(schema *schemas.Schema) bool {
+func hasTimeParts(schema *schemas.Schema) bool {
 	return slices.ContainsFunc(schema.Columns, func(c schemas.Column) bool { return c.Part != "" })
 }
 
-// inPresentZone returns the schema for a table without rows. If it names no zone, it gets the one
+// withDefaultZone returns the schema for a table without rows. If it names no zone, it gets the one
 // in which requests are read now. held is nil for a new table. That takes the zone of a served
 // release in place of UTC too, which a draft writes if it knows no other.
-func (s *Store) inPresentZone(held, given *schemas.Schema) *schemas.Schema {
+func (s *Store) withDefaultZone(held, given *schemas.Schema) *schemas.Schema {
 	switch named := given.Zone() != ""; {
-	case !hasParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):
+	case !hasTimeParts(given), named && (held != nil || !timezone.IsUTC(given.Zone())):
 		return given
 	case held != nil:
 		return given.WithZone(held.Zone())
@@ -46,8 +46,8 @@ func (s *Store) inPresentZone(held, given *schemas.Schema) *schemas.Schema {
 	return given
 }
 
-// otherThanServed says that a table reads times otherwise than a release does by itself.
-func otherThanServed(table, release string) string {
+// zoneMismatchNote says that a table reads times otherwise than a release does by itself.
+func zoneMismatchNote(table, release string) string {
 	return fmt.Sprintf("answers move: requests take hours and days in the table's zone (%s), not in "+
 		"that of the release in use (%s); choir data schema --zone changes the table's",
 		cmp.Or(table, "none"), cmp.Or(release, "none"))

@@ -38,7 +38,7 @@ func killed(t *testing.T, s *Store) *Store {
 // and those of the journal.
 func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 	allocated := func() int {
-		stats := s.db.Load().Stats()
+		stats := s.bolt.Load().Stats()
 		return int(stats.TxStats.GetPageCount())
 	}
 	pages = -allocated()
@@ -54,7 +54,7 @@ func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 // BenchmarkSingleRows measures the same by the kernel's count.
 func TestSingleRowsWriteFewPages(t *testing.T) {
 	tier.Long.Require(t)
-	const rows = journalPages + 2
+	const rows = JournalPages + 2
 	for name, more := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey, orderOwner}} {
 		s := ordersStore(t, more...)
 		importOrders(t, s, ordersFrom(1000, 9000), Source{})
@@ -83,7 +83,7 @@ func TestJournalSurvivesAKill(t *testing.T) {
 	importOrders(t, s, ordersFrom(1000, 2030), Source{})
 	old := s.Snapshot()
 	defer old.Close()
-	for i := range journalPages + 10 {
+	for i := range JournalPages + 10 {
 		onDay(s, 1+i)
 		switch i % 4 {
 		case 0:
@@ -93,7 +93,7 @@ func TestJournalSurvivesAKill(t *testing.T) {
 		default:
 			must(t, sendOrder(t, s, i, 5))
 		}
-		if i > 5 && i < journalPages-2 || i > journalPages+3 {
+		if i > 5 && i < JournalPages-2 || i > JournalPages+3 {
 			continue
 		}
 		after := killed(t, s)
@@ -169,9 +169,9 @@ func TestLayoutTellsOfTheJournal(t *testing.T) {
 	crashed := filepath.Dir(copyFiles(t, filepath.Dir(s.path)))
 	must(t, s.Close())
 	for dir, want := range map[string]string{crashed: "3+journal", filepath.Dir(s.path): "3"} {
-		raw(t, dir, func(tx *bbolt.Tx) error {
+		raw(t, dir, func(btx *bbolt.Tx) error {
 			_, err := os.Stat(filepath.Join(dir, FileName+journalSuffix))
-			if got := tx.Bucket(bucketMeta).Get(metaLayout); string(got) != want ||
+			if got := btx.Bucket(bucketMeta).Get(metaLayout); string(got) != want ||
 				(err == nil) != (dir == crashed) {
 				t.Errorf("the layout is %q, want %q; its journal: %v", got, want, err)
 			}
@@ -180,7 +180,7 @@ func TestLayoutTellsOfTheJournal(t *testing.T) {
 	}
 	must(t, os.Remove(filepath.Join(crashed, FileName+journalSuffix)))
 	_, err := openStore(filepath.Join(crashed, FileName), s.box, nil)
-	nodetest.WantError(t, err, "store.db.journal", "missing", damageCure)
+	nodetest.WantError(t, err, "store.db.journal", "missing", RepairHint)
 }
 
 // Backups, erasure and expiry reach the rows of the journal. Afterwards no key opens its pages.
@@ -229,10 +229,10 @@ func TestWipedEndOfTheJournalIsDamage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := damagedCopy(t, dir, box, FileName+journalSuffix, c.how)
-			told, r := f.Damage() != "", f.repaired()[0]
+			reported, r := f.Damage() != "", f.repaired()[0]
 			warns := strings.Contains(fmt.Sprint(r.Warnings), "send them again")
-			if told != c.damaged || warns != c.damaged || r.Sound() == c.damaged {
-				t.Errorf("damage is told: %v; %+v", told, r)
+			if reported != c.damaged || warns != c.damaged || r.Sound() == c.damaged {
+				t.Errorf("damage is told: %v; %+v", reported, r)
 			}
 			wantAmong(t, f.Main(), before, c.lost)
 		})

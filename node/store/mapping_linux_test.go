@@ -18,7 +18,7 @@ func TestReadersReleaseTheMapping(t *testing.T) {
 	for i := range blobs {
 		b, sealed, err := s.sealBlob(make([]byte, 1<<20))
 		if err == nil {
-			err = s.update(func(tx *bbolt.Tx) error { return putBlob(tx, b.id, sealed) })
+			err = s.update(func(btx *bbolt.Tx) error { return putBlob(btx, b.id, sealed) })
 		}
 		blobs[i] = b
 		if err != nil {
@@ -40,15 +40,15 @@ func TestReadersReleaseTheMapping(t *testing.T) {
 func TestDeletingReleasesTheMapping(t *testing.T) {
 	s := openTestStore(t, t.TempDir())
 	var ids []uint64
-	if err := s.update(func(tx *bbolt.Tx) (err error) {
+	if err := s.update(func(btx *bbolt.Tx) (err error) {
 		for id := uint64(1); id <= 400 && err == nil; id++ {
-			ids, err = append(ids, id), putBlob(tx, id, make([]byte, 60<<10))
+			ids, err = append(ids, id), putBlob(btx, id, make([]byte, 60<<10))
 		}
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.update(func(tx *bbolt.Tx) error { return deleteBlobs(tx, ids) }); err != nil {
+	if err := s.update(func(btx *bbolt.Tx) error { return deleteBlobs(btx, ids) }); err != nil {
 		t.Fatal(err)
 	}
 	if got := resident(t, s.path); got > 2*mappedBytes {

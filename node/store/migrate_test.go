@@ -86,11 +86,11 @@ func TestReleasedStoresOpenWhole(t *testing.T) {
 type oldStore struct {
 	dir     string
 	box     *seal.Box
-	records []record
+	records []ImportRecord
 }
 
 // oldRow is row n of an old import.
-func oldRow(r *record, n int) schemas.Row {
+func oldRow(r *ImportRecord, n int) schemas.Row {
 	row := make(schemas.Row, 129)
 	for k := range 128 {
 		row[k] = 1 / float64(n+k+int(r.Order)<<20)
@@ -106,7 +106,7 @@ func makeOld(t *testing.T, dir string, sizes ...int) *oldStore {
 	must(t, err)
 	o, schema := &oldStore{dir: dir, box: key.Sub("store")}, bulkySchema(t)
 	for i, n := range sizes {
-		r := record{Order: uint64(i + 1), Shares: Shares{70, 20, 10}, Import: Import{Rows: n,
+		r := ImportRecord{Order: uint64(i + 1), Shares: Shares{70, 20, 10}, Import: Import{Rows: n,
 			ID: fmt.Sprintf("%08d", 99-i), File: "a.csv", Digest: fmt.Sprint(i),
 			Time: time.Unix(1e9+int64(i), 0).UTC()}}
 		if i == 1 {
@@ -117,9 +117,9 @@ func makeOld(t *testing.T, dir string, sizes ...int) *oldStore {
 	var keys, index canon.Writer
 	keys.Uint(keysOfLayout2)
 	keys.Uint(uint64(len(sizes)))
-	raw(t, dir, func(tx *bbolt.Tx) error {
+	raw(t, dir, func(btx *bbolt.Tx) error {
 		for _, name := range append(oldBuckets, bucketMeta) {
-			_, err := tx.CreateBucket(name)
+			_, err := btx.CreateBucket(name)
 			must(t, err)
 		}
 		for _, r := range slices.Backward(o.records) {
@@ -129,9 +129,9 @@ func makeOld(t *testing.T, dir string, sizes ...int) *oldStore {
 			index.String(r.ID)
 			box, err := o.box.Under(key)
 			must(t, err)
-			putOld(t, tx, &r, box, schema)
+			putOld(t, btx, &r, box, schema)
 		}
-		meta := tx.Bucket(bucketMeta)
+		meta := btx.Bucket(bucketMeta)
 		return errors.Join(meta.Put(metaLayout, []byte(oldLayout)),
 			meta.Put(oldIndex, o.box.Seal([]byte("meta|index"), index.Buf)),
 			meta.Put(metaSchema, o.box.Seal([]byte("meta|schema"), schema.Encode())))
@@ -141,19 +141,19 @@ func makeOld(t *testing.T, dir string, sizes ...int) *oldStore {
 	return o
 }
 
-func putOld(t *testing.T, tx *bbolt.Tx, r *record, box *seal.Box, schema *schemas.Schema) {
-	rows, err := tx.Bucket(oldRows).CreateBucket([]byte(r.ID))
+func putOld(t *testing.T, btx *bbolt.Tx, r *ImportRecord, box *seal.Box, schema *schemas.Schema) {
+	rows, err := btx.Bucket(oldRows).CreateBucket([]byte(r.ID))
 	must(t, err)
 	rows.FillPercent = 0.95
 	for n := 1; n <= r.Rows; n++ {
 		plain, err := schema.EncodeRow(oldRow(r, n))
 		must(t, errors.Join(err, rows.Put(numberKey(uint64(n)), box.Seal(oldRowPlace(r.ID, n), plain))))
-		d := answerKey(fmt.Sprint(n))
+		d := FeedbackKeyOf(fmt.Sprint(n))
 		if r.Feedback {
-			must(t, tx.Bucket(oldAnswers).Put(d[:], numberKey(uint64(n))))
+			must(t, btx.Bucket(oldAnswers).Put(d[:], numberKey(uint64(n))))
 		}
 	}
-	must(t, tx.Bucket(oldImports).Put([]byte(r.ID), box.Seal(oldRecordPlace(r.ID), r.encode())))
+	must(t, btx.Bucket(oldImports).Put([]byte(r.ID), box.Seal(oldRecordPlace(r.ID), r.encode())))
 }
 
 // check checks that a store has exactly the old rows, and nothing else of layout 2.
@@ -164,9 +164,9 @@ func (o *oldStore) check(t *testing.T, s *Store) {
 	must(t, sn.Scan(func(row schemas.Row, m *Meta) error {
 		r := &records[0]
 		n++
-		want := Meta{Part: r.part(n), Arrived: r.Time.Unix(), FirstSeen: r.Time.Unix()}
+		want := Meta{Part: r.PartOf(n), Arrived: r.Time.Unix(), FirstSeen: r.Time.Unix()}
 		if r.Feedback {
-			want.answer = answerKey(fmt.Sprint(n))
+			want.feedbackKey = FeedbackKeyOf(fmt.Sprint(n))
 		}
 		if *m != want || !slices.Equal(row, oldRow(r, n)) {
 			return fmt.Errorf("row %d of import %s is another, with %+v", n, r.ID, *m)
@@ -181,7 +181,7 @@ func (o *oldStore) check(t *testing.T, s *Store) {
 		t.Errorf("%d imports are incomplete: %+v", len(records), s.List())
 	}
 	wantNothing(t, s, len(o.records))
-	if n := countKeys(t, s, bucketAnswers); n != o.records[1].Rows {
+	if n := countKeys(t, s, bucketFeedback); n != o.records[1].Rows {
 		t.Errorf("%d predictions are answered, want %d", n, o.records[1].Rows)
 	}
 	if err := s.AddExample("2", oldRow(&o.records[1], 2), time.Now()); !errors.Is(err, ErrAnswered) {
@@ -308,17 +308,17 @@ func TestMigrationIsTold(t *testing.T) {
 // as it is.
 func TestMigrationOfADamagedStore(t *testing.T) {
 	o := makeOld(t, t.TempDir(), 9, 3)
-	rows := func(tx *bbolt.Tx) *bbolt.Bucket { return tx.Bucket(oldRows).Bucket([]byte("00000099")) }
-	raw(t, o.dir, func(tx *bbolt.Tx) error { return rows(tx).Delete(numberKey(4)) })
+	rows := func(btx *bbolt.Tx) *bbolt.Bucket { return btx.Bucket(oldRows).Bucket([]byte("00000099")) }
+	raw(t, o.dir, func(btx *bbolt.Tx) error { return rows(btx).Delete(numberKey(4)) })
 	before := nodetest.ReadFiles(t, o.dir)
 	_, err := openIn(o.dir)
-	nodetest.WantError(t, err, "row 4 of import 00000099 is missing", damageCure)
+	nodetest.WantError(t, err, "row 4 of import 00000099 is missing", RepairHint)
 	for path, body := range nodetest.ReadFiles(t, o.dir) {
 		if !bytes.Equal(body, before[path]) {
 			t.Errorf("%s has changed", path)
 		}
 	}
-	raw(t, o.dir, func(tx *bbolt.Tx) error { return rows(tx).Put(numberKey(4), []byte("x")) })
+	raw(t, o.dir, func(btx *bbolt.Tx) error { return rows(btx).Put(numberKey(4), []byte("x")) })
 	s := openTestStore(t, o.dir)
 	must(t, s.Scrub(t.Context()))
 	if got := s.Damage(); !strings.Contains(got, "row 4 of import 00000099 is damaged") ||
@@ -333,9 +333,9 @@ func TestMigrationOfADamagedStore(t *testing.T) {
 func TestNewerLayoutIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	must(t, toyStore(t, dir, 1).Close())
-	raw(t, dir, func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketMeta).Put(metaLayout, []byte("4"))
+	raw(t, dir, func(btx *bbolt.Tx) error {
+		return btx.Bucket(bucketMeta).Put(metaLayout, []byte("4"))
 	})
 	_, err := openIn(dir)
-	nodetest.WantError(t, err, `its layout is "4"`, newerCure)
+	nodetest.WantError(t, err, `its layout is "4"`, newerVersionHint)
 }

@@ -29,10 +29,10 @@ func (t *Tables) beginTables() (*newTables, error) {
 		return t.beginTables()
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, diskError(err)
+		return nil, DiskError(err)
 	}
 	err := os.WriteFile(n.path(unfinishedFile), nil, 0o600)
-	return n, diskError(errors.Join(err, osfile.SyncDir(dir), osfile.SyncDir(t.dir)))
+	return n, DiskError(errors.Join(err, osfile.SyncDir(dir), osfile.SyncDir(t.dir)))
 }
 
 func (n *newTables) path(name string) string {
@@ -43,7 +43,7 @@ func (n *newTables) path(name string) string {
 func (n *newTables) add(name string) (*Store, error) {
 	dir := n.path(pathName(name))
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, diskError(err)
+		return nil, DiskError(err)
 	}
 	s := n.t.openSlot(dir)
 	n.slots = append(n.slots, s)

@@ -45,7 +45,7 @@ func TestWorkbookIsSpooledBesideTheStore(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	rows := 0
-	_, err = s.readRows(newInput(ctx, bytes.NewBuffer(file), &Source{}, 0), data.NewGrowth(schema),
+	_, err = s.readRows(NewInput(ctx, bytes.NewBuffer(file), &Source{}, 0), data.NewGrowth(schema),
 		func(int, schemas.Row) error { rows++; cancel(); return nil })
 	if !errors.Is(err, context.Canceled) || rows != 1 {
 		t.Errorf("after a cancellation: %d rows, %v", rows, err)

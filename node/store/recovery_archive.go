@@ -42,13 +42,13 @@ func (t *Tables) writeTables(ctx context.Context, out *frameWriter, snapshots []
 	for _, sn := range snapshots {
 		out.write(framePiece, []byte(backupMagic))
 		if err := sn.writeTable(ctx, pieceWriter{out}, func(int64) {}); err != nil {
-			return fmt.Errorf("table %s: %w", short(sn.Schema().Name), err)
+			return fmt.Errorf("table %s: %w", ShortName(sn.Schema().Name), err)
 		}
 		out.write(framePiece)
 	}
 	for _, sn := range snapshots { // no table may keep a customer whom a later one has lost
 		if err := sn.Err(); err != nil {
-			return fmt.Errorf("table %s: %w; start the backup again", short(sn.Schema().Name), err)
+			return fmt.Errorf("table %s: %w; start the backup again", ShortName(sn.Schema().Name), err)
 		}
 	}
 	if out.err != nil {
@@ -67,20 +67,20 @@ func (p pieceWriter) Write(b []byte) (int, error) {
 	return len(b), p.out.err
 }
 
-// tableBackup is a backup whose tables have not been read yet.
-type tableBackup struct {
+// Archive is a backup whose tables have not been read yet.
+type Archive struct {
 	in            *bufio.Reader
-	names, wanted []string
-	latest        string
+	Names, wanted []string
+	Latest        string
 	single        io.Reader // the plaintext, if it is the backup of a Store
 }
 
-func openTableBackup(r io.Reader, unlock seal.Unlock) (*tableBackup, error) {
+func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	plain, err := seal.OpenStream(r, unlock)
 	if err != nil {
 		return nil, backupError(err)
 	}
-	b := &tableBackup{in: bufio.NewReader(plain)}
+	b := &Archive{in: bufio.NewReader(plain)}
 	magic := make([]byte, len(tablesMagic))
 	_, err = io.ReadFull(b.in, magic)
 	switch string(magic) {
@@ -93,7 +93,7 @@ func openTableBackup(r io.Reader, unlock seal.Unlock) (*tableBackup, error) {
 }
 
 // readSchema finds the name of the only table.
-func (b *tableBackup) readSchema(magic string) error {
+func (b *Archive) readSchema(magic string) error {
 	var body []byte
 	kind, err := readFrame(b.in, &body)
 	if err != nil || kind != frameSchema {
@@ -106,7 +106,7 @@ func (b *tableBackup) readSchema(magic string) error {
 	var head bytes.Buffer
 	again := newFrameWriter(&head)
 	again.write(frameSchema, body)
-	b.names, b.single = []string{schema.Name}, io.MultiReader(strings.NewReader(magic), &head, b.in)
+	b.Names, b.single = []string{schema.Name}, io.MultiReader(strings.NewReader(magic), &head, b.in)
 	return again.w.Flush()
 }
 
@@ -119,22 +119,22 @@ func malformed(err error) error {
 }
 
 // readHead reads the names of the tables, and the sections.
-func (b *tableBackup) readHead() error {
+func (b *Archive) readHead() error {
 	var body []byte
 	for {
 		switch kind, err := readFrame(b.in, &body); {
 		case err != nil:
 			return malformed(err)
-		case kind == frameTable && len(body) > 0 && !slices.Contains(b.names, string(body)):
-			b.names = append(b.names, string(body))
+		case kind == frameTable && len(body) > 0 && !slices.Contains(b.Names, string(body)):
+			b.Names = append(b.Names, string(body))
 		case kind == frameSection:
 			r := canon.NewReader(body)
 			if name := r.String(); name != sectionLatest {
 				return fmt.Errorf("the backup has a section %q; use the newer choir that made it",
-					short(name))
+					ShortName(name))
 			}
-			b.latest = r.String()
-		case kind == frameEnd && len(b.names) > 0:
+			b.Latest = r.String()
+		case kind == frameEnd && len(b.Names) > 0:
 			return nil
 		default:
 			return malformed(nil)
@@ -142,21 +142,21 @@ func (b *tableBackup) readHead() error {
 	}
 }
 
-// each calls read with the plaintext of each wanted table. It reads the whole backup.
-func (b *tableBackup) each(read func(name string, plain io.Reader) error) error {
+// Each calls read with the plaintext of each wanted table. It reads the whole backup.
+func (b *Archive) Each(read func(name string, plain io.Reader) error) error {
 	if b.single != nil {
-		return read(b.names[0], b.single)
+		return read(b.Names[0], b.single)
 	}
-	for i, name := range b.names {
+	for i, name := range b.Names {
 		var err error
-		pieces := &pieceReader{in: b.in, last: i == len(b.names)-1}
+		pieces := &pieceReader{in: b.in, last: i == len(b.Names)-1}
 		if slices.Contains(b.wanted, name) {
 			err = read(name, pieces)
 		} else {
 			_, err = io.Copy(io.Discard, pieces)
 		}
 		if err != nil {
-			return fmt.Errorf("table %s: %w", short(name), cmp.Or(pieces.err, err))
+			return fmt.Errorf("table %s: %w", ShortName(name), cmp.Or(pieces.err, err))
 		}
 	}
 	return nil
@@ -195,25 +195,25 @@ func (p *pieceReader) next() error {
 }
 
 // restoreOne restores one table into a store that is in use.
-func restoreOne(b *tableBackup, s *Store) error {
-	c, err := s.beginRestore()
+func restoreOne(b *Archive, t *Store) error {
+	tx, err := t.beginRestore()
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	if err := b.each(c.readNamed); err != nil {
+	defer tx.Abort()
+	if err := b.Each(tx.readNamed); err != nil {
 		return err
 	}
-	if err := s.forgetting.inherit(c.ledger); err != nil {
+	if err := t.policy.inherit(tx.ledger); err != nil {
 		return err
 	}
-	return c.commitRestore(s)
+	return tx.commitRestore(t)
 }
 
 // readNamed is readBackup for a table whose name is known.
-func (c *change) readNamed(name string, plain io.Reader) error {
-	if err := c.readBackup(plain); err != nil {
+func (tx *change) readNamed(name string, plain io.Reader) error {
+	if err := tx.readBackup(plain); err != nil {
 		return err
 	}
-	return onlyIf(c.schema.Name != name, ErrDamagedBackup)
+	return onlyIf(tx.schema.Name != name, ErrDamagedBackup)
 }

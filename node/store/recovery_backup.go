@@ -31,10 +31,10 @@ const (
 // Backup writes schema, imports, rows and feedback as one age file. It leaves out the node's
 // identity. An interrupted backup lacks its end, and Restore refuses it. progress may be nil; it
 // receives numbers of rows.
-func (s *Store) Backup(
+func (t *Store) Backup(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
 ) error {
-	sn := s.Snapshot()
+	sn := t.Snapshot()
 	defer sn.Close()
 	return sn.backup(ctx, w, lock, progress)
 }
@@ -44,7 +44,7 @@ func (sn *Snapshot) backup(
 ) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("back up %s: %w", sn.s.path, diskError(err))
+			err = fmt.Errorf("back up %s: %w", sn.db.path, DiskError(err))
 		}
 	}()
 	if sn.Schema() == nil {
@@ -78,7 +78,7 @@ func (sn *Snapshot) writeBackup(
 
 // rows returns the number of rows, with hidden ones.
 func (sn *Snapshot) rows() (n int64) {
-	for _, r := range sn.state.imports {
+	for _, r := range sn.state.Imports {
 		n += int64(r.Rows + r.Hidden)
 	}
 	return n
@@ -98,7 +98,7 @@ func (sn *Snapshot) writeTable(ctx context.Context, w io.Writer, progress func(r
 	if errors.Is(err, ErrErased) {
 		return fmt.Errorf("%w; start the backup again", err)
 	}
-	if errors.As(err, new(*rowError)) {
+	if errors.As(err, new(*BlockError)) {
 		return fmt.Errorf("%w, and a backup with --skip-damaged leaves the rest out", err)
 	}
 	if err != nil {
@@ -108,29 +108,29 @@ func (sn *Snapshot) writeTable(ctx context.Context, w io.Writer, progress func(r
 	return errors.Join(out.err, out.w.Flush())
 }
 
-// inBackups reports whether backups have the value of a name.
-func inBackups(name string) bool {
-	return !strings.HasPrefix(name, localPrefix) && !strings.HasPrefix(name, shapePrefix)
+// InBackups reports whether backups have the value of a name.
+func InBackups(name string) bool {
+	return !strings.HasPrefix(name, LocalPrefix) && !strings.HasPrefix(name, shapePrefix)
 }
 
 func (sn *Snapshot) writeValues(out *frameWriter) error {
-	if lost := sn.s.forgetting.lostStones; lost != nil {
+	if lost := sn.db.policy.lostTombstones; lost != nil {
 		return lost
 	}
 	// An erasure that finished after the snapshot was taken has ended it.
-	if stones := sn.s.forgetting.tombstones(); len(stones) > 0 {
+	if stones := sn.db.policy.Tombstones(); len(stones) > 0 {
 		out.writeValue(tombstonesValue, stones.Encode())
 	}
-	if err := sn.s.forgetting.writeLedger(out); err != nil {
+	if err := sn.db.policy.writeLedger(out); err != nil {
 		return err
 	}
 	for _, v := range sn.state.values {
-		if !inBackups(v.name) {
+		if !InBackups(v.name) {
 			continue
 		}
 		b, err := v.read(nil, sn.readBlob)
-		if errors.Is(err, errDamaged) {
-			b, err = v.read(nil, sn.s.readFlipped)
+		if errors.Is(err, ErrDamaged) {
+			b, err = v.read(nil, sn.db.readFlipped)
 		}
 		if err != nil {
 			return err
@@ -144,25 +144,25 @@ func (sn *Snapshot) writeImports(
 	ctx context.Context, out *frameWriter, progress func(rows int64),
 ) error {
 	var rows Batch
-	blocks := sn.state.inOrder()
-	for _, r := range sn.state.imports {
+	blocks := sn.state.InOrder()
+	for _, r := range sn.state.Imports {
 		out.write(frameImport, r.encode())
-		for ; len(blocks) > 0 && blocks[0].owner == r.ID; blocks = blocks[1:] {
+		for ; len(blocks) > 0 && blocks[0].ImportID == r.ID; blocks = blocks[1:] {
 			b := blocks[0]
-			if err := sn.read(b, &rows); err != nil {
+			if err := sn.ReadBlock(b, &rows); err != nil {
 				return err
 			}
-			if b.shape != sn.state.shape.id {
-				rows.encode(sn.state.shape)
+			if b.ShapeID != sn.state.Shape.ID {
+				rows.encode(sn.state.Shape)
 			}
 			var head canon.Writer
-			head.Uint(b.place)
+			head.Uint(b.Place)
 			head.Bytes(b.marks)
 			out.write(frameBlock, head.Buf, rows.plain)
 			if err := errors.Join(out.err, ctx.Err()); err != nil {
 				return err
 			}
-			progress(int64(b.rows()))
+			progress(int64(b.Len()))
 		}
 	}
 	return nil
@@ -216,7 +216,7 @@ type Ledger interface {
 // ledgerValue names the ledger in the stream of each table. No store keeps it.
 const ledgerValue = "node/ledger"
 
-func (f *forgetting) writeLedger(out *frameWriter) error {
+func (f *Policy) writeLedger(out *frameWriter) error {
 	if f.ledger == nil {
 		return nil
 	}
@@ -227,7 +227,7 @@ func (f *forgetting) writeLedger(out *frameWriter) error {
 	return err
 }
 
-func (f *forgetting) inherit(exported []byte) error {
+func (f *Policy) inherit(exported []byte) error {
 	if f.ledger == nil {
 		return nil
 	}

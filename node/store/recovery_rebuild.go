@@ -9,19 +9,19 @@ import (
 
 // rebuild repairs a table by way of a new file. The caller holds mu.
 func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) (err error) {
-	if s.store == nil && !errors.Is(s.err, errDamaged) {
+	if s.store == nil && !errors.Is(s.err, ErrDamaged) {
 		return s.err
 	}
 	b := &rebuilding{Repair: r, path: filepath.Join(s.dir, FileName), live: s.store}
 	if b.live != nil { // a change that began before the damage was known ends first
-		c, err := b.live.edit(ctx)
+		tx, err := b.live.Edit(ctx)
 		if err != nil {
 			return err
 		}
-		defer c.abort()
+		defer tx.Abort()
 	}
 	next := newStore(b.path+rebuiltSuffix, t.key.Sub("store"), t.log)
-	next.forgetting = t.forgetting
+	next.policy = t.policy
 	if b.live != nil {
 		next.beforeWrite = b.live.beforeWrite
 	}
@@ -60,24 +60,24 @@ func (b *rebuilding) replay(ctx context.Context, next *Store) error {
 	if found.damaged {
 		b.countLost(next.state.Load(), found.later)
 	}
-	c, err := next.edit(ctx)
+	tx, err := next.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	if b.live == nil && c.outgrowsSchema() {
-		return errEarlierSchema
+	defer tx.Abort()
+	if b.live == nil && tx.OutgrowsSchema() {
+		return ErrEarlierSchema
 	}
-	if c.shape != nil && len(c.blocks()) > 0 { // its entry may be lost
-		err = c.put(shapeName(c.shape.id), c.shape.encoded)
+	if tx.shape != nil && len(tx.Blocks()) > 0 { // its entry may be lost
+		err = tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded)
 	}
-	if (b.doubt || found.damaged) && keyColumns(c.schema) != nil {
+	if (b.incomplete || found.damaged) && KeyColumns(tx.schema) != nil {
 		b.Warnings = append(b.Warnings, "keys may be lost: as after a restore, jobs with a window "+
 			"leave out the new keys of one day; import the lost rows first")
-		err = errors.Join(err, c.put(catchUpName, nil), c.put(keyCoverName, nil))
+		err = errors.Join(err, tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 	}
 	if err != nil {
 		return err
 	}
-	return c.commit()
+	return tx.Commit()
 }

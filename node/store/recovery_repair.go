@@ -30,9 +30,9 @@ type Loss struct {
 // Sound reports whether the table needed no repair.
 func (r *Repair) Sound() bool { return len(r.Lost)+len(r.Mended) == 0 && r.Failed == "" }
 
-// lose adds rows to the loss of an import.
-func (r *Repair) lose(of *record, rows int) {
-	id := of.public().ID
+// noteLost adds rows to the loss of an import.
+func (r *Repair) noteLost(of *ImportRecord, rows int) {
+	id := of.Public().ID
 	i := slices.IndexFunc(r.Lost, func(l Loss) bool { return l.Import == id })
 	if i < 0 {
 		i, r.Lost = len(r.Lost), append(r.Lost, Loss{Table: r.Table, Import: id, File: of.File})
@@ -41,64 +41,64 @@ func (r *Repair) lose(of *record, rows int) {
 }
 
 // repair drops damaged blocks and mends the values, in a store whose file is sound otherwise.
-func (s *Store) repair(ctx context.Context, r *Repair, dryRun bool) error {
-	c, err := s.edit(ctx)
+func (t *Store) repair(ctx context.Context, r *Repair, dryRun bool) error {
+	tx, err := t.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	c.urgent = true
-	damaged, err := c.base.damagedBlocks(ctx)
+	defer tx.Abort()
+	tx.usesReserve = true
+	damaged, err := tx.base.DamagedBlocks(ctx)
 	if err != nil {
 		return err
 	}
 	for _, b := range damaged {
-		own := c.ownImport(b.owner)
-		own.Lost += b.rows()
-		r.lose(own, b.rows())
-		c.drop(b.place)
-		r.Rows -= b.rows()
+		own := tx.EditImport(b.ImportID)
+		own.Lost += b.Len()
+		r.noteLost(own, b.Len())
+		tx.DropBlock(b.Place)
+		r.Rows -= b.Len()
 	}
-	r.Rows += int(c.base.rows())
-	if err := c.mendValues(ctx, r); err != nil || dryRun {
+	r.Rows += int(tx.base.rows())
+	if err := tx.mendValues(ctx, r); err != nil || dryRun {
 		return err
 	}
-	if len(c.written)+len(c.values) > 0 {
-		c.repairs, c.endsJournal = true, true
-		err = c.commit()
+	if len(tx.written)+len(tx.values) > 0 {
+		tx.repairs, tx.endsJournal = true, true
+		err = tx.Commit()
 	} else {
-		err = c.endJournal() // its pages may be damaged
+		err = tx.EndJournal() // its pages may be damaged
 	}
-	c.abort()
+	tx.Abort()
 	if err != nil {
 		return err
 	}
-	return s.recheckAnswers(ctx)
+	return t.RecheckFeedbackIndex(ctx)
 }
 
 // mendValues writes the damaged values anew. Those of the indexes follow from the rows and the
 // other pages, unless only a bit has flipped.
-func (c *change) mendValues(ctx context.Context, r *Repair) error {
-	for _, v := range c.base.state.values {
-		_, err := v.read(nil, c.readBlob)
-		if !errors.Is(err, errDamaged) || c.s.broken.Load() {
+func (tx *change) mendValues(ctx context.Context, r *Repair) error {
+	for _, v := range tx.base.state.values {
+		_, err := v.read(nil, tx.readBlob)
+		if !errors.Is(err, ErrDamaged) || tx.db.broken.Load() {
 			if err := errors.Join(err, ctx.Err()); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := c.mendValue(v); err != nil {
+		if err := tx.RepairValue(v); err != nil {
 			return err
 		}
-		r.mend(describeValue(v.name))
+		r.noteRepaired(DescribeValue(v.name))
 	}
-	if err := c.mendKeys(ctx, r); err != nil {
+	if err := tx.RepairKeyIndex(ctx, r); err != nil {
 		return err
 	}
-	return c.mendTokens(r)
+	return tx.RepairTokenIndex(r)
 }
 
-func (r *Repair) mend(part string) {
+func (r *Repair) noteRepaired(part string) {
 	if !slices.Contains(r.Mended, part) {
 		r.Mended = append(r.Mended, part)
 	}

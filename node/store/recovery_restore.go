@@ -19,41 +19,41 @@ import (
 // Backups of earlier versions have a frame for each row in place of blocks, and no values. Each row
 // of feedback is followed by the digest of its prediction's id.
 const (
-	oldBackupMagic = "choir backup 1\n"
-	frameRow       = 'R'
-	frameAnswer    = 'A'
+	oldBackupMagic   = "choir backup 1\n"
+	frameRow         = 'R'
+	frameFeedbackKey = 'A'
 )
 
 // Restore reads a backup into a store without rows. It restores everything, or nothing if the
 // backup is damaged, cut short or for another key, or if ctx ends. Imports get new keys and ids.
 // progress may be nil; it receives numbers of bytes. size is the size of the backup, 0 if unknown.
-func (s *Store) Restore(
+func (t *Store) Restore(
 	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64, progress func(done, size int64),
 ) ([]Import, error) {
-	if err := s.restore(newInput(ctx, r, &Source{Size: size, Progress: progress}, 0),
+	if err := t.restore(NewInput(ctx, r, &Source{Size: size, Progress: progress}, 0),
 		unlock); err != nil {
-		return nil, fmt.Errorf("restore %s: %w; nothing was restored", s.path, err)
+		return nil, fmt.Errorf("restore %s: %w; nothing was restored", t.path, err)
 	}
-	return s.List(), nil
+	return t.List(), nil
 }
 
-func (s *Store) restore(r io.Reader, unlock seal.Unlock) error {
-	c, err := s.beginRestore()
+func (t *Store) restore(r io.Reader, unlock seal.Unlock) error {
+	tx, err := t.beginRestore()
 	if err != nil {
 		return err
 	}
-	defer c.abort()
+	defer tx.Abort()
 	plain, err := seal.OpenStream(r, unlock)
 	if err != nil {
 		return backupError(err)
 	}
-	if err := c.readBackup(plain); err != nil {
+	if err := tx.readBackup(plain); err != nil {
 		return err
 	}
-	if err := s.forgetting.inherit(c.ledger); err != nil {
+	if err := t.policy.inherit(tx.ledger); err != nil {
 		return err
 	}
-	return c.commitRestore(s)
+	return tx.commitRestore(t)
 }
 
 // backupError explains why a backup cannot be opened.
@@ -68,22 +68,22 @@ func backupError(err error) error {
 }
 
 // beginRestore starts a change of a store without rows. The caller must abort it.
-func (s *Store) beginRestore() (*change, error) {
-	c := s.begin()
-	s.mu.Lock()
-	alone := s.underway == 1
-	s.mu.Unlock()
-	if !alone || len(c.base.state.imports) > 0 {
-		c.abort()
+func (t *Store) beginRestore() (*change, error) {
+	tx := t.Begin()
+	t.mu.Lock()
+	alone := t.staging == 1
+	t.mu.Unlock()
+	if !alone || len(tx.base.state.Imports) > 0 {
+		tx.Abort()
 		return nil, ErrHoldsRows
 	}
-	c.restore = true
-	return c, nil
+	tx.restore = true
+	return tx, nil
 }
 
 // readBackup reads the plaintext of a backup of either version, up to io.EOF. Afterwards the change
 // holds the lock, and is ready to commit.
-func (c *change) readBackup(plain io.Reader) error {
+func (tx *change) readBackup(plain io.Reader) error {
 	in := bufio.NewReaderSize(plain, 1<<16)
 	magic := make([]byte, len(backupMagic))
 	_, err := io.ReadFull(in, magic)
@@ -91,21 +91,21 @@ func (c *change) readBackup(plain io.Reader) error {
 	if err != nil || !old && string(magic) != backupMagic {
 		return errors.Join(ErrNoBackup, onlyIf(errors.Is(err, seal.ErrSealed), backupError(err)))
 	}
-	if err := c.readTable(in, old); err != nil {
+	if err := tx.readTable(in, old); err != nil {
 		return err
 	}
 	if _, err := in.ReadByte(); !errors.Is(err, io.EOF) {
 		return errors.Join(errors.New("there is data after the end of the backup"), backupError(err))
 	}
-	return c.lockEmpty()
+	return tx.lockEmpty()
 }
 
 // lockEmpty takes the lock for a restore.
-func (c *change) lockEmpty() error {
-	if err := c.lock(context.Background()); err != nil {
+func (tx *change) lockEmpty() error {
+	if err := tx.Lock(context.Background()); err != nil {
 		return err
 	}
-	if len(c.base.state.imports) > 0 {
+	if len(tx.base.state.Imports) > 0 {
 		return errors.New("rows were added in the meantime; restore into an empty store")
 	}
 	return nil
@@ -113,22 +113,22 @@ func (c *change) lockEmpty() error {
 
 // restorer reads the stream of a table.
 type restorer struct {
-	c       *change
-	old     bool            // the stream is of the first version
-	lenient *schemas.Schema // the backup's, without required values: rows may be older than a column
-	to      *appender       // the import to which rows belong
-	want    int             // its number of rows, by its record
-	got     int             // its rows so far
-	last    uint64          // place of its last block
-	answers int             // its rows that have an answer
-	rows    uint64          // of all imports
-	batch   Batch
-	row     schemas.Row // an old row of feedback that awaits its answer
+	tx           *change
+	old          bool            // the stream is of the first version
+	lenient      *schemas.Schema // the backup's, without required values: rows may be older than a column
+	to           *Appender       // the import to which rows belong
+	want         int             // its number of rows, by its record
+	got          int             // its rows so far
+	last         uint64          // place of its last block
+	feedbackRows int             // its rows that have an answer
+	rows         uint64          // of all imports
+	batch        Batch
+	row          schemas.Row // an old row of feedback that awaits its answer
 }
 
 // readTable reads the stream of a table, and no byte more.
-func (c *change) readTable(in *bufio.Reader, old bool) error {
-	re := &restorer{c: c, old: old}
+func (tx *change) readTable(in *bufio.Reader, old bool) error {
+	re := &restorer{tx: tx, old: old}
 	var body []byte
 	for {
 		kind, err := readFrame(in, &body)
@@ -170,21 +170,21 @@ func (re *restorer) take(kind byte, body []byte) error {
 		return re.takeImport(body)
 	case kind == frameValue && re.lenient != nil && !re.old:
 		r := canon.NewReader(body)
-		if name := r.String(); r.Err() == nil && inBackups(name) {
+		if name := r.String(); r.Err() == nil && InBackups(name) {
 			value := body[len(binary.AppendUvarint(nil, uint64(len(name))))+len(name):]
 			if name == ledgerValue {
-				re.c.ledger = slices.Clone(value)
+				re.tx.ledger = slices.Clone(value)
 				return nil
 			}
-			return re.c.put(name, value)
+			return re.tx.PutValue(name, value)
 		}
 	case kind == frameBlock && re.to != nil && !re.old:
 		return re.takeBlock(body)
 	case kind == frameRow && re.to != nil && re.old:
 		return re.takeRow(body)
-	case kind == frameAnswer && re.row != nil && len(body) == len(digest{}):
-		re.answers++
-		return re.addOld(digest(body))
+	case kind == frameFeedbackKey && re.row != nil && len(body) == len(FeedbackKey{}):
+		re.feedbackRows++
+		return re.addOld(FeedbackKey(body))
 	}
 	return fmt.Errorf("the backup has a part %q in the wrong place", kind)
 }
@@ -194,7 +194,7 @@ func (re *restorer) takeSchema(body []byte) error {
 	if err != nil {
 		return err
 	}
-	re.c.setSchema(schema)
+	re.tx.SetSchema(schema)
 	lenient := *schema
 	lenient.Columns = slices.Clone(schema.Columns)
 	for i := range lenient.Columns {
@@ -209,74 +209,74 @@ func (re *restorer) takeImport(body []byte) error {
 	if err := re.checkImport(); err != nil {
 		return err
 	}
-	var r record
+	var r ImportRecord
 	err := json.Unmarshal(body, &r)
-	if err == nil && r.Feedback && slices.ContainsFunc(re.c.added,
-		func(r *record) bool { return r.Feedback }) {
+	if err == nil && r.Feedback && slices.ContainsFunc(re.tx.added,
+		func(r *ImportRecord) bool { return r.Feedback }) {
 		err = errors.New("it is feedback, as an earlier one is")
 	}
 	if err != nil {
-		return fmt.Errorf("import %d of the backup: %w", len(re.c.added)+1, err)
+		return fmt.Errorf("import %d of the backup: %w", len(re.tx.added)+1, err)
 	}
 	if re.to != nil { // only the newest import needs an appender, and its memory
-		re.to.settle()
-		re.c.appenders = nil
+		re.to.flush()
+		re.tx.appenders = nil
 		if re.to.err != nil {
 			return re.to.err
 		}
 	}
-	r.ID = re.c.newID()
-	re.to, re.want, re.got, re.last, re.answers = re.c.addImport(r), r.Rows+r.Hidden, 0, 0, 0
-	re.to.now = r.Time.Unix()
+	r.ID = re.tx.NewImportID()
+	re.to, re.want, re.got, re.last, re.feedbackRows = re.tx.AddImport(r), r.Rows+r.Hidden, 0, 0, 0
+	re.to.Now = r.Time.Unix()
 	return nil
 }
 
 func (re *restorer) takeBlock(body []byte) error {
-	c, rows, r := re.c, &re.batch, canon.NewReader(body)
+	tx, rows, r := re.tx, &re.batch, canon.NewReader(body)
 	place, marks := r.Uint(), r.Bytes()
 	var head canon.Writer
 	head.Uint(place)
 	head.Bytes(marks)
-	if r.Err() != nil || place <= re.last || place > math.MaxInt64 || c.written[place] != nil ||
-		rows.decode(body[len(head.Buf):], c.shape.width(), nil) != nil ||
+	if r.Err() != nil || place <= re.last || place > math.MaxInt64 || tx.written[place] != nil ||
+		rows.decode(body[len(head.Buf):], tx.shape.Width(), nil) != nil ||
 		applyMarks(marks, rows.Meta) != nil {
-		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got, re.to.record.File)
+		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got, re.to.Import.File)
 	}
 	for i, m := range rows.Meta {
 		re.got++
 		if re.lenient.Check(rows.Row(i)) != nil || m.Part.check() != nil {
 			return re.unfit()
 		}
-		if m.answer != (digest{}) {
-			re.answers++
+		if m.feedbackKey != (FeedbackKey{}) {
+			re.feedbackRows++
 		}
 	}
-	for last := c.s.lastPlace.Load(); last < place; last = c.s.lastPlace.Load() {
-		c.s.lastPlace.CompareAndSwap(last, place)
+	for last := tx.db.lastPlace.Load(); last < place; last = tx.db.lastPlace.Load() {
+		tx.db.lastPlace.CompareAndSwap(last, place)
 	}
 	rows.place, re.last, re.rows = place, place, re.rows+uint64(rows.Len())
-	return c.write(re.to.record.ID, rows)
+	return tx.write(re.to.Import.ID, rows)
 }
 
 func (re *restorer) unfit() error {
-	return fmt.Errorf("row %d of import %s does not fit the schema", re.got, re.to.record.File)
+	return fmt.Errorf("row %d of import %s does not fit the schema", re.got, re.to.Import.File)
 }
 
 func (re *restorer) takeRow(body []byte) (err error) {
 	re.got++
 	re.rows++
-	if re.row, err = re.c.schema.DecodeRow(body); err != nil {
+	if re.row, err = re.tx.schema.DecodeRow(body); err != nil {
 		return re.unfit()
 	}
-	if re.to.record.Feedback {
+	if re.to.Import.Feedback {
 		return nil
 	}
-	return re.addOld(digest{})
+	return re.addOld(FeedbackKey{})
 }
 
 // addOld adds the row that was read last.
-func (re *restorer) addOld(answer digest) error {
-	_, err := re.to.addUnchecked(re.row, Meta{Part: re.to.record.part(re.got), answer: answer})
+func (re *restorer) addOld(answer FeedbackKey) error {
+	_, err := re.to.AddUnchecked(re.row, Meta{Part: re.to.Import.PartOf(re.got), feedbackKey: answer})
 	re.row = nil
 	return err
 }
@@ -286,12 +286,12 @@ func (re *restorer) checkImport() error {
 	switch {
 	case re.to == nil:
 	case re.got != re.want:
-		return fmt.Errorf("import %s has %d rows in the backup, want %d", re.to.record.File, re.got,
+		return fmt.Errorf("import %s has %d rows in the backup, want %d", re.to.Import.File, re.got,
 			re.want)
-	case re.to.record.Feedback && re.answers != re.got:
-		return fmt.Errorf("the backup has %d rows of feedback for %d predictions", re.got, re.answers)
-	case !re.to.record.Feedback && re.answers > 0:
-		return fmt.Errorf("import %s answers predictions, but is no feedback", re.to.record.File)
+	case re.to.Import.Feedback && re.feedbackRows != re.got:
+		return fmt.Errorf("the backup has %d rows of feedback for %d predictions", re.got, re.feedbackRows)
+	case !re.to.Import.Feedback && re.feedbackRows > 0:
+		return fmt.Errorf("import %s answers predictions, but is no feedback", re.to.Import.File)
 	}
 	return nil
 }

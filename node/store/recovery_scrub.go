@@ -16,45 +16,45 @@ const scrubRate = 4 << 20
 
 // Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
 // wait for a few rows at most.
-func (s *Store) Scrub(ctx context.Context) error {
+func (t *Store) Scrub(ctx context.Context) error {
 	var rows Batch
 	pace := &slowReader{ctx: ctx}
-	for _, b := range s.state.Load().blocks {
-		if err := s.scrubBlock(b.place, &rows); err != nil {
+	for _, b := range t.state.Load().Blocks {
+		if err := t.VerifyBlock(b.Place, &rows); err != nil {
 			return err
 		}
 		if err := pace.wait(len(rows.plain)); err != nil {
 			return err
 		}
 	}
-	err := s.scrubPages(ctx)
+	err := t.VerifyPages(ctx)
 	if err == nil && ctx.Err() == nil {
-		if err = s.scrubDirectory(pace); !errors.Is(err, errDamaged) {
+		if err = t.scrubDirectory(pace); !errors.Is(err, ErrDamaged) {
 			return cmp.Or(ctx.Err(), err)
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		s.damages.stopWriting(err)
+		t.damage.stopWrites(err)
 	}
 	return ctx.Err()
 }
 
 // scrubDirectory reads the values, and what the next start will need.
-func (s *Store) scrubDirectory(pace *slowReader) error {
-	for _, name := range s.names("") {
-		b, err := s.value(name)
-		if errors.Is(err, errDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back
-			err = s.dropValue(pace.ctx, name)
+func (t *Store) scrubDirectory(pace *slowReader) error {
+	for _, name := range t.names("") {
+		b, err := t.Value(name)
+		if errors.Is(err, ErrDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back
+			err = t.dropValue(pace.ctx, name)
 		}
 		if err := errors.Join(err, pace.wait(len(b))); err != nil {
 			return err
 		}
 	}
-	if err := s.lockEdits(pace.ctx); err != nil {
+	if err := t.lockEdits(pace.ctx); err != nil {
 		return err
 	}
-	defer func() { <-s.edits }()
-	return s.checkDirectory()
+	defer func() { <-t.edits }()
+	return t.checkDirectory()
 }
 
 // slowReader reads at most scrubRate bytes a second.

@@ -19,7 +19,7 @@ func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 			return f
 		},
 		"directory": func(f *forgetful) *forgetful {
-			wipeEntry(t, f.Main(), f.Main().state.Load().blocks[0])
+			wipeEntry(t, f.Main(), f.Main().state.Load().Blocks[0])
 			f.restart()
 			f.repaired()
 			return f
@@ -52,12 +52,12 @@ func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 // One customer is erased before the import, one before the damage, and one after it with the last
 // row that the import has.
 func TestRefilledRowsKeepTheirSplit(t *testing.T) {
-	f, file := newForgetful(t), ordersFrom(0, blockRows+22)
+	f, file := newForgetful(t), ordersFrom(0, MaxBlockRows+22)
 	s := f.orders(orderOwner)
 	f.erase("c1")
 	importOrders(t, s, file, Source{})
 	f.erase("c2")
-	before, last := ordersIn(t, s), fmt.Sprint("c", (blockRows+21)%50)
+	before, last := ordersIn(t, s), fmt.Sprint("c", (MaxBlockRows+21)%50)
 	flipBlock(t, s, 0)
 	if all := f.repaired(); all[0].Rows != 1 {
 		t.Fatalf("%+v", all)

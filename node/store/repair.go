@@ -45,7 +45,7 @@ func (t *Tables) repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	for _, s := range slots {
 		r := Repair{Table: s.name()}
 		var err error
-		if s.store == nil || s.store.checkFile(ctx) != nil {
+		if s.store == nil || s.store.VerifyFile(ctx) != nil {
 			err = t.rebuild(ctx, s, &r, dryRun)
 		} else {
 			err = s.store.repair(ctx, &r, dryRun)
@@ -54,7 +54,7 @@ func (t *Tables) repair(ctx context.Context, name string, dryRun bool) ([]Repair
 			return nil, ctx.Err()
 		}
 		if err != nil {
-			r = Repair{Table: s.name(), Failed: diskError(err).Error()}
+			r = Repair{Table: s.name(), Failed: DiskError(err).Error()}
 		}
 		all = append(all, r)
 	}
@@ -72,7 +72,7 @@ func (t *Tables) swap(ctx context.Context, s *slot, path string) error {
 	}
 	fresh := t.openSlot(s.dir)
 	if fresh.store != nil {
-		err = errors.Join(err, t.hideForgotten(context.WithoutCancel(ctx), fresh.store))
+		err = errors.Join(err, fresh.store.HideErasedAndSuspended(context.WithoutCancel(ctx)))
 	}
 	if fresh.first {
 		t.first.Store(fresh.store)

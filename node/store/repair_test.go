@@ -73,7 +73,7 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 	for name, more := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey}} {
 		t.Run(name, func(t *testing.T) {
 			f := newForgetful(t)
-			s, file := f.orders(more...), ordersFrom(0, 2*blockRows+9)
+			s, file := f.orders(more...), ordersFrom(0, 2*MaxBlockRows+9)
 			id := importOrders(t, s, file, Source{}).Import.ID
 			f.table("other", noOwner)
 			f.add("other", "1@0=1")
@@ -83,13 +83,13 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 
 			lock, unlock := nodetest.LockPair(t)
 			var backup bytes.Buffer
-			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), damageCure, "--skip-damaged")
+			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), RepairHint, "--skip-damaged")
 			backup.Reset()
 			var lacks []Loss
 			f.ok(f.BackupSound(t.Context(), "", &backup, lock, func(l Loss) { lacks = append(lacks, l) }))
-			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", blockRows}}
+			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", MaxBlockRows}}
 			if !slices.Equal(lacks, want) || !slices.Equal(all[0].Lost, want) ||
-				all[0].Rows != blockRows+9 || !all[1].Sound() {
+				all[0].Rows != MaxBlockRows+9 || !all[1].Sound() {
 				t.Fatalf("the backup lacks %v; repaired: %+v", lacks, all)
 			}
 			elsewhere := newForgetful(t)
@@ -97,8 +97,8 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 			f.ok(err)
 			f.restart()
 			for _, s := range []*Store{f.named("orders"), elsewhere.named("orders")} {
-				wantAmong(t, s, before, blockRows)
-				wantImported(t, importOrders(t, s, file, Source{}), blockRows, 0, blockRows+9, 0)
+				wantAmong(t, s, before, MaxBlockRows)
+				wantImported(t, importOrders(t, s, file, Source{}), MaxBlockRows, 0, MaxBlockRows+9, 0)
 				wantAmong(t, s, before, 0)
 				if !importOrders(t, s, file, Source{}).Already {
 					t.Error("the file is imported a third time")
@@ -126,7 +126,7 @@ func TestRepairOfImagesAndTexts(t *testing.T) {
 		importCSV(t, s, Train, file)
 		before, err := s.Rows(Train)
 		f.ok(err)
-		flipBlock(t, s, len(s.state.Load().blocks)-1) // it has one row
+		flipBlock(t, s, len(s.state.Load().Blocks)-1) // it has one row
 		if all := f.repaired(); lostRows(all) != 1 {
 			t.Errorf("%+v", all)
 		}
@@ -145,7 +145,7 @@ func TestRepairFinishesAnErasure(t *testing.T) {
 	f.add("a", "5@-1=3 77@-1=4")
 	owner := f.owner("77")
 	flipBlock(t, f.named("a"), 1)
-	nodetest.WantError(t, f.Erase(t.Context(), owner), damageCure)
+	nodetest.WantError(t, f.Erase(t.Context(), owner), RepairHint)
 	if all := f.repaired(); lostRows(all) != 2 || f.Erasing() {
 		t.Errorf("%+v, erasing: %v", all, f.Erasing())
 	}
@@ -157,11 +157,11 @@ func TestRepairFinishesAnErasure(t *testing.T) {
 func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
 	t.Helper()
 	for _, v := range s.state.Load().values {
-		b := &block{body: v.body}
+		b := &Block{body: v.body}
 		if strings.HasSuffix(v.name, suffix) && v.body.id != 0 {
 			sealed := sealedBlock(t, s, b)
 			how(sealed)
-			must(t, s.update(func(tx *bbolt.Tx) error { return blobOf(tx, b).Put(blobKey, sealed) }))
+			must(t, s.update(func(btx *bbolt.Tx) error { return blobOf(btx, b).Put(blobKey, sealed) }))
 		}
 	}
 }
@@ -190,7 +190,7 @@ func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 			}
 			spoil(t, s, "/1", c.how) // the second of three pages
 			_, err := s.Import(t.Context(), strings.NewReader(ordersFrom(0, 2000)), Source{})
-			nodetest.WantError(t, err, damageCure)
+			nodetest.WantError(t, err, RepairHint)
 			if r := f.repaired()[0]; len(r.Lost) > 0 || (len(r.Warnings) > 0) != c.doubt {
 				t.Errorf("%+v", r)
 			}
@@ -200,7 +200,7 @@ func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 			unknown := 0
 			for n, order := range ordersIn(t, f.Main()) {
 				want := map[bool]int64{true: first, false: f.now.Unix()}[n < 2000]
-				if order.first == unknownFirst && n/1000 != 1 {
+				if order.first == UnknownFirstSeen && n/1000 != 1 {
 					unknown++
 				} else if order.first != want {
 					t.Fatalf("order %d was first seen at %d, want %d", n, order.first, want)
@@ -242,7 +242,7 @@ func damagedCopy(
 	f.Tables, err = OpenTables(f.dir, box)
 	must(t, err)
 	t.Cleanup(func() { _ = f.Close() })
-	if why := f.Damage(); why != "" && !strings.Contains(why, damageCure) {
+	if why := f.Damage(); why != "" && !strings.Contains(why, RepairHint) {
 		t.Errorf("no cure in %q", why)
 	}
 	return f
@@ -302,7 +302,7 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 				}
 				place := start + at
 				overwrite(t, path, place, []byte{file[place] ^ 1<<bit})
-				w, err := openWreck(path, box, keys)
+				w, err := openDamagedFile(path, box, keys)
 				must(t, err)
 				if found, _, whole := w.salvage(); !whole || found.layout != journalLayout {
 					t.Errorf("page %d of the tree, byte %d, bit %d: whole: %v, layout %q", i, at, bit,
@@ -361,23 +361,23 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 
 // wipeEntry overwrites an entry of the directory.
 func wipeEntry(t *testing.T, s *Store, e entry) {
-	must(t, s.update(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketDirectory).Put([]byte(e.slot()), make([]byte, 100))
+	must(t, s.update(func(btx *bbolt.Tx) error {
+		return btx.Bucket(bucketDirectory).Put([]byte(e.slot()), make([]byte, 100))
 	}))
 }
 
 // A running node has the directory in memory, and loses nothing with it. A stopped one loses the
 // block of a lost entry, and only the name of a lost record.
 func TestRepairOfALostDirectory(t *testing.T) {
-	for running, lost := range map[bool]int{true: 0, false: blockRows} {
+	for running, lost := range map[bool]int{true: 0, false: MaxBlockRows} {
 		f := newForgetful(t)
 		s := f.orders(orderKey)
-		importOrders(t, s, ordersFrom(10, 10+2*blockRows), Source{})
+		importOrders(t, s, ordersFrom(10, 10+2*MaxBlockRows), Source{})
 		importOrders(t, s, ordersFrom(0, 5), Source{})
 		must(t, errors.Join(sendOrder(t, s, 6, 1), sendOrder(t, s, 7, 1)))
 		before, st := ordersIn(t, s), s.state.Load()
-		wipeEntry(t, s, st.blocks[0])
-		wipeEntry(t, s, st.imports[1])
+		wipeEntry(t, s, st.Blocks[0])
+		wipeEntry(t, s, st.Imports[1])
 		if !running {
 			f.restart()
 		}
@@ -425,7 +425,7 @@ func TestRepairSurvivesAFaultAtEachWrite(t *testing.T) {
 			s := f.Main()
 			flipBlock(t, s, 1)
 			if rebuilds {
-				wipeEntry(t, s, s.state.Load().imports[0])
+				wipeEntry(t, s, s.state.Load().Imports[0])
 			}
 			left, after := writes, []*forgetful{f}
 			s.beforeWrite = func() error {

@@ -29,19 +29,19 @@ func streamOf(t testing.TB, frames ...any) []byte {
 func blockFrame(place byte, row schemas.Row, m Meta) []byte {
 	rows := Batch{width: len(row)}
 	rows.add(row, m)
-	return append([]byte{place, 0}, rows.encode(&shape{})...)
+	return append([]byte{place, 0}, rows.encode(&Shape{})...)
 }
 
 func restoreStream(s *Store, magic string, stream []byte) error {
-	c, err := s.beginRestore()
+	tx, err := s.beginRestore()
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	if err := c.readBackup(bytes.NewReader(append([]byte(magic), stream...))); err != nil {
+	defer tx.Abort()
+	if err := tx.readBackup(bytes.NewReader(append([]byte(magic), stream...))); err != nil {
 		return err
 	}
-	return c.commitRestore(s)
+	return tx.commitRestore(s)
 }
 
 func TestMalformedBlocksAreRefused(t *testing.T) {
@@ -81,9 +81,9 @@ func TestOldBackupIsRestored(t *testing.T) {
 	for range 50 {
 		frames = append(frames, frameRow, row)
 	}
-	d := answerKey("p")
+	d := FeedbackKeyOf("p")
 	frames = append(frames, frameImport, []byte(`{"rows":1,"shares":{"train":100},"feedback":true}`),
-		frameRow, row, frameAnswer, d[:], frameEnd, []byte{51})
+		frameRow, row, frameFeedbackKey, d[:], frameEnd, []byte{51})
 	s := openTestStore(t, t.TempDir())
 	must(t, restoreStream(s, oldBackupMagic, streamOf(t, frames...)))
 	sn := s.Snapshot()
@@ -101,13 +101,13 @@ func TestOldBackupIsRestored(t *testing.T) {
 // Values travel with a backup, except local ones.
 func TestBackupLeavesOutLocalValues(t *testing.T) {
 	s, to := toyStore(t, t.TempDir(), 1), openTestStore(t, t.TempDir())
-	must(t, commitEdit(t, s, func(c *change) error {
-		return errors.Join(c.put("a", nil), c.put(localPrefix+"a", nil))
+	must(t, commitEdit(t, s, func(tx *change) error {
+		return errors.Join(tx.PutValue("a", nil), tx.PutValue(LocalPrefix+"a", nil))
 	}))
 	var plain bytes.Buffer
 	writePlainBackup(t, s, &plain)
 	must(t, restoreStream(to, "", plain.Bytes()))
-	if len(to.names("a")) != 1 || len(to.names(localPrefix+"a")) != 0 {
+	if len(to.names("a")) != 1 || len(to.names(LocalPrefix+"a")) != 0 {
 		t.Errorf("restored %q", to.names(""))
 	}
 }
@@ -141,13 +141,13 @@ func FuzzBackupStream(f *testing.F) {
 	s := openTestStore(f, f.TempDir())
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		for _, old := range []bool{false, true} {
-			c, err := s.beginRestore()
+			tx, err := s.beginRestore()
 			must(t, err)
-			if c.readTable(bufio.NewReader(bytes.NewReader(stream)), old) == nil {
-				must(t, editBlocks(c, func(*Batch) {}, c.rewrite))
-				_, err = c.nextState()
+			if tx.readTable(bufio.NewReader(bytes.NewReader(stream)), old) == nil {
+				must(t, editBlocks(tx, func(*Batch) {}, tx.Rewrite))
+				_, err = tx.nextState()
 			}
-			c.abort()
+			tx.Abort()
 			must(t, err)
 		}
 	})

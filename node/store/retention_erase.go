@@ -20,84 +20,84 @@ import (
 // that were trained on the rows do not change.
 //
 // For the result of FindOwnerless it destroys those rows, and leaves no tombstone.
-func (t *Tables) Erase(ctx context.Context, o *Owned) error {
+func (n *Tables) Erase(ctx context.Context, o *Owned) error {
 	if o.Nobody {
-		return t.eraseOwnerless(ctx)
+		return n.eraseOwnerless(ctx)
 	}
-	if err := t.order(o); err != nil {
+	if err := n.order(o); err != nil {
 		return fmt.Errorf("nothing was erased: %w", err)
 	}
-	err := t.FinishErasures(ctx)
-	o.Tombstone = t.tombstoneOf(o.who)
+	err := n.FinishErasures(ctx)
+	o.Tombstone = n.tombstoneOf(o.who)
 	return err
 }
 
-func (t *Tables) order(o *Owned) error {
+func (n *Tables) order(o *Owned) error {
 	if o.who == nil {
 		return errors.New("the owner does not come from FindOwner")
 	}
-	f := t.forgetting
-	return f.changeTombstones(func(ts forget.Tombstones) forget.Tombstones {
-		return ts.Order(o.who, f.now().Unix(), o.latest, f.box.NewKey())
+	policy := n.policy
+	return policy.UpdateTombstones(func(ts forget.Tombstones) forget.Tombstones {
+		return ts.Order(o.who, policy.Now().Unix(), o.latest, policy.box.NewKey())
 	})
 }
 
 // FinishErasures hides and destroys the rows of all unfinished erasures.
-func (t *Tables) FinishErasures(ctx context.Context) error {
-	orders := t.forgetting.tombstones().Orders()
+func (n *Tables) FinishErasures(ctx context.Context) error {
+	orders := n.policy.Tombstones().Orders()
 	if len(orders) == 0 {
 		return nil
 	}
-	t.mu.Lock() // a restore under way may bring further tables
-	defer t.mu.Unlock()
-	hidden := t.hideOrdered(ctx, orders) == nil // if not, destroying may succeed, or names the cause
-	if err := t.destroyOrdered(ctx, orders, hidden); err != nil {
+	n.mu.Lock() // a restore under way may bring further tables
+	defer n.mu.Unlock()
+	hidden := n.hideOrdered(ctx, orders) == nil // if not, destroying may succeed, or names the cause
+	if err := n.destroyOrdered(ctx, orders, hidden); err != nil {
 		return fmt.Errorf("the erasure is ordered but not finished; the node tries again at its "+
 			"start and every hour: %w", err)
 	}
 	return nil
 }
 
-func (t *Tables) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
-	return t.withOrdered(ctx, orders,
-		func(v *sieve, ordered choice) error { return v.hideOnly(hiddenErased, ordered) })
+func (n *Tables) hideOrdered(ctx context.Context, orders forget.Tombstones) error {
+	return n.withOrdered(ctx, orders,
+		func(pass *RowPass, ordered Predicate) error { return pass.HideOnly(HiddenErased, ordered) })
 }
 
 // destroyOrdered renews the keys of a table without such rows, too: it may have had some that were
 // replaced. hidden says that all rows of the orders are hidden, so the others need no test.
-func (t *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
-	err := t.withOrdered(ctx, orders, func(v *sieve, ordered choice) error {
-		_, err := v.destroyAll(func(row schemas.Row, m *Meta) bool {
-			return (!hidden || m.Hidden&hiddenErased != 0) && ordered(row, m)
+func (n *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
+	err := n.withOrdered(ctx, orders, func(pass *RowPass, ordered Predicate) error {
+		_, err := pass.DestroyRows(func(row schemas.Row, m *Meta) bool {
+			return (!hidden || m.Hidden&HiddenErased != 0) && ordered(row, m)
 		})
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return t.forgetting.changeTombstones(
+	return n.policy.UpdateTombstones(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Finish(orders) })
 }
 
 // withOrdered calls f for each table with an owner column, with the rows of some orders.
-func (t *Tables) withOrdered(
-	ctx context.Context, orders forget.Tombstones, f func(*sieve, choice) error,
+func (n *Tables) withOrdered(
+	ctx context.Context, orders forget.Tombstones, f func(*RowPass, Predicate) error,
 ) error {
-	return t.siftOwned(ctx, func(v *sieve) error {
-		v.whole = true
-		return f(v, erasedBy(v.schema, orders))
+	return n.passOwned(ctx, func(pass *RowPass) error {
+		pass.WholeOwners = true
+		return f(pass, ErasedBy(pass.schema, orders))
 	})
 }
 
-// siftOwned calls f for each table with an owner column, also after one has failed.
-func (t *Tables) siftOwned(ctx context.Context, f func(*sieve) error) error {
-	tables, failed := t.All()
-	for _, s := range tables {
-		if len(forget.OwnersOf(s.Schema())) == 0 {
+// passOwned calls f for each table with an owner column, also after one has failed.
+func (n *Tables) passOwned(ctx context.Context, f func(*RowPass) error) error {
+	tables, failed := n.All()
+	for _, t := range tables {
+		if len(forget.OwnersOf(t.Schema())) == 0 {
 			continue
 		}
-		if err := s.sift(ctx, f); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("table %s: %w", s.Schema().Name, err))
+		if err := t.Pass(ctx, f); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("table %s: %w", t.Schema().Name, err))
 		}
 	}
 	return failed
@@ -107,12 +107,12 @@ func (t *Tables) siftOwned(ctx context.Context, f func(*sieve) error) error {
 var ErrNotErased = errors.New("this id was not erased on this node")
 
 // Lift lets new rows of an erased owner in that have no time. With earlier, it lets all rows in.
-func (t *Tables) Lift(id string, earlier bool) (*Tombstone, error) {
+func (n *Tables) Lift(id string, earlier bool) (*Tombstone, error) {
 	who, err := forget.Named(id)
 	if err != nil {
 		return nil, err
 	}
-	switch stone := t.tombstoneOf(who); {
+	switch stone := n.tombstoneOf(who); {
 	case stone == nil:
 		return nil, ErrNotErased
 	case stone.Unfinished:
@@ -122,17 +122,17 @@ func (t *Tables) Lift(id string, earlier bool) (*Tombstone, error) {
 	if earlier {
 		to = forget.Lifted
 	}
-	err = t.forgetting.changeTombstones(
+	err = n.policy.UpdateTombstones(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Lift(who, to) })
-	return t.tombstoneOf(who), err
+	return n.tombstoneOf(who), err
 }
 
-func (t *Tables) eraseOwnerless(ctx context.Context) error {
-	t.mu.Lock() // a restore under way may bring further tables
-	defer t.mu.Unlock()
-	return t.siftOwned(ctx, func(v *sieve) error {
-		owners := forget.OwnersOf(v.schema)
-		_, err := v.destroyAll(func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
+func (n *Tables) eraseOwnerless(ctx context.Context) error {
+	n.mu.Lock() // a restore under way may bring further tables
+	defer n.mu.Unlock()
+	return n.passOwned(ctx, func(pass *RowPass) error {
+		owners := forget.OwnersOf(pass.schema)
+		_, err := pass.DestroyRows(func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
 		return err
 	})
 }

@@ -37,8 +37,8 @@ type Expiry struct {
 }
 
 // Expiries returns the result of the last sweep. ok is false before the first.
-func (t *Tables) Expiries() (all []Expiry, ok bool) {
-	if last := t.forgetting.swept.Load(); last != nil {
+func (n *Tables) Expiries() (all []Expiry, ok bool) {
+	if last := n.policy.swept.Load(); last != nil {
 		return slices.Clone(*last), true
 	}
 	return nil, false
@@ -47,22 +47,22 @@ func (t *Tables) Expiries() (all []Expiry, ok bool) {
 // Expire hides the rows that are older than Keep allows, and shows those again that are not. It
 // destroys hidden rows, with their keys, as far as the sweep allows. It goes on after a table has
 // failed. docs/how-to/retention.md says what needs confirmation.
-func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
-	f := t.forgetting
-	f.sweeping.Lock()
-	defer f.sweeping.Unlock()
-	m := f.moment(how.Ran)
-	if how.Confirm && m.keep.shortest() > 0 {
-		m.clock = m.clock.Confirm(m.Node)
+func (n *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
+	policy := n.policy
+	policy.sweeping.Lock()
+	defer policy.sweeping.Unlock()
+	m := policy.Moment(how.Ran)
+	if how.Confirm && m.Keep.shortest() > 0 {
+		m.Clock = m.Clock.Confirm(m.Node)
 	}
-	last, _ := t.Expiries()
-	state, all := &expiryState{m.clock, map[string]forget.Hold{}}, []Expiry{}
-	tables, _ := t.All() // List names those that are damaged
+	last, _ := n.Expiries()
+	state, all := &ExpiryState{m.Clock, map[string]forget.Hold{}}, []Expiry{}
+	tables, _ := n.All() // List names those that are damaged
 	var failed error
-	for _, s := range tables {
-		name := s.Schema().Name
-		e := &expiring{moment: m, how: how, Expiry: Expiry{Table: name, store: s},
-			hold: f.expiry.Load().Holds[name], stray: t.strayKeep(m.keep, name)}
+	for _, t := range tables {
+		name := t.Schema().Name
+		e := &tableSweep{Moment: m, how: how, Expiry: Expiry{Table: name, store: t},
+			hold: policy.expiry.Load().Holds[name], unknownTable: n.unknownKeepTable(m.Keep, name)}
 		if err := e.run(ctx, last); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("expire rows of table %s: %w", name, err))
 			e.Why, e.revision, e.oldest = err.Error(), 0, forget.Never
@@ -70,42 +70,42 @@ func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 		if e.hold != (forget.Hold{}) {
 			state.Holds[name] = e.hold
 		}
-		if m.keep.of(name) > 0 {
+		if m.Keep.of(name) > 0 {
 			all = append(all, e.Expiry)
 		}
 	}
-	f.swept.Store(&all)
-	return slices.Clone(all), errors.Join(failed, f.saveExpiry(state))
+	policy.swept.Store(&all)
+	return slices.Clone(all), errors.Join(failed, policy.SaveExpiry(state))
 }
 
-// strayKeep returns a name in Keep.Tables that no table has, if it may be a misspelling that was
+// unknownKeepTable returns a name in Keep.Tables that no table has, if it may be a misspelling that was
 // meant to keep this table's rows for longer.
-func (t *Tables) strayKeep(k *Keep, table string) string {
+func (n *Tables) unknownKeepTable(k *Keep, table string) string {
 	if _, own := k.Tables[table]; own {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.Tables)) {
-		if keep := k.Tables[name]; t.named(name) == nil && (keep == 0 || keep > k.All) {
+		if keep := k.Tables[name]; n.named(name) == nil && (keep == 0 || keep > k.All) {
 			return name
 		}
 	}
 	return ""
 }
 
-// expiring is the sweep of one table.
-type expiring struct {
+// tableSweep is the sweep of one table.
+type tableSweep struct {
 	Expiry
-	moment
-	how   Sweep
-	hold  forget.Hold
-	stray string
+	Moment
+	how          Sweep
+	hold         forget.Hold
+	unknownTable string
 
-	due   int  // rows that have expired by the confirmed time
-	wrong bool // whether a row is hidden and should not be, or the reverse
+	due       int  // rows that have expired by the confirmed time
+	misHidden bool // whether a row is hidden and should not be, or the reverse
 }
 
-func (e *expiring) run(ctx context.Context, last []Expiry) error {
-	hide, destroy := e.cutoffs(e.Table)
+func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
+	hide, destroy := e.Cutoffs(e.Table)
 	if hide != forget.Never {
 		e.Before = time.Unix(hide, 0).UTC()
 	}
@@ -116,19 +116,19 @@ func (e *expiring) run(ctx context.Context, last []Expiry) error {
 			return nil
 		}
 	}
-	unread := e.store.sift(ctx, e.count)
+	unread := e.store.Pass(ctx, e.count)
 	if upTo := e.release(destroy); upTo != forget.Never && ctx.Err() == nil {
-		unread = e.store.sift(ctx, func(v *sieve) (err error) {
-			v.erases = false
-			e.Destroyed, err = v.destroyAll(e.older(v, upTo))
+		unread = e.store.Pass(ctx, func(pass *RowPass) (err error) {
+			pass.erases = false
+			e.Destroyed, err = pass.DestroyRows(e.older(pass, upTo))
 			return err
 		})
 		e.Hidden -= e.Destroyed
 	}
-	if e.wrong {
-		unread = cmp.Or(unread, e.store.sift(ctx, func(v *sieve) error {
-			v.erases = false
-			return v.hideOnly(hiddenExpired, e.older(v, hide))
+	if e.misHidden {
+		unread = cmp.Or(unread, e.store.Pass(ctx, func(pass *RowPass) error {
+			pass.erases = false
+			return pass.HideOnly(HiddenExpired, e.older(pass, hide))
 		}))
 	}
 	if e.Hidden > 0 {
@@ -137,28 +137,28 @@ func (e *expiring) run(ctx context.Context, last []Expiry) error {
 	return unread
 }
 
-// born returns a function for the time from which a row's age counts.
-func (e *expiring) born(v *sieve) func(schemas.Row, *Meta) int64 {
-	times, since := forget.TimesOf(v.schema), cmp.Or(e.clock.Since, e.Node)
+// rowTime returns a function for the time from which a row's age counts.
+func (e *tableSweep) rowTime(pass *RowPass) func(schemas.Row, *Meta) int64 {
+	times, since := forget.TimesOf(pass.schema), cmp.Or(e.Clock.Since, e.Node)
 	return func(row schemas.Row, m *Meta) int64 { return times.Born(row, m.Arrived, since) }
 }
 
-func (e *expiring) older(v *sieve, cutoff int64) choice {
-	born := e.born(v)
+func (e *tableSweep) older(pass *RowPass, cutoff int64) Predicate {
+	born := e.rowTime(pass)
 	return func(row schemas.Row, m *Meta) bool { return born(row, m) < cutoff }
 }
 
 // count finds out what there is to do.
-func (e *expiring) count(v *sieve) error {
-	hide, destroy := e.cutoffs(e.Table)
-	if hide == forget.Never && !slices.ContainsFunc(v.blocks(), (*block).hasHidden) {
+func (e *tableSweep) count(pass *RowPass) error {
+	hide, destroy := e.Cutoffs(e.Table)
+	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*Block).HasHidden) {
 		return nil
 	}
-	born := e.born(v)
+	born := e.rowTime(pass)
 	e.revision, e.oldest = e.store.Revision(), e.Node
-	return v.scan(func(_ *block, row schemas.Row, m *Meta) {
+	return pass.Scan(func(_ *Block, row schemas.Row, m *Meta) {
 		at := born(row, m)
-		e.oldest, e.wrong = min(e.oldest, at), e.wrong || at < hide != (m.Hidden&hiddenExpired != 0)
+		e.oldest, e.misHidden = min(e.oldest, at), e.misHidden || at < hide != (m.Hidden&HiddenExpired != 0)
 		if at >= hide {
 			e.Rows++
 		} else {
@@ -171,7 +171,7 @@ func (e *expiring) count(v *sieve) error {
 }
 
 // release updates the hold, and returns the time before which rows are destroyed now.
-func (e *expiring) release(cutoff int64) int64 {
+func (e *tableSweep) release(cutoff int64) int64 {
 	if e.due == 0 || e.how.Confirm {
 		e.hold = (forget.Hold{})
 		if e.due == 0 {
@@ -182,7 +182,7 @@ func (e *expiring) release(cutoff int64) int64 {
 	if e.hold != (forget.Hold{}) {
 		e.hold.Waited += e.Ran
 	}
-	next, upTo := e.hold.Release(cutoff, 2*e.due > e.Rows+e.Hidden || e.stray != "")
+	next, upTo := e.hold.Release(cutoff, 2*e.due > e.Rows+e.Hidden || e.unknownTable != "")
 	if upTo != forget.Never && !e.how.Destroy {
 		return forget.Never
 	}
@@ -191,45 +191,45 @@ func (e *expiring) release(cutoff int64) int64 {
 }
 
 // why explains hidden rows.
-func (e *expiring) why() string {
-	const cure = "; if keep and the clock are right, choir data expire --yes destroys the rows " +
+func (e *tableSweep) why() string {
+	const hint = "; if keep and the clock are right, choir data expire --yes destroys the rows " +
 		"now; otherwise correct them, and the rows come back"
 	wait := fmt.Sprintf("the node waits for %d more hours of running time",
 		max(forget.HoldTime-e.hold.Waited+3599, 0)/3600)
 	now := time.Unix(e.Node, 0).UTC().Format(time.RFC3339)
 	switch held := e.hold != (forget.Hold{}); {
 	case e.Hidden > e.due-e.Destroyed && !e.Shared():
-		return "this machine's clock does not confirm the node's time, " + now + cure
+		return "this machine's clock does not confirm the node's time, " + now + hint
 	case e.Hidden > e.due-e.Destroyed:
 		return fmt.Sprintf("the clock jumped to %s, or the node was off; running time confirms "+
-			"only %s%s", now, time.Unix(e.clock.Confirmed, 0).UTC().Format(time.RFC3339), cure)
-	case held && e.stray != "":
-		return fmt.Sprintf("keep_tables names %q, which is no table, so %s%s", e.stray, wait, cure)
+			"only %s%s", now, time.Unix(e.Clock.Confirmed, 0).UTC().Format(time.RFC3339), hint)
+	case held && e.unknownTable != "":
+		return fmt.Sprintf("keep_tables names %q, which is no table, so %s%s", e.unknownTable, wait, hint)
 	case held:
-		return "most of the table would go, so " + wait + cure
+		return "most of the table would go, so " + wait + hint
 	}
 	return "the running node destroys them at its next sweep; choir data expire --yes does so now"
 }
 
-// mendExpiry replaces a lost confirmed time by that of the oldest import. Starting anew would
+// RecoverClock replaces a lost confirmed time by that of the oldest import. Starting anew would
 // confirm the machine's clock, even if it has just jumped.
-func (t *Tables) mendExpiry() {
-	f := t.forgetting
-	if !f.lostExpiry {
+func (n *Tables) RecoverClock() {
+	policy := n.policy
+	if !policy.lostExpiry {
 		return
 	}
 	var oldest forget.Clock
-	tables, _ := t.All() // the others have no rows to destroy now
-	for _, s := range tables {
-		for _, i := range s.List() {
+	tables, _ := n.All() // the others have no rows to destroy now
+	for _, t := range tables {
+		for _, i := range t.List() {
 			at := forget.Clock{}.Confirm(i.Time.Unix())
 			if at.Since != 0 && (oldest.Since == 0 || at.Since < oldest.Since) {
 				oldest = at
 			}
 		}
 	}
-	if f.saveExpiry(&expiryState{Clock: oldest}) == nil { // otherwise the next sweep saves it
-		sealedfile.RecordRepair(f.dir, expiryFileName, "set back to the oldest import; expired rows stay hidden "+
+	if policy.SaveExpiry(&ExpiryState{Clock: oldest}) == nil { // otherwise the next sweep saves it
+		sealedfile.RecordRepair(policy.dir, ExpiryFileName, "set back to the oldest import; expired rows stay hidden "+
 			"until running time or choir data expire --yes confirms the clock")
 	}
 }

@@ -127,8 +127,8 @@ func collidingOwners(schema *schemas.Schema) []schemas.Column {
 		func(c schemas.Column) bool { return !forget.Collides(&c) })
 }
 
-// checkOwners refuses such a column, unless the table has it already. known may be nil.
-func checkOwners(schema *schemas.Schema, known *slot) error {
+// CheckOwners refuses such a column, unless the table has it already. known may be nil.
+func CheckOwners(schema *schemas.Schema, known *slot) error {
 	var had []schemas.Column
 	if known != nil && known.store != nil {
 		had = collidingOwners(known.store.Schema())
@@ -136,7 +136,7 @@ func checkOwners(schema *schemas.Schema, known *slot) error {
 	for _, c := range collidingOwners(schema) {
 		if !slices.ContainsFunc(had, func(old schemas.Column) bool { return old.Name == c.Name }) {
 			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so an erasure "+
-				"could not tell customers apart; remove its min and max from the schema", short(c.Name),
+				"could not tell customers apart; remove its min and max from the schema", ShortName(c.Name),
 				c.Min, c.Max)
 		}
 	}
@@ -145,19 +145,19 @@ func checkOwners(schema *schemas.Schema, known *slot) error {
 
 // FindOwner searches all tables for the rows of an id, hidden ones too. It returns their values
 // only if asked to. The result names what it could not search, damage included.
-func (t *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
+func (n *Tables) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
 		return nil, err
 	}
-	o := &Owned{who: who, Tombstone: t.tombstoneOf(who)}
-	_, o.suspended = t.forgetting.suspended.Load().Find(who)
-	return o, t.searchAll(ctx, o, values)
+	o := &Owned{who: who, Tombstone: n.tombstoneOf(who)}
+	_, o.suspended = n.policy.suspended.Load().Find(who)
+	return o, n.searchAll(ctx, o, values)
 }
 
-func (t *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
+func (n *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
 	o.Tables, o.Unowned, o.Predictions = []OwnedRows{}, []string{}, []OwnedRows{}
-	for _, table := range t.tables() {
+	for _, table := range n.tables() {
 		if table.store == nil {
 			o.Tables = append(o.Tables, OwnedRows{Name: table.name(), Error: table.err.Error()})
 			continue
@@ -173,8 +173,8 @@ func (t *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
 			continue
 		}
 		found := OwnedRows{Name: table.name()}
-		err := table.store.sift(ctx, func(v *sieve) error {
-			return o.search(v, &found, values, t.forgetting.now().Unix())
+		err := table.store.Pass(ctx, func(pass *RowPass) error {
+			return o.search(pass, &found, values, n.policy.Now().Unix())
 		})
 		if err != nil {
 			found.Error = err.Error()
@@ -185,15 +185,15 @@ func (t *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
 }
 
 // search finds the owner's rows in one table.
-func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error {
-	owners, times := forget.OwnersOf(v.schema), forget.TimesOf(v.schema)
-	describer := found.describe(v.schema)
-	for _, e := range parseEncodings(v.value(encodingsName)) {
+func (o *Owned) search(pass *RowPass, found *OwnedRows, values bool, now int64) error {
+	owners, times := forget.OwnersOf(pass.schema), forget.TimesOf(pass.schema)
+	describer := found.describe(pass.schema)
+	for _, e := range parseEncodings(pass.Value(encodingsName)) {
 		if !slices.Contains(found.Encoded, e.Column) {
 			found.Encoded = append(found.Encoded, e.Column)
 		}
 	}
-	return v.scan(func(b *block, row schemas.Row, m *Meta) {
+	return pass.Scan(func(b *Block, row schemas.Row, m *Meta) {
 		if !o.wants(owners, row, &found.Ownerless) {
 			return
 		}
@@ -204,7 +204,7 @@ func (o *Owned) search(v *sieve, found *OwnedRows, values bool, now int64) error
 		}
 		o.latest = max(o.latest, times.Latest(row, m.Arrived, now))
 		if values {
-			found.Rows = append(found.Rows, OwnedRow{From: v.base.state.byID(b.owner).File, Part: m.Part,
+			found.Rows = append(found.Rows, OwnedRow{From: pass.base.state.Import(b.ImportID).File, Part: m.Part,
 				Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,
 				Values: describer.Values(row)})
 		}
@@ -262,8 +262,8 @@ func (o *Owned) InPredictions(
 	}
 }
 
-func (t *Tables) tombstoneOf(who forget.Person) *Tombstone {
-	found, ok := t.forgetting.tombstones().Find(who)
+func (n *Tables) tombstoneOf(who forget.Person) *Tombstone {
+	found, ok := n.policy.Tombstones().Find(who)
 	if !ok {
 		return nil
 	}
@@ -278,7 +278,7 @@ func (t *Tables) tombstoneOf(who forget.Person) *Tombstone {
 
 // FindOwnerless counts the rows that lack an owner, in the tables that have an owner column. Erase
 // destroys them.
-func (t *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
+func (n *Tables) FindOwnerless(ctx context.Context) (*Owned, error) {
 	o := &Owned{Nobody: true}
-	return o, t.searchAll(ctx, o, false)
+	return o, n.searchAll(ctx, o, false)
 }

@@ -8,8 +8,8 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-func (t *Tables) suspend(ctx context.Context, ids []string, keep bool) error {
-	owners, key := forget.Tombstones{}, t.forgetting.box.NewKey()
+func (n *Tables) suspend(ctx context.Context, ids []string, keep bool) error {
+	owners, key := forget.Tombstones{}, n.policy.box.NewKey()
 	for _, id := range ids {
 		who, err := forget.Named(id)
 		if err != nil {
@@ -17,16 +17,16 @@ func (t *Tables) suspend(ctx context.Context, ids []string, keep bool) error {
 		}
 		owners = owners.Order(who, 0, 0, key)
 	}
-	t.mu.Lock() // a restore under way may bring further tables
-	defer t.mu.Unlock()
-	t.forgetting.keepSuspended.Store(keep)
-	t.forgetting.suspended.Store(&owners)
-	tables, _ := t.All() // nothing uses a table that could not be opened
+	n.mu.Lock() // a restore under way may bring further tables
+	defer n.mu.Unlock()
+	n.policy.keepSuspended.Store(keep)
+	n.policy.suspended.Store(&owners)
+	tables, _ := n.All() // nothing uses a table that could not be opened
 	var failed error
-	for _, s := range tables {
-		err := s.hideOwners(ctx, hiddenSuspended, owners)
+	for _, t := range tables {
+		err := t.hideOwners(ctx, HiddenSuspended, owners)
 		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("table %s: %w", s.Schema().Name, err))
+			failed = errors.Join(failed, fmt.Errorf("table %s: %w", t.Schema().Name, err))
 		}
 	}
 	return failed

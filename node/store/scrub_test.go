@@ -13,15 +13,15 @@ import (
 // flipBlock flips a bit of a block's rows. The file's pages stay valid.
 func flipBlock(t *testing.T, s *Store, i int) {
 	t.Helper()
-	b := s.state.Load().blocks[i]
+	b := s.state.Load().Blocks[i]
 	sealed := sealedBlock(t, s, b)
 	sealed[len(sealed)-1] ^= 1
-	must(t, s.update(func(tx *bbolt.Tx) error { return blobOf(tx, b).Put(blobKey, sealed) }))
+	must(t, s.update(func(btx *bbolt.Tx) error { return blobOf(btx, b).Put(blobKey, sealed) }))
 }
 
 // The scrub finds every damaged row, and notices when the rows are good again.
 func TestScrubCountsDamagedRows(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 3*blockRows+6)
+	s := toyStore(t, t.TempDir(), 3*MaxBlockRows+6)
 	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
 		t.Fatalf("a sound store: %v, %s", err, s.Damage())
 	}
@@ -42,10 +42,10 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 // A damaged directory would fail the next start. The scrub tells while memory still has it.
 func TestScrubFindsADamagedDirectory(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 5)
-	must(t, s.update(func(tx *bbolt.Tx) error {
-		return tx.Bucket(bucketDirectory).Put([]byte(s.state.Load().blocks[0].slot()), []byte("x"))
+	must(t, s.update(func(btx *bbolt.Tx) error {
+		return btx.Bucket(bucketDirectory).Put([]byte(s.state.Load().Blocks[0].slot()), []byte("x"))
 	}))
-	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), damageCure) {
+	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), RepairHint) {
 		t.Errorf("%v, %q", err, s.Damage())
 	}
 	lock, _ := nodetest.LockPair(t)

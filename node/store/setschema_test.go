@@ -186,16 +186,16 @@ func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 }
 
 func TestWiderIDsNeedTheOwner(t *testing.T) {
-	upTo := func(most string) *schemas.Schema {
-		return firstDraft(t, `"numeric","max":1000`, `"id","required":true,"min":1,"max":`+most)
+	upTo := func(limit string) *schemas.Schema {
+		return firstDraft(t, `"numeric","max":1000`, `"id","required":true,"min":1,"max":`+limit)
 	}
 	s, _ := newForgetful(t).shop(upTo("100"), "n,pay,y\n5000,card,1\n")
 	job := upTo("200").WithoutKeys()
 	if s.Declares(job) || !s.Declares(upTo("100").WithoutKeys()) {
 		t.Error("a job can choose which of the grown ids count")
 	}
-	if most := s.DeclaredSchema().Columns[0].Max; most != 100 {
-		t.Errorf("ids are declared up to %v", most)
+	if limit := s.DeclaredSchema().Columns[0].Max; limit != 100 {
+		t.Errorf("ids are declared up to %v", limit)
 	}
 	must(t, s.SetSchema(upTo("200")))
 	if !s.Declares(job) {

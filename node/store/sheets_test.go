@@ -107,13 +107,13 @@ func (s *sheetTable) stored() int {
 
 // forgetSheets makes the imports those of a release that noted neither sheet nor settings.
 func (s *sheetTable) forgetSheets() {
-	c, err := s.edit(s.t.Context())
+	tx, err := s.Edit(s.t.Context())
 	must(s.t, err)
-	defer c.abort()
+	defer tx.Abort()
 	for _, r := range s.List() {
-		c.ownImport(r.ID).readWith = readWith{}
+		tx.EditImport(r.ID).ReadSettings = ReadSettings{}
 	}
-	must(s.t, c.commit())
+	must(s.t, tx.Commit())
 }
 
 var deleteCure = regexp.MustCompile(`choir data delete (\w+)`)

@@ -66,14 +66,14 @@ func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 	importCSV(t, s, Train, bulkyCSV(manyRows))
 	big := s.List()[1].ID
 	deleted := make(chan error)
-	kept := s.state.Load().blocks[0]
+	kept := s.state.Load().Blocks[0]
 	want := sealedBlock(t, s, kept)
-	err := s.view(func(tx *bbolt.Tx) error {
+	err := s.view(func(btx *bbolt.Tx) error {
 		go func() {
 			_, err := s.Delete(big)
 			deleted <- err
 		}()
-		for old := s.db.Load(); s.db.Load() == old; { // until the new file is in place
+		for old := s.bolt.Load(); s.bolt.Load() == old; { // until the new file is in place
 			select {
 			case err := <-deleted:
 				return fmt.Errorf("the store has not shrunk: %w", err)
@@ -82,7 +82,7 @@ func TestReadersGoOnWhileTheStoreShrinks(t *testing.T) {
 			_, err := openIn(filepath.Dir(s.path))
 			nodetest.WantError(t, err, "another process uses this directory")
 		}
-		if !bytes.Equal(blobOf(tx, kept).Get(blobKey), want) {
+		if !bytes.Equal(blobOf(btx, kept).Get(blobKey), want) {
 			t.Error("other rows are read")
 		}
 		importCSV(t, s, Train, bulkyCSV(7))

@@ -60,10 +60,10 @@ func BenchmarkSmallCommits(b *testing.B) {
 	must(b, sn.Read(0, &rows))
 	sn.Close()
 	for b.Loop() {
-		must(b, commitEdit(b, s, func(c *change) error {
-			to, err := c.openImport("http", DefaultShares())
+		must(b, commitEdit(b, s, func(tx *change) error {
+			to, err := tx.OpenImport("http", DefaultShares())
 			for i := 0; i < 100 && err == nil; i++ {
-				_, err = to.add(rows.Row(i), Meta{Part: Train})
+				_, err = to.Add(rows.Row(i), Meta{Part: Train})
 			}
 			return err
 		}))

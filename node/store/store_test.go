@@ -346,21 +346,21 @@ func TestValuesAreEncryptedAtRest(t *testing.T) {
 	}
 	s = openTestStore(t, dir)
 	importCSV(t, s, Train, "x,y,note\n"+strings.Repeat(row, 50)+"\n")
-	a, b := s.state.Load().blocks[0], s.state.Load().blocks[1]
+	a, b := s.state.Load().Blocks[0], s.state.Load().Blocks[1]
 	if a.body.key == b.body.key || bytes.Equal(sealedBlock(t, s, a)[24:], sealedBlock(t, s, b)[24:]) {
 		t.Error("two blocks of equal rows are sealed alike")
 	}
 }
 
 // blobOf returns the bucket with the rows of a block.
-func blobOf(tx *bbolt.Tx, b *block) *bbolt.Bucket {
-	return tx.Bucket(bucketBlobs).Bucket(numberKey(b.body.id))
+func blobOf(btx *bbolt.Tx, b *Block) *bbolt.Bucket {
+	return btx.Bucket(bucketBlobs).Bucket(numberKey(b.body.id))
 }
 
-func sealedBlock(t *testing.T, s *Store, b *block) (sealed []byte) {
+func sealedBlock(t *testing.T, s *Store, b *Block) (sealed []byte) {
 	t.Helper()
-	must(t, s.view(func(tx *bbolt.Tx) error {
-		sealed = bytes.Clone(blobOf(tx, b).Get(blobKey))
+	must(t, s.view(func(btx *bbolt.Tx) error {
+		sealed = bytes.Clone(blobOf(btx, b).Get(blobKey))
 		return nil
 	}))
 	return sealed
@@ -374,7 +374,7 @@ func must(t testing.TB, err error) {
 }
 
 // raw changes the file of a closed store.
-func raw(t *testing.T, dir string, f func(tx *bbolt.Tx) error) {
+func raw(t *testing.T, dir string, f func(btx *bbolt.Tx) error) {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(dir, "store.db"), 0o600, nil)
 	if err != nil {
@@ -389,9 +389,9 @@ func raw(t *testing.T, dir string, f func(tx *bbolt.Tx) error) {
 // noticed.
 func TestMovedRowsAreFoundOut(t *testing.T) {
 	dir := t.TempDir()
-	s := toyStore(t, dir, 2*blockRows+1)
+	s := toyStore(t, dir, 2*MaxBlockRows+1)
 	importCSV(t, s, Validation, nodetest.CSV(1))
-	blocks, record := s.state.Load().blocks, []byte(s.state.Load().imports[0].slot())
+	blocks, record := s.state.Load().Blocks, []byte(s.state.Load().Imports[0].slot())
 	first, other := sealedBlock(t, s, blocks[0]), sealedBlock(t, s, blocks[3])
 	flipped, slot := sealedBlock(t, s, blocks[1]), []byte(blocks[1].slot())
 	flipped[len(flipped)-1] ^= 1
@@ -399,40 +399,40 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 	whole, err := os.ReadFile(s.path)
 	must(t, err)
 	put := func(i int, sealed []byte) func(*bbolt.Tx) error {
-		return func(tx *bbolt.Tx) error { return blobOf(tx, blocks[i]).Put(blobKey, sealed) }
+		return func(btx *bbolt.Tx) error { return blobOf(btx, blocks[i]).Put(blobKey, sealed) }
 	}
 	second := []string{"rows 1025 to 2048 of import", "does not verify"}
 	for name, c := range map[string]struct {
-		change func(tx *bbolt.Tx) error
+		change func(btx *bbolt.Tx) error
 		says   []string
 	}{
 		"moved to another key":    {put(1, first), second},
 		"moved to another import": {put(2, other), []string{"row 2049 of import", "does not verify"}},
 		"one bit flipped":         {put(1, flipped), second},
 		"cut":                     {put(1, []byte("x")), second},
-		"dropped in the midst": {func(tx *bbolt.Tx) error {
-			return deleteBlobs(tx, []uint64{blocks[1].body.id})
-		}, []string{"block", "is missing", damageCure}},
-		"dropped at the end": {func(tx *bbolt.Tx) error {
-			return deleteBlobs(tx, []uint64{blocks[3].body.id})
-		}, []string{"block", "is missing", damageCure}},
-		"dropped from the directory": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(bucketDirectory).Delete(slot)
-		}, []string{"rows are missing", damageCure}},
-		"added": {func(tx *bbolt.Tx) error {
-			all := tx.Bucket(bucketDirectory)
+		"dropped in the midst": {func(btx *bbolt.Tx) error {
+			return deleteBlobs(btx, []uint64{blocks[1].body.id})
+		}, []string{"block", "is missing", RepairHint}},
+		"dropped at the end": {func(btx *bbolt.Tx) error {
+			return deleteBlobs(btx, []uint64{blocks[3].body.id})
+		}, []string{"block", "is missing", RepairHint}},
+		"dropped from the directory": {func(btx *bbolt.Tx) error {
+			return btx.Bucket(bucketDirectory).Delete(slot)
+		}, []string{"rows are missing", RepairHint}},
+		"added": {func(btx *bbolt.Tx) error {
+			all := btx.Bucket(bucketDirectory)
 			return all.Put([]byte(numberedSlot(slotBlock, 99)), bytes.Clone(all.Get(slot)))
 		}, []string{"directory", "does not verify"}},
-		"a key of another length": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(bucketBlobs).Put([]byte("x"), []byte("x"))
+		"a key of another length": {func(btx *bbolt.Tx) error {
+			return btx.Bucket(bucketBlobs).Put([]byte("x"), []byte("x"))
 		}, []string{"malformed name"}},
-		"all rows gone": {func(tx *bbolt.Tx) error { return empty(tx, bucketBlobs) },
+		"all rows gone": {func(btx *bbolt.Tx) error { return empty(btx, bucketBlobs) },
 			[]string{"block", "is missing"}},
-		"another record": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(bucketDirectory).Put(record, first)
+		"another record": {func(btx *bbolt.Tx) error {
+			return btx.Bucket(bucketDirectory).Put(record, first)
 		}, []string{"directory", "does not verify"}},
-		"another schema": {func(tx *bbolt.Tx) error {
-			return tx.Bucket(bucketMeta).Put(metaSchema, first)
+		"another schema": {func(btx *bbolt.Tx) error {
+			return btx.Bucket(bucketMeta).Put(metaSchema, first)
 		}, []string{"schema", "does not verify"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -452,15 +452,15 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 // are logged.
 func TestErrorsOfRowsHoldNoValue(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 1)
-	b := s.state.Load().blocks[0]
+	b := s.state.Load().Blocks[0]
 	rows := Batch{Meta: []Meta{{Part: Train}}, values: []float64{77.125, -4, 0, 0, 1, 1}, width: 6}
 	box, err := s.box.Under(b.body.key[:])
 	must(t, err)
-	must(t, s.update(func(tx *bbolt.Tx) error {
-		return blobOf(tx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode(&shape{})))
+	must(t, s.update(func(btx *bbolt.Tx) error {
+		return blobOf(btx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode(&Shape{})))
 	}))
 	_, err = s.Rows(Train)
-	nodetest.WantError(t, err, "row 1 of import "+b.owner+": the data do not fit the schema")
+	nodetest.WantError(t, err, "row 1 of import "+b.ImportID+": the data do not fit the schema")
 	if strings.Contains(err.Error(), " -4") || strings.Contains(err.Error(), "income") {
 		t.Errorf("the error tells of the row: %v", err)
 	}
@@ -564,7 +564,7 @@ func TestCutStoreIsRefused(t *testing.T) {
 	for _, n := range []int{0, 1, 64, 4095, 4096, 5000, 8192, 12288, used / 2, used - 4096, used - 1} {
 		nodetest.WriteFile(t, path, whole[:n])
 		_, err := openIn(dir)
-		nodetest.WantError(t, err, path, "the file is damaged", damageCure)
+		nodetest.WantError(t, err, path, "the file is damaged", RepairHint)
 		if info, err := os.Stat(path); err != nil || info.Size() != int64(n) {
 			t.Errorf("the file was changed: %v, %v", info.Size(), err)
 		}
@@ -681,11 +681,11 @@ func TestLoopOfPagesIsFound(t *testing.T) {
 	}
 	nodetest.WriteFile(t, path, b)
 	_, err = openIn(dir)
-	nodetest.WantError(t, err, "is used twice", damageCure)
+	nodetest.WantError(t, err, "is used twice", RepairHint)
 }
 
 // manyBlocks returns a store whose directory has several pages.
-func manyBlocks(t *testing.T, dir string) *Store { return toyStore(t, dir, 40*blockRows) }
+func manyBlocks(t *testing.T, dir string) *Store { return toyStore(t, dir, 40*MaxBlockRows) }
 
 // If the disk fails under an open store, all calls return errors. None crashes or hangs.
 func TestStoreWhoseFileShrinks(t *testing.T) {

@@ -14,48 +14,48 @@ import (
 
 const declaredName = "declared schema"
 
-// declared is what people have set as a table's schema.
-type declared struct {
+// Declared is what people have set as a table's schema.
+type Declared struct {
 	Schema  *schemas.Schema `json:"schema"`  // all of it together
 	Digests []string        `json:"digests"` // of each schema, as a job has it
 }
 
-// declared returns nil if the table has never had Grow, or the record is damaged. The next schema
+// Declared returns nil if the table has never had Grow, or the record is damaged. The next schema
 // that is set then starts a new one.
-func (s *Store) declared() *declared {
-	d := &declared{}
-	if b, _ := s.value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
+func (t *Store) Declared() *Declared {
+	d := &Declared{}
+	if b, _ := t.Value(declaredName); json.Unmarshal(b, d) != nil || d.Schema == nil {
 		return nil
 	}
 	return d
 }
 
 func jobDigest(schema *schemas.Schema) string {
-	return fmt.Sprintf("%x", withoutDigests(schema).WithoutKeys().Digest())
+	return fmt.Sprintf("%x", WithoutDigests(schema).WithoutKeys().Digest())
 }
 
-// with returns the record with one more schema. d may be nil.
-func (d *declared) with(schema *schemas.Schema) *declared {
+// With returns the record with one more schema. d may be nil.
+func (d *Declared) With(schema *schemas.Schema) *Declared {
 	digest := jobDigest(schema)
 	switch {
 	case d == nil:
-		return &declared{schema, []string{digest}}
+		return &Declared{schema, []string{digest}}
 	case slices.Contains(d.Digests, digest):
 		return d
 	}
 	joined, _ := schema.Join(d.Schema)
-	return &declared{joined, append(slices.Clip(d.Digests), digest)}
+	return &Declared{joined, append(slices.Clip(d.Digests), digest)}
 }
 
-// equal reports whether two records, which may be nil, are of the same schemas.
-func (d *declared) equal(other *declared) bool {
+// Equal reports whether two records, which may be nil, are of the same schemas.
+func (d *Declared) Equal(other *Declared) bool {
 	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
 }
 
 // Declares reports whether a table that has grown has been given a job's schema by its owner, or
 // the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
-func (s *Store) Declares(job *schemas.Schema) bool {
-	own, d := s.Schema(), s.declared()
+func (t *Store) Declares(job *schemas.Schema) bool {
+	own, d := t.Schema(), t.Declared()
 	switch {
 	case d == nil:
 		return own.Grow && schemas.NewTerms(own, job).Keep()
@@ -69,7 +69,7 @@ func (s *Store) Declares(job *schemas.Schema) bool {
 // widensIDs reports whether a job has a wider range for a numbered id that its rows need. A series
 // of such jobs would count the rows of each range that the table has grown by.
 func widensIDs(job, set *schemas.Schema) bool {
-	known := columnsOf(set)
+	known := ColumnsByName(set)
 	return slices.ContainsFunc(job.Columns, func(c schemas.Column) bool {
 		was := known[c.Name]
 		return was != nil && c.Kind == schemas.ID && len(c.Categories) == 0 &&
@@ -79,12 +79,12 @@ func widensIDs(job, set *schemas.Schema) bool {
 
 // DeclaredSchema returns the table's schema with only the words and ranges that people have set. It
 // is nil if the store has no schema.
-func (s *Store) DeclaredSchema() *schemas.Schema {
-	own, d := s.Schema(), s.declared()
+func (t *Store) DeclaredSchema() *schemas.Schema {
+	own, d := t.Schema(), t.Declared()
 	if own == nil || d == nil {
 		return own
 	}
-	out, set := *d.wordsOf(own), columnsOf(d.Schema)
+	out, set := *d.wordsOf(own), ColumnsByName(d.Schema)
 	out.Columns = slices.Clone(out.Columns)
 	for i := range out.Columns {
 		if c := &out.Columns[i]; len(c.Categories) == 0 && set[c.Name] != nil {
@@ -95,18 +95,18 @@ func (s *Store) DeclaredSchema() *schemas.Schema {
 }
 
 // wordsOf returns a table's schema without the words that came with rows.
-func (d *declared) wordsOf(own *schemas.Schema) *schemas.Schema {
+func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
 	set, _ := data.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil }) // no rows
 	return set
 }
 
 // SchemaToShare returns the table's schema without the rare and personal values that came with its
 // rows; see data.ToShare. It is nil if the store has no schema.
-func (s *Store) SchemaToShare() (*schemas.Schema, error) {
-	sn := s.snapshot(true)
+func (t *Store) SchemaToShare() (*schemas.Schema, error) {
+	sn := t.snapshot(true)
 	defer sn.Close()
 	own, set := sn.Schema(), &schemas.Schema{}
-	if d := s.declared(); d != nil {
+	if d := t.Declared(); d != nil {
 		set = d.Schema
 	} else if own == nil || !own.Grow {
 		return own, nil
@@ -118,15 +118,15 @@ func (s *Store) SchemaToShare() (*schemas.Schema, error) {
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read rows of %s: %w", s.path, err)
+		return nil, fmt.Errorf("read rows of %s: %w", t.path, err)
 	}
 	return shared, nil
 }
 
-// withoutDigests returns a schema as a table has it. A table names an encoder only as a hint. With
+// WithoutDigests returns a schema as a table has it. A table names an encoder only as a hint. With
 // a digest it would take a vector in place of a text.
-func withoutDigests(schema *schemas.Schema) *schemas.Schema {
-	if !keepsTexts(schema) {
+func WithoutDigests(schema *schemas.Schema) *schemas.Schema {
+	if !KeepsTexts(schema) {
 		return schema
 	}
 	own := *schema

@@ -14,117 +14,117 @@ import (
 // not give a row a second day, because that would be a second budget.
 
 const (
-	// unknownFirst is when a key was first seen if nobody knows. No window of a job reaches it.
-	unknownFirst = 1
+	// UnknownFirstSeen is when a key was first seen if nobody knows. No window of a job reaches it.
+	UnknownFirstSeen = 1
 	// catchUpName holds until when new keys may be ones that the backup lacks. It is empty from a
 	// restore until the first new key, and missing in a table that was never restored.
-	catchUpName = localPrefix + "keys/catch-up"
+	catchUpName = LocalPrefix + "keys/catch-up"
 	daySeconds  = 24 * 60 * 60
 )
 
-// firstOfNew returns when a key that the index lacks counts as first seen. After a restore the
+// FirstSeenOfNew returns when a key that the index lacks counts as first seen. After a restore the
 // owner imports again what came after the backup, so the new keys of one day count as unknown.
-func (x *keyIndex) firstOfNew(now int64) (int64, error) {
+func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 	if x.unknownUntil == 0 {
-		until, err := x.c.catchUpEnd(now)
+		until, err := x.tx.catchUpEnd(now)
 		if err != nil {
 			return 0, err
 		}
 		x.unknownUntil = until
 	}
 	if now < x.unknownUntil {
-		return unknownFirst, nil
+		return UnknownFirstSeen, nil
 	}
 	return now, nil
 }
 
 // catchUpEnd returns when the day ends that begins with the first new key after a restore.
-func (c *change) catchUpEnd(now int64) (int64, error) {
-	if c.findValue(catchUpName) == nil {
-		return unknownFirst, nil
+func (tx *change) catchUpEnd(now int64) (int64, error) {
+	if tx.findValue(catchUpName) == nil {
+		return UnknownFirstSeen, nil
 	}
-	b, err := c.value(catchUpName)
+	b, err := tx.Value(catchUpName)
 	if err != nil {
 		return 0, err
 	}
 	if len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b)), nil
 	}
-	c.s.log.Warn("rows with new keys may have been here before the restore, so jobs with a window "+
-		"leave out those of the next 24 hours; import now what the backup lacks", "table", c.schema.Name)
+	tx.db.log.Warn("rows with new keys may have been here before the restore, so jobs with a window "+
+		"leave out those of the next 24 hours; import now what the backup lacks", "table", tx.schema.Name)
 	until := now + daySeconds
-	return until, c.put(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
+	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }
 
 // commitRestore completes the index of a restore with that of the emptied table that it replaces,
 // which may be nil, and commits. The change holds its lock.
-func (c *change) commitRestore(emptied *Store) error {
-	if err := c.keepFirstSeen(emptied); err != nil {
+func (tx *change) commitRestore(emptied *Store) error {
+	if err := tx.KeepFirstSeen(emptied); err != nil {
 		return err
 	}
-	return c.commit()
+	return tx.Commit()
 }
 
-func (c *change) keepFirstSeen(emptied *Store) error {
-	for _, v := range c.base.state.values {
-		_, restored := c.values[v.name]
+func (tx *change) KeepFirstSeen(emptied *Store) error {
+	for _, v := range tx.base.state.values {
+		_, restored := tx.values[v.name]
 		if !restored && (v.name == keyIndexName || strings.HasPrefix(v.name, keyIndexName+"/")) {
-			c.remove(v.name)
+			tx.RemoveValue(v.name)
 		}
 	}
-	if err := c.put(catchUpName, nil); err != nil || emptied == nil {
+	if err := tx.PutValue(catchUpName, nil); err != nil || emptied == nil {
 		return err
 	}
 	before := emptied.newChange() // only to read
-	defer before.abort()
-	if err := c.mergeKeys(changeValues{before}); err != nil {
+	defer before.Abort()
+	if err := tx.mergeKeys(indexValues{before}); err != nil {
 		return fmt.Errorf("keep the days of the table's earlier keys: %w", err)
 	}
 	return nil
 }
 
 // mergeKeys adds the keys that only an earlier index has. A key with another day in each gets none.
-func (c *change) mergeKeys(values keyindex.Values) error {
+func (tx *change) mergeKeys(values keyindex.Values) error {
 	earlier, err := keyindex.Open(values, keyIndexName)
 	if err != nil {
 		return err
 	}
-	index, err := keyindex.Open(changeValues{c}, keyIndexName)
+	index, err := keyindex.Open(indexValues{tx}, keyIndexName)
 	if err != nil {
 		return err
 	}
-	x, twice := &keyIndex{Index: index, c: c, fresh: c.newSorter()}, c.newSorter()
-	defer x.close()
+	x, twice := &KeyIndex{Index: index, tx: tx, fresh: tx.NewSorter()}, tx.NewSorter()
+	defer x.Close()
 	defer twice.Close()
 	err = earlier.Each(func(old keyindex.Entry) error {
 		switch e, found, err := index.Find(old.Key); {
 		case err != nil:
 			return err
 		case !found:
-			return x.note(old.Key, 0, old.First) // no block has place 0
+			return x.Note(old.Key, 0, old.First) // no block has place 0
 		case e.First/daySeconds != old.First/daySeconds:
 			if err := twice.Add(sorter.Record{e.Place, e.High, uint64(e.Low)}); err != nil {
 				return err
 			}
-			return x.note(e.Key, e.Place, unknownFirst)
+			return x.Note(e.Key, e.Place, UnknownFirstSeen)
 		}
 		return nil
 	})
 	if err == nil {
-		err = x.flush()
+		err = x.Flush()
 	}
 	if err != nil {
 		return err
 	}
-	return c.forgetFirstSeen(twice)
+	return tx.forgetFirstSeen(twice)
 }
 
 // forgetFirstSeen takes their day from some rows, which are given by place and key.
-func (c *change) forgetFirstSeen(rows *sorter.Sorter) error {
+func (tx *change) forgetFirstSeen(rows *sorter.Sorter) error {
 	place, keys := uint64(0), map[keyindex.Key]bool{}
 	err := rows.Each(func(r *sorter.Record) (err error) {
 		if r[0] != place {
-			err = c.forgetFirstSeenIn(place, keys)
+			err = tx.forgetFirstSeenIn(place, keys)
 			place, keys = r[0], map[keyindex.Key]bool{}
 		}
 		keys[keyindex.Key{High: r[1], Low: uint32(r[2])}] = true
@@ -133,22 +133,22 @@ func (c *change) forgetFirstSeen(rows *sorter.Sorter) error {
 	if err != nil {
 		return err
 	}
-	return c.forgetFirstSeenIn(place, keys)
+	return tx.forgetFirstSeenIn(place, keys)
 }
 
-func (c *change) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) error {
-	if c.block(place) == nil || !c.schema.Keyed() {
+func (tx *change) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) error {
+	if tx.Block(place) == nil || !tx.schema.Keyed() {
 		return nil
 	}
 	var rows Batch
-	if err := c.read(place, &rows); err != nil {
+	if err := tx.Read(place, &rows); err != nil {
 		return err
 	}
-	of := schemas.NewKeys(c.schema)
+	of := schemas.NewKeys(tx.schema)
 	for i := range rows.Meta {
-		if key, ok := rowKeyOf(of, rows.Row(i)); ok && keys[key] {
-			rows.Meta[i].FirstSeen = unknownFirst
+		if key, ok := RowKey(of, rows.Row(i)); ok && keys[key] {
+			rows.Meta[i].FirstSeen = UnknownFirstSeen
 		}
 	}
-	return c.rewrite(&rows)
+	return tx.Rewrite(&rows)
 }

@@ -21,12 +21,12 @@ const (
 
 // salvageIndex adds what can be read of an index to a sorter, and removes the index. ok is false if
 // the index is whole, and stays.
-func (c *change) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
-	names := c.base.state.names(name)
-	if keyindex.IsWhole(changeValues{c}, name, names) {
+func (tx *change) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
+	names := tx.base.state.ValueNames(name)
+	if keyindex.IsWhole(indexValues{tx}, name, names) {
 		return keyindex.Loss{}, false, nil
 	}
-	loss, err := keyindex.Salvage(changeValues{c}, name, names,
+	loss, err := keyindex.Salvage(indexValues{tx}, name, names,
 		func(e keyindex.Entry) error { return addEntry(to, e, fromIndex) })
 	return loss, true, err
 }
@@ -38,8 +38,8 @@ func addEntry(to *sorter.Sorter, e keyindex.Entry, source uint64) error {
 
 // writeIndex makes an index of the first entry of each key. It returns the number of keys that came
 // only from rows.
-func (c *change) writeIndex(name string, entries *sorter.Sorter) (recovered int, err error) {
-	index, err := keyindex.Open(changeValues{c}, name)
+func (tx *change) writeIndex(name string, entries *sorter.Sorter) (recovered int, err error) {
+	index, err := keyindex.Open(indexValues{tx}, name)
 	if err != nil {
 		return 0, err
 	}
@@ -47,7 +47,7 @@ func (c *change) writeIndex(name string, entries *sorter.Sorter) (recovered int,
 		var last keyindex.Key
 		started, onlyRows := false, false
 		return entries.Each(func(r *sorter.Record) error {
-			key, _ := splitKey(r[0], r[1])
+			key, _ := SplitKey(r[0], r[1])
 			source := r[1] & fromIndex
 			if started && key == last {
 				if onlyRows && source == fromIndex {
@@ -65,58 +65,58 @@ func (c *change) writeIndex(name string, entries *sorter.Sorter) (recovered int,
 	return recovered, err
 }
 
-func (c *change) mendTokens(r *Repair) error {
-	entries := c.newSorter()
+func (tx *change) RepairTokenIndex(r *Repair) error {
+	entries := tx.NewSorter()
 	defer entries.Close()
-	loss, damaged, err := c.salvageIndex(tokenIndexName, entries)
+	loss, damaged, err := tx.salvageIndex(tokenIndexName, entries)
 	if err != nil || !damaged {
 		return err
 	}
-	r.mend(describeValue(tokenIndexName))
+	r.noteRepaired(DescribeValue(tokenIndexName))
 	if loss.Entries > 0 {
 		r.Warnings = append(r.Warnings, "a batch of the last seven days may count twice if it is "+
 			"sent again, unless its rows have keys")
 	}
-	_, err = c.writeIndex(tokenIndexName, entries)
+	_, err = tx.writeIndex(tokenIndexName, entries)
 	return err
 }
 
-// mendKeys makes a damaged index of keys anew. Each sound row knows when its key was first seen. If
+// RepairKeyIndex makes a damaged index of keys anew. Each sound row knows when its key was first seen. If
 // the rows do not account for all lost entries, the ranges of those stay in doubt.
-func (c *change) mendKeys(ctx context.Context, r *Repair) error {
-	entries := c.newSorter()
+func (tx *change) RepairKeyIndex(ctx context.Context, r *Repair) error {
+	entries := tx.NewSorter()
 	defer entries.Close()
-	loss, damaged, err := c.salvageIndex(keyIndexName, entries)
+	loss, damaged, err := tx.salvageIndex(keyIndexName, entries)
 	if err != nil || !damaged {
 		return err
 	}
-	r.mend(describeValue(keyIndexName))
-	var cover keyCover
-	b, _ := c.value(keyCoverName) // mendValues has removed a damaged one
-	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, keyColumns(c.schema))
-	if c.schema.Keyed() {
-		keys := schemas.NewKeys(c.schema)
-		err = c.eachRow(ctx, c.blocks(), func(b *block, rows *Batch, i int) error {
-			key, ok := rowKeyOf(keys, rows.Row(i))
+	r.noteRepaired(DescribeValue(keyIndexName))
+	var cover keyCoverage
+	b, _ := tx.Value(keyCoverageName) // mendValues has removed a damaged one
+	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, KeyColumns(tx.schema))
+	if tx.schema.Keyed() {
+		keys := schemas.NewKeys(tx.schema)
+		err = tx.EachRow(ctx, tx.Blocks(), func(b *Block, rows *Batch, i int) error {
+			key, ok := RowKey(keys, rows.Row(i))
 			if !ok {
 				return nil
 			}
-			e := keyindex.Entry{Key: key, Place: b.place, First: rows.Meta[i].FirstSeen}
+			e := keyindex.Entry{Key: key, Place: b.Place, First: rows.Meta[i].FirstSeen}
 			return addEntry(entries, e, fromRow)
 		})
 	}
 	if err != nil {
 		return err
 	}
-	recovered, err := c.writeIndex(keyIndexName, entries)
+	recovered, err := tx.writeIndex(keyIndexName, entries)
 	if err != nil || loss.Entries == 0 || covered && recovered >= loss.Entries {
 		return err
 	}
-	return c.addKeyGaps(loss.Gaps, r)
+	return tx.addKeyGaps(loss.Gaps, r)
 }
 
-func (c *change) addKeyGaps(more []keyindex.Gap, r *Repair) error {
-	gaps, err := c.keyGaps()
+func (tx *change) addKeyGaps(more []keyindex.Gap, r *Repair) error {
+	gaps, err := tx.keyGaps()
 	if err != nil {
 		return err
 	}
@@ -128,5 +128,5 @@ func (c *change) addKeyGaps(more []keyindex.Gap, r *Repair) error {
 		"gone. So that none gets a second privacy budget, jobs with a window leave out %.3g %% of "+
 		"new keys from now on; a new table does not", 100*min(share, 1)))
 	b, _ := json.Marshal(append(gaps, more...)) // numbers always encode
-	return c.put(keyGapsName, b)
+	return tx.PutValue(keyGapsName, b)
 }

@@ -21,50 +21,50 @@ import (
 const (
 	// ErasedFileName is the file of tombstones.
 	ErasedFileName = "store.erased"
-	expiryFileName = "store.expiry"
+	ExpiryFileName = "store.expiry"
 )
 
-// forgetting is what the tables of a node know about rows that must go.
-type forgetting struct {
-	dir    string
-	box    *seal.Box
-	ledger Ledger // may be nil
-	stones atomic.Pointer[forget.Tombstones]
-	keep   atomic.Pointer[Keep]
-	expiry atomic.Pointer[expiryState]
-	swept  atomic.Pointer[[]Expiry] // result of the last sweep; nil before the first
+// Policy is what the tables of a node know about rows that must go.
+type Policy struct {
+	dir        string
+	box        *seal.Box
+	ledger     Ledger // may be nil
+	tombstones atomic.Pointer[forget.Tombstones]
+	keep       atomic.Pointer[Keep]
+	expiry     atomic.Pointer[ExpiryState]
+	swept      atomic.Pointer[[]Expiry] // result of the last sweep; nil before the first
 	// the owners of Tables.Suspend, as unfinished erasures that are never saved
 	suspended     atomic.Pointer[forget.Tombstones]
 	keepSuspended atomic.Bool // there may be further owners; see Tables.SuspendAlso
 
-	lostStones error // see Tables.LostTombstones
-	lostExpiry bool  // load found no sound copy of expiryFileName
+	lostTombstones error // see Tables.LostTombstones
+	lostExpiry     bool  // load found no sound copy of ExpiryFileName
 
 	saving   sync.Mutex // held while stones is replaced
 	sweeping sync.Mutex // held by Expire, which replaces expiry and swept
 }
 
-// expiryState is the contents of expiryFileName.
-type expiryState struct {
+// ExpiryState is the contents of ExpiryFileName.
+type ExpiryState struct {
 	Clock forget.Clock           `json:"clock"`
 	Holds map[string]forget.Hold `json:"holds,omitempty"` // by table
 }
 
-// newForgetting returns the state of a node that keeps all rows. box is that of its stores.
-func newForgetting(dir string, box *seal.Box) *forgetting {
-	f := &forgetting{dir: dir, box: box.Sub("forgetting")}
-	f.stones.Store(new(forget.Tombstones))
-	f.suspended.Store(new(forget.Tombstones))
-	f.expiry.Store(new(expiryState))
-	f.keep.Store(&Keep{Now: time.Now, Machine: time.Now})
-	return f
+// newPolicy returns the state of a node that keeps all rows. box is that of its stores.
+func newPolicy(dir string, box *seal.Box) *Policy {
+	p := &Policy{dir: dir, box: box.Sub("forgetting")}
+	p.tombstones.Store(new(forget.Tombstones))
+	p.suspended.Store(new(forget.Tombstones))
+	p.expiry.Store(new(ExpiryState))
+	p.keep.Store(&Keep{Now: time.Now, Machine: time.Now})
+	return p
 }
 
 // load reads the files.
-func (f *forgetting) load() error {
-	plain, _, err := f.file(ErasedFileName).Read()
+func (p *Policy) load() error {
+	plain, _, err := p.file(ErasedFileName).Read()
 	if errors.Is(err, sealedfile.ErrLost) {
-		f.lostStones, err = tombstonesLost(err, f.file(ErasedFileName)), nil
+		p.lostTombstones, err = tombstonesLost(err, p.file(ErasedFileName)), nil
 	}
 	var stones forget.Tombstones
 	if err == nil {
@@ -73,48 +73,48 @@ func (f *forgetting) load() error {
 	if err != nil {
 		return fmt.Errorf("read the erased customers: %w", err)
 	}
-	state := &expiryState{}
-	err = f.file(expiryFileName).ReadJSON(state)
-	f.lostExpiry = errors.Is(err, sealedfile.ErrLost)
-	if err != nil && !f.lostExpiry {
+	state := &ExpiryState{}
+	err = p.file(ExpiryFileName).ReadJSON(state)
+	p.lostExpiry = errors.Is(err, sealedfile.ErrLost)
+	if err != nil && !p.lostExpiry {
 		return fmt.Errorf("read the confirmed time: %w", err)
 	}
-	f.stones.Store(&stones)
-	f.expiry.Store(state)
+	p.tombstones.Store(&stones)
+	p.expiry.Store(state)
 	return nil
 }
 
-func (f *forgetting) file(name string) sealedfile.Mirrored {
-	return sealedfile.MirroredIn(f.dir, name, f.box)
+func (p *Policy) file(name string) sealedfile.Mirrored {
+	return sealedfile.MirroredIn(p.dir, name, p.box)
 }
 
-func (f *forgetting) write(name string, plain []byte) error {
-	return diskError(f.file(name).Write(plain))
+func (p *Policy) write(name string, plain []byte) error {
+	return DiskError(p.file(name).Write(plain))
 }
 
-func (f *forgetting) tombstones() forget.Tombstones { return *f.stones.Load() }
+func (p *Policy) Tombstones() forget.Tombstones { return *p.tombstones.Load() }
 
-// changeTombstones makes a change durable, and then visible.
-func (f *forgetting) changeTombstones(how func(forget.Tombstones) forget.Tombstones) error {
-	if f.lostStones != nil {
-		return f.lostStones
+// UpdateTombstones makes a change durable, and then visible.
+func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones) error {
+	if p.lostTombstones != nil {
+		return p.lostTombstones
 	}
-	f.saving.Lock()
-	defer f.saving.Unlock()
-	next := how(f.tombstones())
-	if err := f.write(ErasedFileName, next.Encode()); err != nil {
+	p.saving.Lock()
+	defer p.saving.Unlock()
+	next := how(p.Tombstones())
+	if err := p.write(ErasedFileName, next.Encode()); err != nil {
 		return err
 	}
-	f.stones.Store(&next)
+	p.tombstones.Store(&next)
 	return nil
 }
 
-// now is the time at which rows arrive. It never precedes the confirmed time: rows that arrive
+// Now is the time at which rows arrive. It never precedes the confirmed time: rows that arrive
 // before a machine has set its clock must not look old afterwards.
-func (f *forgetting) now() time.Time { return f.arrival(f.keep.Load().Now()) }
+func (p *Policy) Now() time.Time { return p.Arrival(p.keep.Load().Now()) }
 
-func (f *forgetting) arrival(now time.Time) time.Time {
-	if confirmed := f.expiry.Load().Clock.Confirmed; now.Unix() < confirmed {
+func (p *Policy) Arrival(now time.Time) time.Time {
+	if confirmed := p.expiry.Load().Clock.Confirmed; now.Unix() < confirmed {
 		return time.Unix(confirmed, 0)
 	}
 	return now
@@ -126,17 +126,17 @@ func tombstonesLost(err error, file sealedfile.Mirrored) error {
 		"erased here, and start it", err, file.Paths()), ErrNotStored)
 }
 
-// saveExpiry removes the file if no rows expire: its time would look like a jump later.
-func (f *forgetting) saveExpiry(state *expiryState) error {
-	f.expiry.Store(state)
+// SaveExpiry removes the file if no rows expire: its time would look like a jump later.
+func (p *Policy) SaveExpiry(state *ExpiryState) error {
+	p.expiry.Store(state)
 	if state.Clock == (forget.Clock{}) {
-		return f.file(expiryFileName).Remove()
+		return p.file(ExpiryFileName).Remove()
 	}
 	plain, err := json.Marshal(state)
 	if err != nil {
 		return err
 	}
-	return f.write(expiryFileName, plain)
+	return p.write(ExpiryFileName, plain)
 }
 
 // Keep says how long rows are kept, and by which clocks.
@@ -161,13 +161,13 @@ func (k *Keep) of(table string) int64 {
 }
 
 // shortest returns the fewest seconds for which any rows are kept; 0 if none expire.
-func (k *Keep) shortest() (least int64) {
+func (k *Keep) shortest() (minimum int64) {
 	for _, d := range append(slices.Collect(maps.Values(k.Tables)), k.All) {
-		if keep := int64(d / time.Second); keep > 0 && (least == 0 || keep < least) {
-			least = keep
+		if keep := int64(d / time.Second); keep > 0 && (minimum == 0 || keep < minimum) {
+			minimum = keep
 		}
 	}
-	return least
+	return minimum
 }
 
 // SetKeep sets the clocks, and keeps rows that are too old out of imports. Expire removes stored
@@ -182,32 +182,32 @@ func (t *Tables) SetKeep(k Keep) error {
 		return errors.New("keep needs both clocks")
 	}
 	k.Tables = maps.Clone(k.Tables)
-	t.forgetting.keep.Store(&k)
+	t.policy.keep.Store(&k)
 	return nil
 }
 
-// moment is the time of a sweep or an import.
-type moment struct {
+// Moment is the time of a sweep or an import.
+type Moment struct {
 	forget.Reading
-	keep  *Keep
-	clock forget.Clock
+	Keep  *Keep
+	Clock forget.Clock
 }
 
-func (f *forgetting) moment(ran time.Duration) moment {
-	k := f.keep.Load()
-	m := moment{keep: k, Reading: forget.Reading{Node: k.Now().Unix(), Machine: k.Machine().Unix(),
+func (p *Policy) Moment(ran time.Duration) Moment {
+	k := p.keep.Load()
+	m := Moment{Keep: k, Reading: forget.Reading{Node: k.Now().Unix(), Machine: k.Machine().Unix(),
 		Ran: int64(ran.Round(time.Second) / time.Second)}}
 	if k.shortest() > 0 {
-		m.clock = f.expiry.Load().Clock.After(m.Reading, forget.Tolerance(k.shortest()))
+		m.Clock = p.expiry.Load().Clock.After(m.Reading, forget.Tolerance(k.shortest()))
 	}
 	return m
 }
 
-// cutoffs returns the times before which a table's rows are hidden, and may be destroyed.
-func (m moment) cutoffs(table string) (hide, destroy int64) {
-	keep := m.keep.of(table)
+// Cutoffs returns the times before which a table's rows are hidden, and may be destroyed.
+func (m Moment) Cutoffs(table string) (hide, destroy int64) {
+	keep := m.Keep.of(table)
 	if keep == 0 {
 		return forget.Never, forget.Never
 	}
-	return m.Node - keep, min(m.Node, m.clock.Confirmed) - keep
+	return m.Node - keep, min(m.Node, m.Clock.Confirmed) - keep
 }

@@ -15,13 +15,13 @@ var ErrUnstableSplit = errors.New("which of its rows are held back depends on al
 	"or give the schema a key")
 
 // CheckStableSplit returns ErrUnstableSplit if PrivateRows would.
-func (s *Store) CheckStableSplit() error { return s.state.Load().checkStableSplit() }
+func (t *Store) CheckStableSplit() error { return t.state.Load().checkStableSplit() }
 
 // CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
 func (sn *Snapshot) CheckStableSplit() error { return sn.state.checkStableSplit() }
 
-func (st *state) checkStableSplit() error {
-	for _, r := range st.imports {
+func (st *State) checkStableSplit() error {
+	for _, r := range st.Imports {
 		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
 			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
 		}
@@ -31,14 +31,14 @@ func (st *state) checkStableSplit() error {
 
 // TrainsPrivately reports whether a private job trains on block i. It leaves out held rows.
 func (sn *Snapshot) TrainsPrivately(i int) bool {
-	return sn.state.byID(sn.state.inOrder()[i].owner).Shares.Train > 0
+	return sn.state.Import(sn.state.InOrder()[i].ImportID).Shares.Train > 0
 }
 
 // PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
 // by the digest of their file, so one row more would split all others anew. An import with training
 // rows therefore counts whole, with its validation rows. Only keys can hold some of its rows back.
-func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
-	sn := s.snapshot(true)
+func (t *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
+	sn := t.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 
 // Rows decrypts all rows of a part, in the order of import. Histories are gathered from the rows of
 // all parts and imports. Its errors name rows by number and contain no values.
-func (s *Store) Rows(part Part) ([]schemas.Row, error) {
-	sn := s.snapshot(true)
+func (t *Store) Rows(part Part) ([]schemas.Row, error) {
+	sn := t.snapshot(true)
 	defer sn.Close()
 	return sn.rowsIn(sn.Schema(), nil, part)
 }
@@ -33,7 +33,7 @@ func (sn *Snapshot) rowsIn(schema *schemas.Schema, terms *schemas.Terms, part Pa
 			})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s rows of %s: %w", part, sn.s.path, err)
+		return nil, fmt.Errorf("read %s rows of %s: %w", part, sn.db.path, err)
 	}
 	if terms != nil {
 		convert(rows, terms, schema, func(i int) { mine[i] = false })
@@ -84,18 +84,18 @@ func (sn *Snapshot) copyRows(block func(i int) bool, row func(*Meta) bool) ([]sc
 }
 
 // Count returns the number of rows in a part.
-func (s *Store) Count(part Part) (n int, err error) {
+func (t *Store) Count(part Part) (n int, err error) {
 	if err := part.check(); err != nil {
-		return 0, fmt.Errorf("count %s rows of %s: %w", part, s.path, err)
+		return 0, fmt.Errorf("count %s rows of %s: %w", part, t.path, err)
 	}
-	return s.state.Load().count(part), nil
+	return t.state.Load().Count(part), nil
 }
 
-// counts caches how many rows fit an older schema.
-type counts struct {
-	mu      sync.Mutex
-	imports uint64         // revision of the store when the rows were counted
-	known   map[string]int // by part and schema
+// rowCounts caches how many rows fit an older schema.
+type rowCounts struct {
+	mu       sync.Mutex
+	revision uint64         // revision of the store when the rows were counted
+	known    map[string]int // by part and schema
 }
 
 // terms translates the store's rows to another schema. It returns nil for the store's own schema.
@@ -108,7 +108,7 @@ func (sn *Snapshot) terms(schema *schemas.Schema) (*schemas.Terms, error) {
 		return nil, nil
 	}
 	if why := Misfit(own, schema); why != "" {
-		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.s.path, schema.Name,
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.db.path, schema.Name,
 			why)
 	}
 	return schemas.NewTerms(own, schema), nil
@@ -117,8 +117,8 @@ func (sn *Snapshot) terms(schema *schemas.Schema) (*schemas.Terms, error) {
 // RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
 // Misfit and data.Terms. Values that the other schema does not know are missing. Rows that would
 // then lack the label or a required value are left out.
-func (s *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error) {
-	sn := s.snapshot(true)
+func (t *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error) {
+	sn := t.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
 	if err != nil {
@@ -129,24 +129,24 @@ func (s *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error)
 
 // CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be
 // left out, and then once until they change.
-func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
-	sn := s.snapshot(true)
+func (t *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
+	sn := t.snapshot(true)
 	defer sn.Close()
 	terms, err := sn.terms(schema)
 	if err != nil {
 		return 0, err
 	}
 	if terms == nil || terms.Keep() {
-		return s.Count(part)
+		return t.Count(part)
 	}
 	digest := schema.Digest()
 	key := string(part) + string(digest[:])
-	s.counts.mu.Lock()
-	defer s.counts.mu.Unlock()
-	if now := sn.Revision(); s.counts.known == nil || s.counts.imports != now {
-		s.counts.imports, s.counts.known = now, map[string]int{}
+	t.rowCounts.mu.Lock()
+	defer t.rowCounts.mu.Unlock()
+	if now := sn.Revision(); t.rowCounts.known == nil || t.rowCounts.revision != now {
+		t.rowCounts.revision, t.rowCounts.known = now, map[string]int{}
 	}
-	if n, known := s.counts.known[key]; known {
+	if n, known := t.rowCounts.known[key]; known {
 		return n, nil
 	}
 	n, converted, err := 0, make(schemas.Row, schema.Values()), part.check()
@@ -159,22 +159,22 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 		})
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read %s rows of %s: %w", part, s.path, err)
+		return 0, fmt.Errorf("read %s rows of %s: %w", part, t.path, err)
 	}
-	s.counts.known[key] = n
+	t.rowCounts.known[key] = n
 	return n, nil
 }
 
 // Holdings returns which items each owner has by the rows of all parts, in terms of a schema. It is
 // nil unless the schema is that of a recommender. An unrelated store has no owners.
-func (s *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
-	return s.NewestHoldings(schema, 0)
+func (t *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
+	return t.NewestHoldings(schema, 0)
 }
 
 // NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
 // one block of rows at a time.
-func (s *Store) NewestHoldings(schema *schemas.Schema, most int) (*schemas.Holdings, error) {
-	sn := s.snapshot(true)
+func (t *Store) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
+	sn := t.snapshot(true)
 	defer sn.Close()
 	h, own := schemas.NewHoldings(schema, nil), sn.Schema()
 	if h == nil || own == nil {
@@ -185,8 +185,8 @@ func (s *Store) NewestHoldings(schema *schemas.Schema, most int) (*schemas.Holdi
 		return h, nil
 	}
 	skip := 0
-	if most > 0 {
-		skip = sn.Count(Train) + sn.Count(Validation) + sn.Count(Held) - most
+	if limit > 0 {
+		skip = sn.Count(Train) + sn.Count(Validation) + sn.Count(Held) - limit
 	}
 	if err := sn.Scan(func(row schemas.Row, _ *Meta) error {
 		if skip--; skip < 0 {
@@ -195,7 +195,7 @@ func (s *Store) NewestHoldings(schema *schemas.Schema, most int) (*schemas.Holdi
 		}
 		return nil
 	}); err != nil {
-		return nil, fmt.Errorf("read rows of %s: %w", s.path, err)
+		return nil, fmt.Errorf("read rows of %s: %w", t.path, err)
 	}
 	return h, nil
 }

@@ -15,27 +15,27 @@ import (
 // store wants. Who is "job" or "store". Differences that come from growth do not count. The text
 // may tell about a single row, because schemas are often drafted from rows.
 func SchemaDifference(own, want *schemas.Schema, who string) string {
-	held := columnsOf(own)
+	held := ColumnsByName(own)
 	for i := range want.Columns {
 		c := &want.Columns[i]
 		if held[c.Name] == nil {
-			return fmt.Sprintf("column %s is missing", short(c.Name))
+			return fmt.Sprintf("column %s is missing", ShortName(c.Name))
 		}
 		if !held[c.Name].Covers(c) {
-			return fmt.Sprintf("column %s %s", short(c.Name), otherColumn(held[c.Name], c, who))
+			return fmt.Sprintf("column %s %s", ShortName(c.Name), columnDifference(held[c.Name], c, who))
 		}
 		delete(held, c.Name)
 	}
 	for i := range own.Columns {
 		if name := own.Columns[i].Name; held[name] != nil && !mayBeAdded(own, held[name]) {
-			return fmt.Sprintf("column %s is not among the %s's, and is not optional", short(name), who)
+			return fmt.Sprintf("column %s is not among the %s's, and is not optional", ShortName(name), who)
 		}
 	}
-	return cmp.Or(otherRows(own, want, who), "its columns are in another order")
+	return cmp.Or(rowDifference(own, want, who), "its columns are in another order")
 }
 
-// columnsOf returns a schema's columns by name.
-func columnsOf(s *schemas.Schema) map[string]*schemas.Column {
+// ColumnsByName returns a schema's columns by name.
+func ColumnsByName(s *schemas.Schema) map[string]*schemas.Column {
 	columns := make(map[string]*schemas.Column, len(s.Columns))
 	for i := range s.Columns {
 		columns[s.Columns[i].Name] = &s.Columns[i]
@@ -43,15 +43,15 @@ func columnsOf(s *schemas.Schema) map[string]*schemas.Column {
 	return columns
 }
 
-// otherRows describes a difference between schemas that is not in a column. It may be empty.
-func otherRows(own, want *schemas.Schema, who string) string {
+// rowDifference describes a difference between schemas that is not in a column. It may be empty.
+func rowDifference(own, want *schemas.Schema, who string) string {
 	switch {
 	case own.Label != want.Label:
-		return fmt.Sprintf("the label is %s, the %s wants %s", short(own.Label), who, short(want.Label))
+		return fmt.Sprintf("the label is %s, the %s wants %s", ShortName(own.Label), who, ShortName(want.Label))
 	case own.Name != want.Name:
-		return fmt.Sprintf("its name is %s, the %s wants %s", short(own.Name), who, short(want.Name))
+		return fmt.Sprintf("its name is %s, the %s wants %s", ShortName(own.Name), who, ShortName(want.Name))
 	case own.Unit != want.Unit:
-		return fmt.Sprintf("a row is a %s, the %s wants a %s", short(own.Unit), who, short(want.Unit))
+		return fmt.Sprintf("a row is a %s, the %s wants a %s", ShortName(own.Unit), who, ShortName(want.Unit))
 	case !slices.Equal(own.Image, want.Image):
 		return fmt.Sprintf("its images are %v, the %s wants %v", own.Image, who, want.Image)
 	}
@@ -63,15 +63,15 @@ func mayBeAdded(s *schemas.Schema, c *schemas.Column) bool {
 	return c.Kind == schemas.Key || c.Owner || !c.Required && s.Image == nil
 }
 
-// otherColumn describes how a column differs from the wanted one, which it does not cover.
-func otherColumn(own, want *schemas.Column, who string) string {
+// columnDifference describes how a column differs from the wanted one, which it does not cover.
+func columnDifference(own, want *schemas.Column, who string) string {
 	if own.Kind != want.Kind {
 		return fmt.Sprintf("is %s, the %s wants %s", own.Kind, who, want.Kind)
 	}
 	sorted := slices.Sorted(slices.Values(own.Categories))
 	for _, word := range want.Categories {
 		if _, has := slices.BinarySearch(sorted, word); !has {
-			return fmt.Sprintf("lacks %s, which the %s wants", short(word), who)
+			return fmt.Sprintf("lacks %s, which the %s wants", ShortName(word), who)
 		}
 	}
 	a, b := reflect.ValueOf(own).Elem(), reflect.ValueOf(want).Elem()
@@ -87,17 +87,17 @@ func otherColumn(own, want *schemas.Column, who string) string {
 		want.Max)
 }
 
-// short shortens a name that would fill the text.
-func short(name string) string { return Shorten(name, 40) }
+// ShortName shortens a name that would fill the text.
+func ShortName(name string) string { return Shorten(name, 40) }
 
 // Shorten cuts a text to a number of bytes. It replaces what it cuts by dots.
-func Shorten(text string, most int) string {
-	if len(text) <= most {
+func Shorten(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	most -= len("…")
-	for most > 0 && !utf8.RuneStart(text[most]) {
-		most--
+	limit -= len("…")
+	for limit > 0 && !utf8.RuneStart(text[limit]) {
+		limit--
 	}
-	return text[:most] + "…"
+	return text[:limit] + "…"
 }

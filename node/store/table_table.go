@@ -8,10 +8,10 @@ import (
 )
 
 // List returns all imports, oldest first.
-func (s *Store) List() []Import {
+func (t *Store) List() []Import {
 	all := []Import{}
-	for _, r := range s.state.Load().imports {
-		all = append(all, r.public())
+	for _, r := range t.state.Load().Imports {
+		all = append(all, r.Public())
 	}
 	return all
 }
@@ -22,39 +22,39 @@ var ErrNoImport = errors.New("there is no such import")
 // Delete destroys an import: its rows, its record and their keys. Afterwards the remaining keys
 // cannot decrypt its rows in any copy of the store's file. Models that were trained on the rows do
 // not change.
-func (s *Store) Delete(id string) (Import, error) {
-	c, err := s.edit(context.Background())
+func (t *Store) Delete(id string) (Import, error) {
+	tx, err := t.Edit(context.Background())
 	if err != nil {
 		return Import{}, err
 	}
-	defer c.abort()
-	r := c.base.state.find(id)
+	defer tx.Abort()
+	r := tx.base.state.find(id)
 	if r == nil {
-		return Import{}, fmt.Errorf("delete import %q of %s: %w", id, s.path, ErrNoImport)
+		return Import{}, fmt.Errorf("delete import %q of %s: %w", id, t.path, ErrNoImport)
 	}
-	c.destroy()
-	c.erases = true
-	c.dropImport(r.ID)
-	if err = c.forgetWordsIfRoom(context.Background()); err == nil {
-		err = c.commit()
+	tx.Destroy()
+	tx.erases = true
+	tx.DropImport(r.ID)
+	if err = tx.pruneVocabularyIfRoom(context.Background()); err == nil {
+		err = tx.Commit()
 	}
 	if err != nil {
-		return Import{}, fmt.Errorf("delete import %s of %s: %w", id, s.path, err)
+		return Import{}, fmt.Errorf("delete import %s of %s: %w", id, t.path, err)
 	}
-	return r.public(), nil
+	return r.Public(), nil
 }
 
 // find returns an import by its id or a unique prefix of at least 4 characters, nil if there is
 // none.
-func (st *state) find(id string) *record {
+func (st *State) find(id string) *ImportRecord {
 	if id == FeedbackID {
-		return st.feedback()
+		return st.Feedback()
 	}
-	if r := st.byID(id); r != nil || len(id) < 4 {
+	if r := st.Import(id); r != nil || len(id) < 4 {
 		return r
 	}
-	var found []*record
-	for _, r := range st.imports {
+	var found []*ImportRecord
+	for _, r := range st.Imports {
 		if strings.HasPrefix(r.ID, id) {
 			found = append(found, r)
 		}

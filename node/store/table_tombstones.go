@@ -9,55 +9,55 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Forgotten rows must not come back. New rows pass a gate, and every commit calls keepErasedOut.
+// Forgotten rows must not come back. New rows pass a gate, and every commit calls enforceTombstones.
 
 // tombstonesValue is the name under which each table of a backup has the node's tombstones.
 const tombstonesValue = "tombstones"
 
-// gate returns the gate for a change's new rows. Only the confirmed time makes a row too old.
-func (c *change) gate() *forget.Gate {
-	c.gated = true
-	_, cutoff := c.s.forgetting.moment(0).cutoffs(c.schema.Name)
-	return forget.NewGate(c.schema, *c.stones, c.s.now().Unix(), cutoff)
+// NewGate returns the gate for a change's new rows. Only the confirmed time makes a row too old.
+func (tx *change) NewGate() *forget.Gate {
+	tx.gated = true
+	_, cutoff := tx.db.policy.Moment(0).Cutoffs(tx.schema.Name)
+	return forget.NewGate(tx.schema, *tx.tombstones, tx.db.now().Unix(), cutoff)
 }
 
-// erasedBy selects the stored rows that some tombstones stand for.
-func erasedBy(schema *schemas.Schema, stones forget.Tombstones) choice {
+// ErasedBy selects the stored rows that some tombstones stand for.
+func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	matcher := forget.NewMatcher(schema, stones)
 	return func(row schemas.Row, m *Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
-// keepErasedOut runs before a change commits, under the edit lock. An erasure that is ordered later
+// enforceTombstones runs before a change commits, under the edit lock. An erasure that is ordered later
 // waits for that lock. One that was ordered while the change ran without it may have missed rows.
-func (c *change) keepErasedOut() error {
-	now := c.s.forgetting.stones.Load()
-	lost := c.s.forgetting.lostStones
+func (tx *change) enforceTombstones() error {
+	now := tx.db.policy.tombstones.Load()
+	lost := tx.db.policy.lostTombstones
 	switch {
-	case lost != nil && (c.gated || c.restore):
+	case lost != nil && (tx.gated || tx.restore):
 		return lost
-	case c.restore:
-		return c.restoreTombstones(*now)
-	case !c.counted || now == c.stones || c.schema == nil:
+	case tx.restore:
+		return tx.restoreTombstones(*now)
+	case !tx.staging || now == tx.tombstones || tx.schema == nil:
 		return nil
 	}
-	erased := erasedBy(c.schema, now.NotAppliedTo(*c.stones))
-	own := slices.DeleteFunc(c.blocks(), func(b *block) bool { return c.written[b.place] == nil })
-	v := &sieve{change: c, ctx: context.Background()}
-	err := v.each(own, func(_ *block, rows *Batch) error {
+	erased := ErasedBy(tx.schema, now.NotAppliedTo(*tx.tombstones))
+	own := slices.DeleteFunc(tx.Blocks(), func(b *Block) bool { return tx.written[b.Place] == nil })
+	pass := &RowPass{change: tx, ctx: context.Background()}
+	err := pass.EachBlock(own, func(_ *Block, rows *Batch) error {
 		for i := range rows.Meta {
-			if m := &rows.Meta[i]; m.Hidden&hiddenErased == 0 && erased(rows.Row(i), m) {
+			if m := &rows.Meta[i]; m.Hidden&HiddenErased == 0 && erased(rows.Row(i), m) {
 				return errors.New("a customer of these rows was erased in the meantime; import them again")
 			}
 		}
 		return nil
 	})
-	return errors.Join(err, v.unread)
+	return errors.Join(err, pass.unread)
 }
 
 // restoreTombstones adds a backup's tombstones to the node's, and takes the rows out of the restore
 // that were erased since the backup was made.
-func (c *change) restoreTombstones(own forget.Tombstones) error {
-	encoded, err := c.value(tombstonesValue)
+func (tx *change) restoreTombstones(own forget.Tombstones) error {
+	encoded, err := tx.Value(tombstonesValue)
 	if err != nil {
 		return err
 	}
@@ -65,23 +65,23 @@ func (c *change) restoreTombstones(own forget.Tombstones) error {
 	if err != nil {
 		return err
 	}
-	c.remove(tombstonesValue)
+	tx.RemoveValue(tombstonesValue)
 	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
-		v := &sieve{change: c, ctx: context.Background()}
-		n, err := v.removeRows(erasedBy(c.schema, since))
+		pass := &RowPass{change: tx, ctx: context.Background()}
+		n, err := pass.RemoveRows(ErasedBy(tx.schema, since))
 		if err == nil {
-			err = c.forgetWords(v.ctx)
+			err = tx.PruneVocabulary(pass.ctx)
 		}
-		if err := errors.Join(err, v.unread); err != nil {
+		if err := errors.Join(err, pass.unread); err != nil {
 			return err
 		}
 		if n > 0 {
-			c.s.log.Info("rows of erased customers were not restored", "table", c.schema.Name, "rows", n)
+			tx.db.log.Info("rows of erased customers were not restored", "table", tx.schema.Name, "rows", n)
 		}
 	}
 	if len(backup) == 0 {
 		return nil
 	}
-	return c.s.forgetting.changeTombstones(
+	return tx.db.policy.UpdateTombstones(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(backup) })
 }

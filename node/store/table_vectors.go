@@ -23,8 +23,8 @@ import (
 // it has, all and no others, or else 0. CUT counts the rows with a text that was cut. So the
 // directory alone tells what is left to do.
 const (
-	vectorsPrefix = localPrefix + "vectors/"
-	encodingsName = localPrefix + "encodings" // the list of those that have such values
+	vectorsPrefix = LocalPrefix + "vectors/"
+	encodingsName = LocalPrefix + "encodings" // the list of those that have such values
 )
 
 func encodingPrefix(e vectorcache.Encoding) string {
@@ -37,19 +37,19 @@ func placePrefix(encoding string, place uint64) string {
 }
 
 // vectorsOf returns the value with a block's vectors, or nil. whole says that they are up to date.
-func (st *state) vectorsOf(encoding string, b *block) (v *value, whole bool, cut int) {
-	prefix := placePrefix(encoding, b.place)
+func (st *State) vectorsOf(encoding string, b *Block) (v *value, whole bool, cut int) {
+	prefix := placePrefix(encoding, b.Place)
 	i, _ := slices.BinarySearchFunc(st.values, prefix, compareName)
 	if i == len(st.values) || !strings.HasPrefix(st.values[i].name, prefix) {
 		return nil, false, 0
 	}
 	version, count, _ := strings.Cut(st.values[i].name[len(prefix):], "/")
 	cut, _ = strconv.Atoi(count)
-	return st.values[i], version == b.versionText(), cut
+	return st.values[i], version == b.VersionTag(), cut
 }
 
 // Encodings returns those for which the table caches vectors.
-func (s *Store) Encodings() []vectorcache.Encoding { return parseEncodings(s.value(encodingsName)) }
+func (t *Store) Encodings() []vectorcache.Encoding { return parseEncodings(t.Value(encodingsName)) }
 
 // parseEncodings returns none for a damaged list. Their vectors are then made anew.
 func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
@@ -60,34 +60,34 @@ func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
 }
 
 // ChangeEncodings lets edit change the list of encodings. It drops the vectors of all others.
-func (s *Store) ChangeEncodings(
+func (t *Store) ChangeEncodings(
 	ctx context.Context, edit func([]vectorcache.Encoding) []vectorcache.Encoding,
 ) error {
-	if known := s.Encodings(); slices.Equal(known, edit(slices.Clone(known))) {
+	if known := t.Encodings(); slices.Equal(known, edit(slices.Clone(known))) {
 		return nil
 	}
-	c, err := s.edit(ctx)
+	tx, err := t.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	all := edit(parseEncodings(c.value(encodingsName)))
-	c.keepVectors(all)
-	if err := c.putJSON(encodingsName, all); err != nil {
+	defer tx.Abort()
+	all := edit(parseEncodings(tx.Value(encodingsName)))
+	tx.keepVectors(all)
+	if err := tx.PutJSON(encodingsName, all); err != nil {
 		return err
 	}
-	return c.commit()
+	return tx.Commit()
 }
 
 // keepVectors removes the vectors of all encodings but some.
-func (c *change) keepVectors(of []vectorcache.Encoding) {
+func (tx *change) keepVectors(of []vectorcache.Encoding) {
 	var prefixes []string
 	for _, e := range of {
 		prefixes = append(prefixes, encodingPrefix(e))
 	}
-	for _, name := range c.base.state.names(vectorsPrefix) {
+	for _, name := range tx.base.state.ValueNames(vectorsPrefix) {
 		if !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
-			c.remove(name)
+			tx.RemoveValue(name)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func (c *change) keepVectors(of []vectorcache.Encoding) {
 // Unencoded returns the blocks whose vectors are not up to date, and what that means in rows.
 func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
 	prefix := encodingPrefix(e)
-	for i, b := range sn.state.inOrder() {
+	for i, b := range sn.state.InOrder() {
 		rows := sn.CountIn(i, Train) + sn.CountIn(i, Validation)
 		p.Rows += rows
 		if _, whole, cut := sn.state.vectorsOf(prefix, b); whole {
@@ -110,10 +110,10 @@ func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcac
 // Vectors returns the vectors that the store has now for the place of block i, also those that were
 // saved after the snapshot. Damaged ones are missing. whole says that there is nothing to save.
 func (sn *Snapshot) Vectors(i int, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
-	now := sn.s.snapshot(true)
+	now := sn.db.snapshot(true)
 	defer now.Close()
-	v, whole, _ := now.state.vectorsOf(encodingPrefix(e), sn.state.inOrder()[i])
-	b, err := v.read(nil, sn.s.readBlob)
+	v, whole, _ := now.state.vectorsOf(encodingPrefix(e), sn.state.InOrder()[i])
+	b, err := v.read(nil, sn.db.readBlob)
 	return vectorcache.Decode(b, e.Dim), whole && err == nil
 }
 
@@ -122,23 +122,23 @@ func (sn *Snapshot) Vectors(i int, e vectorcache.Encoding) (_ vectorcache.Block,
 func (sn *Snapshot) SaveVectors(
 	ctx context.Context, i int, e vectorcache.Encoding, more vectorcache.Block,
 ) error {
-	c, err := sn.s.edit(ctx)
+	tx, err := sn.db.Edit(ctx)
 	if err != nil {
 		return err
 	}
-	defer c.abort()
-	b := c.block(sn.state.inOrder()[i].place)
-	if b == nil || !slices.ContainsFunc(parseEncodings(c.value(encodingsName)), e.Same) {
+	defer tx.Abort()
+	b := tx.Block(sn.state.InOrder()[i].Place)
+	if b == nil || !slices.ContainsFunc(parseEncodings(tx.Value(encodingsName)), e.Same) {
 		return nil
 	}
-	if err := c.putVectors(e, b, more, &Batch{}); err != nil {
+	if err := tx.putVectors(e, b, more, &Batch{}); err != nil {
 		return err
 	}
-	if err := c.commit(); err != nil {
+	if err := tx.Commit(); err != nil {
 		return err
 	}
 	select {
-	case sn.s.changed <- struct{}{}: // a job may have waited for them
+	case sn.db.changed <- struct{}{}: // a job may have waited for them
 	default:
 	}
 	return nil
@@ -146,25 +146,25 @@ func (sn *Snapshot) SaveVectors(
 
 // putVectors writes a block's vectors anew: of the stored ones and some more, those of its texts.
 // After an error the block has none.
-func (c *change) putVectors(
-	e vectorcache.Encoding, b *block, more vectorcache.Block, rows *Batch,
+func (tx *change) putVectors(
+	e vectorcache.Encoding, b *Block, more vectorcache.Block, rows *Batch,
 ) error {
 	prefix := encodingPrefix(e)
-	old, _, _ := c.base.state.vectorsOf(prefix, b)
-	stored, _ := old.read(nil, c.readBlob) // damaged vectors are made anew
+	old, _, _ := tx.base.state.vectorsOf(prefix, b)
+	stored, _ := old.read(nil, tx.readBlob) // damaged vectors are made anew
 	known := vectorcache.Decode(stored, e.Dim)
 	maps.Copy(known, more)
 	if old != nil {
-		c.remove(old.name)
+		tx.RemoveValue(old.name)
 	}
-	at := c.shape.columns[e.Column]
+	at := tx.shape.Columns[e.Column]
 	if at[1] == 0 {
-		return errors.New("the table has no column " + short(e.Column))
+		return errors.New("the table has no column " + ShortName(e.Column))
 	}
-	if err := c.read(b.place, rows); err != nil {
+	if err := tx.Read(b.Place, rows); err != nil {
 		return err
 	}
-	kept, version, cut := vectorcache.Block{}, b.versionText(), 0
+	kept, version, cut := vectorcache.Block{}, b.VersionTag(), 0
 	for i, m := range rows.Meta {
 		text := textvalue.TextOf(rows.Row(i)[at[0]:][:at[1]])
 		key, used := vectorcache.KeyOf(text), text != "" && m.Part != Held && m.Hidden == 0
@@ -178,49 +178,49 @@ func (c *change) putVectors(
 			version = "0"
 		}
 	}
-	return c.put(fmt.Sprintf("%s%s/%d", placePrefix(prefix, b.place), version, cut), kept.Encode())
+	return tx.PutValue(fmt.Sprintf("%s%s/%d", placePrefix(prefix, b.Place), version, cut), kept.Encode())
 }
 
-// siftVectors runs before a change commits. It removes the vectors of blocks that are gone. If the
+// pruneVectors runs before a change commits. It removes the vectors of blocks that are gone. If the
 // change destroys rows, it removes every vector whose text is gone, whichever change took that.
 // Vectors never keep rows from being destroyed: where it cannot sift them, it drops them.
-func (c *change) siftVectors() {
-	base := c.base.state
-	if !keepsTexts(base.schema) || !c.destroys && len(c.written) == 0 {
+func (tx *change) pruneVectors() {
+	base := tx.base.state
+	if !KeepsTexts(base.Schema) || !tx.destroys && len(tx.written) == 0 {
 		return
 	}
-	encodings := parseEncodings(c.value(encodingsName))
+	encodings := parseEncodings(tx.Value(encodingsName))
 	for _, e := range encodings {
-		for place, b := range c.written {
+		for place, b := range tx.written {
 			if b != nil {
 				continue
 			}
-			for _, name := range base.names(placePrefix(encodingPrefix(e), place)) {
-				c.remove(name)
+			for _, name := range base.ValueNames(placePrefix(encodingPrefix(e), place)) {
+				tx.RemoveValue(name)
 			}
 		}
 	}
-	if !c.destroys {
+	if !tx.destroys {
 		return
 	}
 	sound, rows := map[string]bool{}, &Batch{}
 	for _, e := range encodings {
 		prefix := encodingPrefix(e)
-		for _, b := range c.blocks() {
+		for _, b := range tx.Blocks() {
 			switch v, whole, _ := base.vectorsOf(prefix, b); {
 			case whole:
 				sound[v.name] = true
-			case v != nil && c.hasRoomForVectors():
-				_ = c.putVectors(e, b, nil, rows) // see above
+			case v != nil && tx.hasRoomForVectors():
+				_ = tx.putVectors(e, b, nil, rows) // see above
 			}
 		}
 	}
-	for _, name := range base.names(vectorsPrefix) {
-		if _, changed := c.values[name]; !changed && !sound[name] {
-			c.remove(name)
+	for _, name := range base.ValueNames(vectorsPrefix) {
+		if _, changed := tx.values[name]; !changed && !sound[name] {
+			tx.RemoveValue(name)
 		}
 	}
 }
 
 // hasRoomForVectors reports whether the disk has room beyond the reserve, which is for the rows.
-func (c *change) hasRoomForVectors() bool { return c.s.checkSpace(c.bytes+flushBytes) == nil }
+func (tx *change) hasRoomForVectors() bool { return tx.db.CheckSpace(tx.bytes+FlushBytes) == nil }

@@ -11,42 +11,42 @@ import (
 // errAllUsed ends a search for unused words early.
 var errAllUsed = errors.New("all words are in use")
 
-// forgetWords blanks those words of a growing schema that came with rows, and that no row of the
+// PruneVocabulary blanks those words of a growing schema that came with rows, and that no row of the
 // change has any more: one may be a person's name. No number gets another meaning, so no row
 // changes, and an older schema that a repair finds still reads the rows rightly. All words stay
 // while a block cannot be read. A table without Grow keeps its lists, because they decide which
 // files and jobs it takes.
-func (c *change) forgetWords(ctx context.Context) error {
-	var d declared
-	if b, _ := c.value(declaredName); !c.schema.Grow || json.Unmarshal(b, &d) != nil ||
+func (tx *change) PruneVocabulary(ctx context.Context) error {
+	var d Declared
+	if b, _ := tx.Value(declaredName); !tx.schema.Grow || json.Unmarshal(b, &d) != nil ||
 		d.Schema == nil {
 		return nil
 	}
-	words := forget.WordsBeyond(c.schema, d.wordsOf(c.schema))
+	words := forget.WordsBeyond(tx.schema, d.wordsOf(tx.schema))
 	if words.AllUsed() {
 		return nil
 	}
-	v := &sieve{change: c, ctx: ctx}
-	err := v.each(c.blocks(), func(_ *block, rows *Batch) error {
+	pass := &RowPass{change: tx, ctx: ctx}
+	err := pass.EachBlock(tx.Blocks(), func(_ *Block, rows *Batch) error {
 		for i := range rows.Len() {
 			words.Note(rows.Row(i))
 		}
 		return onlyIf(words.AllUsed(), errAllUsed)
 	})
-	if errors.Is(err, errAllUsed) || v.unread != nil {
+	if errors.Is(err, errAllUsed) || pass.unread != nil {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	c.setSchema(words.Blanked())
+	tx.SetSchema(words.Blanked())
 	return nil
 }
 
-// forgetWordsIfRoom is forgetWords for a change that must make room on a full disk. The words then
+// pruneVocabularyIfRoom is PruneVocabulary for a change that must make room on a full disk. The words then
 // wait for the next one.
-func (c *change) forgetWordsIfRoom(ctx context.Context) error {
-	if c.s.checkSpace(flushBytes) != nil {
+func (tx *change) pruneVocabularyIfRoom(ctx context.Context) error {
+	if tx.db.CheckSpace(FlushBytes) != nil {
 		return nil
 	}
-	return c.forgetWords(ctx)
+	return tx.PruneVocabulary(ctx)
 }

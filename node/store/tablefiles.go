@@ -46,19 +46,19 @@ func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables, error) {
 	unlock, err := lockDir(dir)
 	if err != nil {
-		return nil, openError(filepath.Join(dir, FileName), err)
+		return nil, OpenError(filepath.Join(dir, FileName), err)
 	}
 	t := &Tables{dir: dir, key: dataKey, log: log, unlock: unlock, changed: make(chan struct{}, 1)}
 	t.slots.Store(new([]*slot))
 	t.latest.Store(new(string))
-	t.forgetting = newForgetting(dir, dataKey.Sub("store"))
-	if err = t.forgetting.load(); err == nil {
+	t.policy = newPolicy(dir, dataKey.Sub("store"))
+	if err = t.policy.load(); err == nil {
 		err = t.openAll()
 	}
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
-	t.mendExpiry()
+	t.RecoverClock()
 	_ = t.FinishErasures(context.Background()) // Erasing tells of a failure
 	return t, nil
 }
@@ -105,7 +105,7 @@ func (t *Tables) openAll() error {
 			_ = os.Remove(filepath.Join(t.dir, TablesDir, e.Name()))
 		}
 	}
-	usable := func(s *slot) bool { return s.store != nil || errors.Is(s.err, errDamaged) }
+	usable := func(s *slot) bool { return s.store != nil || errors.Is(s.err, ErrDamaged) }
 	if !slices.ContainsFunc(*t.slots.Load(), usable) {
 		return first.err
 	}
@@ -148,13 +148,13 @@ func (t *Tables) take(s *slot) error {
 		}
 	}
 	return fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
-		twin.store.path, s.store.path, short(s.name()))
+		twin.store.path, s.store.path, ShortName(s.name()))
 }
 
 func (t *Tables) openSlot(dir string) *slot {
 	s, err := openLogged(dir, t.key, t.log)
 	if err == nil {
-		s.changed, s.forgetting, s.now = t.changed, t.forgetting, t.forgetting.now
+		s.changed, s.policy, s.now = t.changed, t.policy, t.policy.Now
 		s.tables = t
 	}
 	return &slot{dir, dir == t.dir, s, err}
@@ -230,7 +230,7 @@ func finishDrop(dir string) error {
 
 func (t *Tables) setLatest(name string) error {
 	if err := t.latestFile().Write([]byte(name)); err != nil {
-		return diskError(err)
+		return DiskError(err)
 	}
 	t.latest.Store(&name)
 	return nil

@@ -36,8 +36,8 @@ type Tables struct {
 	first   atomic.Pointer[Store]   // in dir itself; nil if it could not be opened
 	latest  atomic.Pointer[string]  // see Find
 
-	forgetting *forgetting              // of all stores
-	served     func() []*schemas.Schema // see SetServed; may be nil
+	policy *Policy                  // of all stores
+	served func() []*schemas.Schema // see SetServed; may be nil
 
 	mu sync.Mutex // held while tables are made, dropped or restored
 }
@@ -115,7 +115,7 @@ func (t *Tables) named(name string) *slot {
 func namesOf(slots []*slot) string {
 	var names []string
 	for _, s := range slots {
-		names = append(names, short(s.name()))
+		names = append(names, ShortName(s.name()))
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
@@ -138,7 +138,7 @@ func (t *Tables) find(name string) (*slot, error) {
 	all := t.tables()
 	switch latest := t.named(*t.latest.Load()); {
 	case name != "":
-		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s", short(name),
+		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s", ShortName(name),
 			namesOf(all)), ErrNoTable)
 	case len(all) == 0:
 		return nil, ErrNoSchema
@@ -213,7 +213,7 @@ func (s *slot) describe() Table {
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
-	table.Damaged, table.Doubts = s.store.Damage(), s.store.doubts()
+	table.Damaged, table.Doubts = s.store.Damage(), s.store.Warnings()
 	return table
 }
 
@@ -288,13 +288,13 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 		return nil, nil, err
 	}
 	all, known := t.tables(), t.named(renamed.Name)
-	if err := checkOwners(&renamed, known); err != nil {
+	if err := CheckOwners(&renamed, known); err != nil {
 		return nil, nil, err
 	}
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
 		return nil, nil, usererr.WithKind(fmt.Errorf(
-			"schema %s would start a new table with the columns of table %s", short(schema.Name),
+			"schema %s would start a new table with the columns of table %s", ShortName(schema.Name),
 			namesOf(twins)), ErrWhichTable)
 	}
 	return known, &renamed, nil
@@ -304,7 +304,7 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
 		return nil, fmt.Errorf("make table %s: %s may have this name; repair or drop it first: %w",
-			short(schema.Name), s.name(), s.err)
+			ShortName(schema.Name), s.name(), s.err)
 	}
 	if known = cmp.Or(known, t.unused()); known != nil {
 		s, err := known.open()
@@ -315,7 +315,7 @@ func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	}
 	s, err := t.make(schema)
 	if err != nil {
-		return nil, fmt.Errorf("make table %s: %w", short(schema.Name), err)
+		return nil, fmt.Errorf("make table %s: %w", ShortName(schema.Name), err)
 	}
 	return s, nil
 }
@@ -402,15 +402,15 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
-	c, err := s.edit(ctx) // no row may arrive from now on
+	tx, err := s.Edit(ctx) // no row may arrive from now on
 	if err != nil {
 		return Table{}, err
 	}
-	defer c.abort()
-	if len(c.allImports()) > 0 {
-		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", short(c.schema.Name)), ErrHoldsRows)
+	defer tx.Abort()
+	if len(tx.Imports()) > 0 {
+		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", ShortName(tx.schema.Name)), ErrHoldsRows)
 	}
-	return t.drop(t.named(c.schema.Name))
+	return t.drop(t.named(tx.schema.Name))
 }
 
 func (t *Tables) drop(s *slot) (Table, error) {

@@ -72,7 +72,7 @@ func TestTextsAreStoredCompactlyAndComeBack(t *testing.T) {
 	f.restart()
 	s, want := f.named("a"), "café  "+long+" sent"
 	wantTexts(t, s, want, 0)
-	if n := len(sealedBlock(t, s, s.state.Load().blocks[0])); n > len(want)+150 {
+	if n := len(sealedBlock(t, s, s.state.Load().Blocks[0])); n > len(want)+150 {
 		t.Errorf("a block with %d bytes of text has %d", len(want), n)
 	}
 	if o := f.owner("5").Tables[0]; o.Rows[0].Values["n"] != "café" || len(o.Hashed) > 0 {
@@ -193,7 +193,7 @@ func wantVectors(t *testing.T, s *Store, texts string, want vectorcache.Progress
 	t.Helper()
 	var got []string
 	for _, name := range s.names(vectorsPrefix) {
-		b, err := s.value(name)
+		b, err := s.Value(name)
 		must(t, err)
 		for _, v := range vectorcache.Decode(b, toyEncoding.Dim) {
 			text, _, _ := strings.Cut(string(v.Rounded), "\n")
@@ -259,9 +259,9 @@ func TestDamagedVectorsStopNothing(t *testing.T) {
 		s := f.textTable(withEncoder, numberedOwner)
 		f.add("a", "1@0=a 2@0=b 3@0=c")
 		cache(t, s, "a b c")
-		damaged := &block{body: s.state.Load().value(s.names(vectorsPrefix)[0]).body}
-		must(t, s.update(func(tx *bbolt.Tx) error {
-			return blobOf(tx, damaged).Put(blobKey, make([]byte, 200))
+		damaged := &Block{body: s.state.Load().value(s.names(vectorsPrefix)[0]).body}
+		must(t, s.update(func(btx *bbolt.Tx) error {
+			return blobOf(btx, damaged).Put(blobKey, make([]byte, 200))
 		}))
 		after(f, s)
 		rows, _ := s.Count(Train)

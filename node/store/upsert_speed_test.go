@@ -33,7 +33,7 @@ func manyOrders(from, to int) io.Reader {
 
 // watchHeap returns a function that reports the largest live heap since then.
 func watchHeap(b *testing.B) (report func()) {
-	var most atomic.Uint64
+	var limit atomic.Uint64
 	ticks, stop := time.NewTicker(20*time.Millisecond), make(chan struct{})
 	go func() {
 		for {
@@ -43,13 +43,13 @@ func watchHeap(b *testing.B) (report func()) {
 			case <-ticks.C:
 				var m runtime.MemStats
 				runtime.ReadMemStats(&m)
-				most.Store(max(most.Load(), m.HeapAlloc))
+				limit.Store(max(limit.Load(), m.HeapAlloc))
 			}
 		}
 	}()
 	return func() {
 		close(stop)
-		b.ReportMetric(float64(most.Load())/(1<<20), "heap-MiB")
+		b.ReportMetric(float64(limit.Load())/(1<<20), "heap-MiB")
 	}
 }
 

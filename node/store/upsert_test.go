@@ -170,7 +170,7 @@ func TestKeyedTableIsAMap(t *testing.T) {
 			got, id := sendOrders(t, s, orderLines(numbers, func(int) int { return total }), part, draw > 7)
 			var counts [3]int
 			if behind && slices.ContainsFunc(numbers, func(n int) bool { return first[n] == 0 }) {
-				now, behind = unknownFirst, false
+				now, behind = UnknownFirstSeen, false
 			}
 			for _, n := range numbers {
 				o, has := want[n]
