@@ -21,7 +21,7 @@ func TestDeleteByStartOfID(t *testing.T) {
 	s := &State{Imports: []*ImportRecord{a, b}}
 	for id, want := range map[string]*ImportRecord{"abcd": nil, "abc": nil, "": nil, "abcdef": a,
 		"abcdee02": b, "abcdef011": nil} {
-		if got := s.find(id); got != want {
+		if got := findImport(s, id); got != want {
 			t.Errorf("%q finds %v, want %v", id, got, want)
 		}
 	}

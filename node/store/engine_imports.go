@@ -106,7 +106,7 @@ func (r *ImportRecord) addRows(b *Block, sign int) {
 func (r *ImportRecord) clearCounts() { r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0 }
 
 // PartOf returns the part of row n of the file, counted from 1.
-func (r *ImportRecord) PartOf(n int) Part { return r.Shares.part(r.Digest, n) }
+func (r *ImportRecord) PartOf(n int) Part { return PartOfRow(r.Shares, r.Digest, n) }
 
 // in returns the number of rows in a part.
 func (r *ImportRecord) in(part Part) int {

@@ -52,8 +52,8 @@ func (s Shares) Validate() error {
 	return nil
 }
 
-// all returns shares that give every row to one part.
-func (p Part) all() (Shares, error) {
+// SharesOf returns shares that give every row to one part.
+func SharesOf(p Part) (Shares, error) {
 	switch p {
 	case Train:
 		return Shares{Train: 100}, nil
@@ -62,21 +62,21 @@ func (p Part) all() (Shares, error) {
 	case Held:
 		return Shares{Held: 100}, nil
 	}
-	return Shares{}, p.check()
+	return Shares{}, CheckPart(p)
 }
 
-// only returns the part that gets every row, "" if there is none.
-func (s Shares) only() Part {
+// OnlyPart returns the part that gets every row, "" if there is none.
+func OnlyPart(s Shares) Part {
 	for _, p := range Parts() {
-		if all, _ := p.all(); all == s {
+		if all, _ := SharesOf(p); all == s {
 			return p
 		}
 	}
 	return ""
 }
 
-// check refuses an unknown part.
-func (p Part) check() error {
+// CheckPart refuses an unknown part.
+func CheckPart(p Part) error {
 	switch p {
 	case Train, Validation, Held:
 		return nil
@@ -84,18 +84,18 @@ func (p Part) check() error {
 	return fmt.Errorf("part %q, want train, validation or held", p)
 }
 
-// part returns the part for row n of a file, counted from 1. It depends only on the file's digest,
+// PartOfRow returns the part for row n of a file, counted from 1. It depends only on the file's digest,
 // n and the shares. So a file is always divided in the same way, and a row's values have no
 // influence.
-func (s Shares) part(digest string, n int) Part {
+func PartOfRow(s Shares, digest string, n int) Part {
 	text := append(make([]byte, 0, 128), "choir/split/v1|"...) // on the stack: it runs for each row
 	text = append(append(text, digest...), '|')
 	h := sha256.Sum256(binary.BigEndian.AppendUint64(text, uint64(n)))
-	return s.at(binary.BigEndian.Uint64(h[:]))
+	return PartOfHash(s, binary.BigEndian.Uint64(h[:]))
 }
 
-// at returns the part for a uniform hash.
-func (s Shares) at(hash uint64) Part {
+// PartOfHash returns the part for a uniform hash.
+func PartOfHash(s Shares, hash uint64) Part {
 	switch x := int(hash % 100); {
 	case x < s.Train:
 		return Train

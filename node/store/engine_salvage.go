@@ -67,7 +67,7 @@ func (b *rebuilding) build(ctx context.Context, next *Store, dryRun bool) (err e
 	if err := b.replay(ctx, next); err != nil {
 		return err
 	}
-	if err := next.repair(ctx, b.Repair, dryRun); err != nil || dryRun {
+	if err := repairTable(ctx, next, b.Repair, dryRun); err != nil || dryRun {
 		return err
 	}
 	return next.bolt.Load().Sync()

@@ -146,11 +146,11 @@ func TestRowsAreDivided(t *testing.T) {
 func TestPartDependsOnFileAndNumber(t *testing.T) {
 	s, moved := DefaultShares(), 0
 	for n := 1; n <= 1000; n++ {
-		part := s.part("aa", n)
-		if again := s.part("aa", n); again != part {
+		part := PartOfRow(s, "aa", n)
+		if again := PartOfRow(s, "aa", n); again != part {
 			t.Fatalf("row %d goes to part %v, then to %v", n, part, again)
 		}
-		if part != s.part("ab", n) {
+		if part != PartOfRow(s, "ab", n) {
 			moved++
 		}
 	}

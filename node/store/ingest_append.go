@@ -250,11 +250,11 @@ func (b *batchWriter) addAll(tx *change) error {
 }
 
 // part returns the part of an admitted row without a key.
-func (b *batchWriter) part(n int) Part { return b.shares.part(b.digest+b.token, b.numbers[n]) }
+func (b *batchWriter) part(n int) Part { return PartOfRow(b.shares, b.digest+b.token, b.numbers[n]) }
 
 // merge adds and replaces rows by their keys.
 func (b *batchWriter) merge(ctx context.Context, tx *change) error {
-	u := tx.newUpsert(b.src)
+	u := newUpsert(tx, b.src)
 	defer u.close()
 	u.onlyAdds = b.Already // later batches may have replaced its rows
 	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
@@ -302,7 +302,7 @@ func (b *batchWriter) admit(tx *change) (err error) {
 		}
 	}
 	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
-	b.Grown, err = tx.grow(b.growth, b.rows)
+	b.Grown, err = growSchema(tx, b.growth, b.rows)
 	b.Schema = tx.schema
 	return err
 }

@@ -27,11 +27,11 @@ func (s *Store) mayGainOwners(r *Import) bool {
 	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
-	return sn.importHas(r.ID, func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
+	return importHasRow(sn, r.ID, func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
 }
 
-// importHas reports whether an import has such a row, which may be hidden.
-func (sn *Snapshot) importHas(id string, such Predicate) bool {
+// importHasRow reports whether an import has such a row, which may be hidden.
+func importHasRow(sn *Snapshot, id string, such Predicate) bool {
 	var rows Batch
 	for _, b := range sn.state.Blocks {
 		if b.ImportID != id || sn.ReadBlock(b, &rows) != nil {

@@ -48,8 +48,8 @@ func hashedColumnsOf(schema *schemas.Schema, value func(string) ([]byte, error))
 	return all
 }
 
-// noteHashed records the columns that begin to keep texts with the next schema.
-func (tx *change) noteHashed(next *schemas.Schema) error {
+// noteHashedColumns records the columns that begin to keep texts with the next schema.
+func noteHashedColumns(tx *change, next *schemas.Schema) error {
 	if len(tx.base.state.Imports) == 0 {
 		tx.RemoveValue(hashedTextsValue)
 		return nil
@@ -139,7 +139,7 @@ func (s *Store) mayGainTexts(r *Import) bool {
 	sn := s.snapshot(true)
 	defer sn.Close()
 	hashed := hashedColumnsOf(sn.Schema(), s.Value)
-	return len(hashed) > 0 && sn.importHas(r.ID, hashed.lack)
+	return len(hashed) > 0 && importHasRow(sn, r.ID, hashed.lack)
 }
 
 // backfillTexts gives stored rows the texts of the file's rows that have the same hashes and values.

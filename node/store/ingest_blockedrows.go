@@ -221,7 +221,7 @@ func (f *fileWriter) commitBlocked(
 	}
 	f.tx.schema = f.tx.base.state.Schema // blocked rows do not grow it
 	f.tx.DropImport(f.file.to.Import.ID)
-	old := f.tx.base.state.importOf(digest, &f.src)
+	old := importOfFile(f.tx.base.state, digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, absent); err != nil {
 		return 0, err
 	}

@@ -52,20 +52,20 @@ func (src *Source) hasNewSettings(old *ImportRecord) bool {
 	return settings != "" && settings != old.Settings
 }
 
-// importOf returns the import of a file, or nil. Of a workbook it is that of the same sheet.
-func (st *State) importOf(digest string, src *Source) *ImportRecord {
+// importOfFile returns the import of a file, or nil. Of a workbook it is that of the same sheet.
+func importOfFile(st *State, digest string, src *Source) *ImportRecord {
 	sheet := src.readSettings().Sheet
 	return st.FindImport(func(r *ImportRecord) bool {
 		return r.Digest == digest && (sheet == "" || r.Sheet == sheet)
 	})
 }
 
-// whole reports whether an import has got all rows of its file, and damage has taken none.
-func (r *ImportRecord) whole() bool { return r != nil && r.Lost == 0 && !r.Partial }
+// isComplete reports whether an import has got all rows of its file, and damage has taken none.
+func isComplete(r *ImportRecord) bool { return r != nil && r.Lost == 0 && !r.Partial }
 
-// repeated returns the import to which reading the source again would add nothing, or nil.
-func (st *State) repeated(digest string, src *Source) *Import {
-	if r := st.importOf(digest, src); r.whole() && !src.hasNewSettings(r) {
+// repeatedImport returns the import to which reading the source again would add nothing, or nil.
+func repeatedImport(st *State, digest string, src *Source) *Import {
+	if r := importOfFile(st, digest, src); isComplete(r) && !src.hasNewSettings(r) {
 		return &r.Import
 	}
 	return nil

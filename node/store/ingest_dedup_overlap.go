@@ -31,8 +31,8 @@ var ErrOverlap = errors.New("the file repeats rows that the table has")
 
 // checkOverlap returns a warning if a file without keys repeats the rows of an earlier import. With
 // OverlapRefuse that is an error.
-func (tx *change) checkOverlap(
-	ctx context.Context, file *stagedRows, absent []string, src *Source,
+func checkOverlap(
+	ctx context.Context, tx *change, file *stagedRows, absent []string, src *Source,
 ) (string, error) {
 	blocks := tx.base.state.InOrder()
 	if len(blocks) == 0 {

@@ -82,7 +82,7 @@ func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (
 
 // addedColumns returns the gained columns that count.
 func (m *rowMatcher) addedColumns() (names []string) {
-	all := m.tx.gained()
+	all := addedColumns(m.tx)
 	for i := range m.tx.schema.Columns {
 		if c := &m.tx.schema.Columns[i]; isAmong(all, c) && m.compares(c) {
 			names = append(names, c.Name)

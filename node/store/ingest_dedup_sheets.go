@@ -55,8 +55,8 @@ func sheetFormatOf(read data.Skipped, schema *schemas.Schema) SheetFormat {
 	return SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
 }
 
-// differ reports whether one cell may have two values. Without a form, a sheet had no cell for it.
-func (a SheetFormat) differ(b SheetFormat) bool {
+// formatsDiffer reports whether one cell may have two values. Without a form, a sheet had no cell for it.
+func formatsDiffer(a SheetFormat, b SheetFormat) bool {
 	other := func(a, b string) bool { return a != b && a != "" && b != "" }
 	return other(a.Numbers, b.Numbers) || other(a.Dates, b.Dates) || a.Zone != b.Zone ||
 		a.Hours != b.Hours
@@ -146,7 +146,7 @@ func (f *fileWriter) mergeSheet(
 		f.tx.DropImport(staged.ID)
 		return nil, s.holders[0], nil
 	case s.damaged != nil:
-		added, err = f.tx.giveBack(&f.file, s.damaged, done.Added,
+		added, err = appendLostRows(f.tx, &f.file, s.damaged, done.Added,
 			func(n int) bool { return s.rows.has(uint64(n)) })
 		return added, nil, err
 	case old == nil:
@@ -257,7 +257,7 @@ func (f *fileWriter) checkDisjoint(apart []*ImportRecord, strict bool) error {
 		}
 	}
 	at := slices.IndexFunc(apart, func(r *ImportRecord) bool {
-		return r.Sheet == "" || f.src.hasNewSettings(r) || r.Forms.differ(f.file.to.Import.Forms)
+		return r.Sheet == "" || f.src.hasNewSettings(r) || formatsDiffer(r.Forms, f.file.to.Import.Forms)
 	})
 	if at >= 0 {
 		f.warnSheet("import %s may have read the workbook with other flags or in another zone, "+

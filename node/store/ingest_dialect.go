@@ -32,7 +32,7 @@ func (s *Store) SetDialect(ctx context.Context, to data.Dialect) error {
 		return err
 	}
 	defer tx.Abort()
-	if err := tx.editDialect(func(d *data.Dialect) { *d = to }); err != nil {
+	if err := editDialect(tx, func(d *data.Dialect) { *d = to }); err != nil {
 		return err
 	}
 	return tx.Commit()
@@ -52,14 +52,14 @@ func (s *Store) formatOptions(src *Source, served bool) (data.CSV, error) {
 	return Table{Dialect: dialect}.ReadAs(how), err
 }
 
-func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && s.state.Load().isEmpty() }
+func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && isEmpty(s.state.Load()) }
 
-// hasFile reports whether a file was imported. Feedback and batches may have brought rows before.
-func (st *State) hasFile() bool {
+// hasFileImport reports whether a file was imported. Feedback and batches may have brought rows before.
+func hasFileImport(st *State) bool {
 	return slices.ContainsFunc(st.Imports, func(r *ImportRecord) bool { return !r.Feedback && !r.Open })
 }
 
-func (st *State) isEmpty() bool {
+func isEmpty(st *State) bool {
 	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.Count(p) > 0 })
 }
 
@@ -78,10 +78,10 @@ func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string
 	return nil
 }
 
-// keepDialect stores what a file has said about itself. The change holds the edit lock.
-func (tx *change) keepDialect(read data.Skipped) error {
+// saveDialect stores what a file has said about itself. The change holds the edit lock.
+func saveDialect(tx *change, read data.Skipped) error {
 	if read.Zone != "" && tx.schema.Zone() != read.Zone {
-		if !tx.base.state.isEmpty() {
+		if !isEmpty(tx.base.state) {
 			return errors.New("the table has got its first rows in the meantime; try again")
 		}
 		tx.SetSchema(tx.schema.WithZone(read.Zone))
@@ -89,32 +89,32 @@ func (tx *change) keepDialect(read data.Skipped) error {
 	if read.Dialect == nil {
 		return nil
 	}
-	return tx.editDialect(func(d *data.Dialect) { *d = *read.Dialect })
+	return editDialect(tx, func(d *data.Dialect) { *d = *read.Dialect })
 }
 
-// leaveZone prepares a change of the schema. If that brings another zone, the one that earlier
+// clearFileZone prepares a change of the schema. If that brings another zone, the one that earlier
 // files were said to be in no longer holds.
-func (tx *change) leaveZone(next *schemas.Schema) error {
+func clearFileZone(tx *change, next *schemas.Schema) error {
 	if tx.schema == nil || next.Zone() == tx.schema.Zone() {
 		return nil
 	}
-	return tx.editDialect(func(d *data.Dialect) {
+	return editDialect(tx, func(d *data.Dialect) {
 		if d.Zone == tx.schema.Zone() {
 			d.Zone = ""
 		}
 	})
 }
 
-// takeHoursAsWritten prepares a change of the schema. A table that starts without a zone takes the
+// useArrowZones prepares a change of the schema. A table that starts without a zone takes the
 // hours of all Parquet files as a request would write them.
-func (tx *change) takeHoursAsWritten(next *schemas.Schema) error {
-	if next.Zone() != "" || !hasTimeParts(next) || !tx.base.state.isEmpty() {
+func useArrowZones(tx *change, next *schemas.Schema) error {
+	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.base.state) {
 		return nil
 	}
-	return tx.editDialect(func(d *data.Dialect) { d.ArrowZones = true })
+	return editDialect(tx, func(d *data.Dialect) { d.ArrowZones = true })
 }
 
-func (tx *change) editDialect(edit func(*data.Dialect)) error {
+func editDialect(tx *change, edit func(*data.Dialect)) error {
 	var old data.Dialect
 	b, err := tx.Value(DialectValue)
 	if b != nil {

@@ -41,7 +41,7 @@ func (s *Store) beginFor(dry *dryRun) (*change, error) {
 	tx.dry = dry
 	if next != nil && next.schema != nil {
 		dry.next = next.schema
-		err = cmp.Or(tx.stageSchema(next), tx.assumeSchema())
+		err = cmp.Or(stageSchema(tx, next), tx.assumeSchema())
 	}
 	if err != nil {
 		tx.Abort()

@@ -52,15 +52,15 @@ func (s *Store) GrowByOutcomes(
 		return Taken{}, err
 	}
 	defer tx.Abort()
-	plan := &feedbackPlan{shares: tx.base.state.usualShares()}
-	if outcomes, err = tx.admitOutcomes(g, outcomes, &plan.Taken); err == nil {
-		plan.schema, plan.keys = tx.schema, tx.newFeedbackKeys()
+	plan := &feedbackPlan{shares: usualShares(tx.base.state)}
+	if outcomes, err = admitOutcomes(tx, g, outcomes, &plan.Taken); err == nil {
+		plan.schema, plan.keys = tx.schema, newFeedbackKeys(tx)
 		defer plan.keys.close()
-		err = tx.planOutcomes(plan, outcomes, replace)
+		err = planOutcomes(tx, plan, outcomes, replace)
 	}
 	if err == nil && len(plan.writes)+plan.Corrected > 0 {
 		tx.LogRows()
-		err = tx.carryOut(plan, s.policy.Arrival(at))
+		err = writeFeedback(tx, plan, s.policy.Arrival(at))
 	} else {
 		plan.Grown = nil
 	}
@@ -99,8 +99,8 @@ func itemKey(id string, i int) FeedbackKey {
 
 // admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
 // that the gate refuses has no rows.
-func (tx *change) admitOutcomes(
-	g *data.Growth, outcomes []Outcome, t *Taken,
+func admitOutcomes(
+	tx *change, g *data.Growth, outcomes []Outcome, t *Taken,
 ) (_ []Outcome, err error) {
 	if tx.schema == nil {
 		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
@@ -124,7 +124,7 @@ func (tx *change) admitOutcomes(
 	}
 	t.Expired, t.Blocked = gate.Expired, gate.Blocked
 	if grows {
-		t.Grown, err = tx.grow(g, rows)
+		t.Grown, err = growSchema(tx, g, rows)
 		t.Schema = tx.schema
 	} else if g != nil {
 		t.Grown = g.Grown() // values that count as unknown
@@ -132,7 +132,7 @@ func (tx *change) admitOutcomes(
 	return outcomes, err
 }
 
-func (tx *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace bool) error {
+func planOutcomes(tx *change, plan *feedbackPlan, outcomes []Outcome, replace bool) error {
 	if err := tx.db.repairFeedbackIndex(); err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (tx *change) planOutcomes(plan *feedbackPlan, outcomes []Outcome, replace b
 			continue
 		}
 		given := o.Rows
-		known, err := tx.answersTo(o.ID, &plan.keys.rows)
+		known, err := storedFeedback(tx, o.ID, &plan.keys.rows)
 		if err == nil {
 			o.Rows, err = plan.keys.others(o, known, replace, &plan.Taken)
 		}
@@ -188,8 +188,8 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 	return nil
 }
 
-// answersTo returns the stored rows of an outcome. rows keeps the last block between calls.
-func (tx *change) answersTo(id string, rows *Batch) (known []feedbackRow, err error) {
+// storedFeedback returns the stored rows of an outcome. rows keeps the last block between calls.
+func storedFeedback(tx *change, id string, rows *Batch) (known []feedbackRow, err error) {
 	for {
 		a := feedbackRow{key: itemKey(id, len(known))}
 		if a.place, err = tx.db.hintFor(a.key); err != nil || tx.Block(a.place) == nil {
@@ -258,8 +258,8 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 	return nil
 }
 
-// carryOut changes the feedback and commits.
-func (tx *change) carryOut(p *feedbackPlan, at time.Time) error {
+// writeFeedback changes the feedback and commits.
+func writeFeedback(tx *change, p *feedbackPlan, at time.Time) error {
 	tx.usesReserve = true // an outcome cannot be sent again later, and is small
 	tx.small = len(p.writes) <= smallRows
 	edits := map[uint64]map[FeedbackKey]feedbackRow{} // by place; a nil row is removed
@@ -278,14 +278,14 @@ func (tx *change) carryOut(p *feedbackPlan, at time.Time) error {
 	}
 	var rows Batch
 	for place, edit := range edits {
-		if err := tx.correct(place, edit, &rows); err != nil {
+		if err := correctFeedback(tx, place, edit, &rows); err != nil {
 			return err
 		}
 	}
 	if len(p.writes) == 0 { // only rows of other imports were corrected
 		return tx.Commit()
 	}
-	to := tx.feedback()
+	to := feedbackAppender(tx)
 	to.Now, to.Import.Time = at.Unix(), at.UTC()
 	for _, a := range p.writes {
 		if err := p.write(to, a); err != nil {
@@ -319,8 +319,8 @@ func (p *feedbackPlan) write(to *Appender, a feedbackRow) error {
 	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
 }
 
-// correct replaces and removes rows of a block by their answers.
-func (tx *change) correct(place uint64, edit map[FeedbackKey]feedbackRow, rows *Batch) error {
+// correctFeedback replaces and removes rows of a block by their answers.
+func correctFeedback(tx *change, place uint64, edit map[FeedbackKey]feedbackRow, rows *Batch) error {
 	if err := tx.Read(place, rows); err != nil {
 		return err
 	}
@@ -356,20 +356,20 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	return admitted
 }
 
-// feedback returns the appender for the import that holds feedback, which it makes if need be.
-func (tx *change) feedback() (a *Appender) {
+// feedbackAppender returns the appender for the import that holds feedback, which it makes if need be.
+func feedbackAppender(tx *change) (a *Appender) {
 	if r := tx.base.state.Feedback(); r != nil {
 		a = tx.AppendTo(r.ID)
 	} else {
 		a = tx.NewImport(FeedbackID, Shares{})
 	}
-	a.Import.Feedback, a.Import.ByKey, a.Import.Shares = true, true, tx.base.state.usualShares()
+	a.Import.Feedback, a.Import.ByKey, a.Import.Shares = true, true, usualShares(tx.base.state)
 	return a
 }
 
 // usualShares returns the shares by which most imports were split into rows to train on and rows to
 // validate on. Of equally many it takes the later ones.
-func (st *State) usualShares() Shares {
+func usualShares(st *State) Shares {
 	usual, uses := DefaultShares(), map[Shares]int{}
 	for _, r := range st.Imports {
 		switch s := r.Shares; {
@@ -399,11 +399,11 @@ func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbac
 	}
 	if p.keys.keys != nil {
 		if key, ok := RowKey(p.keys.keys, row); ok {
-			return p.shares.at(key.High)
+			return PartOfHash(p.shares, key.High)
 		}
 	}
 	if len(known) > 0 {
 		return known[0].meta.Part
 	}
-	return p.shares.part(FeedbackID+"|"+id, 1)
+	return PartOfRow(p.shares, FeedbackID+"|"+id, 1)
 }

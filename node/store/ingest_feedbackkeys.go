@@ -20,7 +20,7 @@ type feedbackKeys struct {
 	rows   Batch                    // the block that was read last, with its corrections
 }
 
-func (tx *change) newFeedbackKeys() *feedbackKeys {
+func newFeedbackKeys(tx *change) *feedbackKeys {
 	if tx.schema == nil {
 		return &feedbackKeys{}
 	}

@@ -45,10 +45,10 @@ func (s *Store) beginImport(src Source) (*fileWriter, error) {
 	}
 	from, growth := tx.schema, data.NewGrowth(tx.schema)
 	tx.schema = growth.Schema()
-	f := &fileWriter{tx: tx, src: src, gate: tx.NewGate(), part: shares.only(), baseSchema: from, growth: growth,
+	f := &fileWriter{tx: tx, src: src, gate: tx.NewGate(), part: OnlyPart(shares), baseSchema: from, growth: growth,
 		file: stagedRows{to: tx.NewImport(src.Name, shares)}}
 	if tx.schema.Keyed() {
-		f.upsert, f.file.to.Import.ByKey = tx.newUpsert(&src), true
+		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
 		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.schema, tx.shape)
 		earlier, _ := s.Dialect() // reading the file reports the error
 		f.upsert.timeChanges.explainBy(src.CSV, tx.schema.Zone(), earlier.Zone)
@@ -81,7 +81,7 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 	if err != nil {
 		return err
 	}
-	return f.file.add(row, f.file.to.Import.Shares.at(key.High))
+	return f.file.add(row, PartOfHash(f.file.to.Import.Shares, key.High))
 }
 
 // commit makes the rows visible, unless the table has got them all meanwhile.
@@ -127,13 +127,13 @@ func (f *fileWriter) commit(
 		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file is no second witness
 	}
 	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
-	f.tx.keepReview(r, &f.src)
+	saveWarnings(f.tx, r, &f.src)
 	if unchanged {
 		f.tx.LogIdleFile(digest, true)
 	} else {
 		f.tx.LogFile(digest)
 	}
-	if err = f.tx.keepDialect(skipped); err == nil {
+	if err = saveDialect(f.tx, skipped); err == nil {
 		err = f.tx.Commit()
 	}
 	if err != nil {
@@ -149,7 +149,7 @@ func (f *fileWriter) commit(
 // the import that the file repeats. Either may be nil.
 func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *ImportRecord, err error) {
 	staged := f.file.to.Import
-	old = f.tx.base.state.importOf(staged.Digest, &f.src)
+	old = importOfFile(f.tx.base.state, staged.Digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
 		return nil, nil, err
 	}
@@ -162,10 +162,10 @@ func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *Imp
 		if err == nil && old == nil {
 			old, err = f.checkKeyedSheet(done)
 		}
-	case staged.Sheet != "" && !old.whole():
+	case staged.Sheet != "" && !isComplete(old):
 		return f.mergeSheet(ctx, old, done)
 	case old != nil && old.Lost > 0:
-		added, done.Added, err = f.tx.refill(ctx, &f.file, old)
+		added, done.Added, err = restoreLostRows(ctx, f.tx, &f.file, old)
 		done.Unchanged, old = f.file.rows-done.Added, nil
 	default:
 		err = f.checkReimportedRows(ctx, old, done.Skipped)
@@ -208,10 +208,10 @@ func (f *fileWriter) mergeKeyless(
 		err = f.file.drop(n.paired)
 	}
 	if err == nil {
-		done.Overlap, err = f.tx.checkOverlap(ctx, &f.file, n.absent, &f.src)
+		done.Overlap, err = checkOverlap(ctx, f.tx, &f.file, n.absent, &f.src)
 	}
 	if err == nil {
-		err = f.tx.addGained(n.absent)
+		err = markColumnsAdded(f.tx, n.absent)
 	}
 	return staged, err
 }

@@ -15,10 +15,10 @@ import (
 // table's words meanwhile, and the gate may drop rows. So under the lock the rows that are left are
 // rebased onto the table's schema, and what they need is committed with them.
 
-// grow converts admitted rows that g has read to the table's schema, in place, and makes the change
+// growSchema converts admitted rows that g has read to the table's schema, in place, and makes the change
 // grow that schema for them. The change must hold the lock.
-func (tx *change) grow(g *data.Growth, rows []schemas.Row) (data.Grown, error) {
-	return tx.rebase(g, func(adopt func(schemas.Row) error) (err error) {
+func growSchema(tx *change, g *data.Growth, rows []schemas.Row) (data.Grown, error) {
+	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
 			err = adopt(rows[i])
 		}
@@ -26,9 +26,9 @@ func (tx *change) grow(g *data.Growth, rows []schemas.Row) (data.Grown, error) {
 	})
 }
 
-// rebase is grow for rows that each passes to adopt. It is not called if they need nothing new.
-func (tx *change) rebase(
-	g *data.Growth, each func(adopt func(schemas.Row) error) error,
+// rebaseGrowth is grow for rows that each passes to adopt. It is not called if they need nothing new.
+func rebaseGrowth(
+	tx *change, g *data.Growth, each func(adopt func(schemas.Row) error) error,
 ) (data.Grown, error) {
 	tx.schema = tx.base.state.Schema
 	next, adopt, err := g.Rebase(tx.schema)
@@ -38,11 +38,11 @@ func (tx *change) rebase(
 	if err != nil {
 		return nil, err
 	}
-	return tx.takeGrowth(next)
+	return applySchemaGrowth(tx, next)
 }
 
-// takeGrowth makes a growth of the table's present schema part of the change.
-func (tx *change) takeGrowth(g *data.Growth) (data.Grown, error) {
+// applySchemaGrowth makes a growth of the table's present schema part of the change.
+func applySchemaGrowth(tx *change, g *data.Growth) (data.Grown, error) {
 	tx.schema = tx.base.state.Schema
 	if g.Changed() {
 		if err := g.Schema().Validate(); err != nil {
@@ -57,9 +57,9 @@ func (tx *change) takeGrowth(g *data.Growth) (data.Grown, error) {
 func (f *fileWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 	tx, renumbered := f.tx, false
 	if tx.base.state.Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
-		return tx.takeGrowth(f.growth)
+		return applySchemaGrowth(tx, f.growth)
 	}
-	grown, err = tx.rebase(f.growth, func(adopt func(schemas.Row) error) (err error) {
+	grown, err = rebaseGrowth(tx, f.growth, func(adopt func(schemas.Row) error) (err error) {
 		renumbered, err = f.file.convert(ctx, adopt)
 		return err
 	})

@@ -122,7 +122,7 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 		return skipped, err
 	}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !s.Schema().Keyed() {
-		old = s.state.Load().repeated(in.digest(), &src) // a workbook is read whole before any row
+		old = repeatedImport(s.state.Load(), in.digest(), &src) // a workbook is read whole before any row
 	}
 	noOwners := old != nil && errors.Is(err, data.ErrMissingColumn)
 	if noOwners || err != nil && settled(old) {
@@ -174,7 +174,7 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*
 	if workbook {
 		return nil, nil
 	}
-	return s.state.Load().repeated(in.digest(), src), nil
+	return repeatedImport(s.state.Load(), in.digest(), src), nil
 }
 
 func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, error) {

@@ -10,22 +10,22 @@ import (
 	"choir.example/node/store/internal/overlap"
 )
 
-// refill gives an import without keys the rows of its file back that a repair has dropped. They get
+// restoreLostRows gives an import without keys the rows of its file back that a repair has dropped. They get
 // the part and the arrival that they had. It returns the import and the number of these rows.
-func (tx *change) refill(
-	ctx context.Context, file *stagedRows, old *ImportRecord,
+func restoreLostRows(
+	ctx context.Context, tx *change, file *stagedRows, old *ImportRecord,
 ) (_ *ImportRecord, added int, err error) {
-	had, added, err := tx.rowsLeft(ctx, file.each, file.rows, old, everyRow)
+	had, added, err := findSurvivors(ctx, tx, file.each, file.rows, old, everyRow)
 	if err != nil {
 		return nil, 0, err
 	}
-	r, err := tx.giveBack(file, old, added, func(n int) bool { return had[n] })
+	r, err := appendLostRows(tx, file, old, added, func(n int) bool { return had[n] })
 	return r, added, err
 }
 
-// giveBack is refill for the rows that the table lacks, of which there are so many.
-func (tx *change) giveBack(
-	file *stagedRows, old *ImportRecord, lacks int, has func(n int) bool,
+// appendLostRows is refill for the rows that the table lacks, of which there are so many.
+func appendLostRows(
+	tx *change, file *stagedRows, old *ImportRecord, lacks int, has func(n int) bool,
 ) (*ImportRecord, error) {
 	if lacks > old.Lost {
 		return nil, fmt.Errorf("import %s lost %s of this file, but %d differ from those that "+
@@ -47,10 +47,10 @@ func (tx *change) giveBack(
 	return to.Import, err
 }
 
-// rowsLeft reports which of so many arriving rows an import still has, and how many it lacks. Only
+// findSurvivors reports which of so many arriving rows an import still has, and how many it lacks. Only
 // some of the stored rows count.
-func (tx *change) rowsLeft(
-	ctx context.Context, each rowSource, rows int, of *ImportRecord, counts Predicate,
+func findSurvivors(
+	ctx context.Context, tx *change, each rowSource, rows int, of *ImportRecord, counts Predicate,
 ) (had []bool, lacks int, err error) {
 	blocks := slices.DeleteFunc(slices.Clone(tx.base.state.Blocks),
 		func(b *Block) bool { return b.ImportID != of.ID })
@@ -101,7 +101,7 @@ func (b *batchWriter) addLost(ctx context.Context, tx *change) error {
 		}
 		return err
 	}
-	had, lacks, err := tx.rowsLeft(ctx, each, len(b.rows), own,
+	had, lacks, err := findSurvivors(ctx, tx, each, len(b.rows), own,
 		func(_ schemas.Row, m *Meta) bool { return m.Arrived == b.firstStored || m.Arrived == b.firstStored-1 })
 	if err != nil || lacks == 0 {
 		return err

@@ -34,7 +34,7 @@ func (s *Store) SetSchema(schema *schemas.Schema) error {
 	if next, err = s.nextSchema(schema); next == nil {
 		return err
 	}
-	if err := tx.takeSchema(next); err != nil {
+	if err := commitSchema(tx, next); err != nil {
 		return fmt.Errorf("set schema of %s: %w", s.path, err)
 	}
 	return nil
@@ -96,22 +96,22 @@ func (s *Store) successor(held, given *schemas.Schema, record *Declared) (*schem
 	return schema.After(older).WithZone(cmp.Or(given.Zone(), held.Zone())), nil
 }
 
-func (tx *change) takeSchema(next *schemaChange) error {
-	if err := tx.stageSchema(next); err != nil {
+func commitSchema(tx *change, next *schemaChange) error {
+	if err := stageSchema(tx, next); err != nil {
 		return err
 	}
 	return tx.Commit()
 }
 
-func (tx *change) stageSchema(next *schemaChange) (err error) {
+func stageSchema(tx *change, next *schemaChange) (err error) {
 	if next.declared == nil {
 		tx.RemoveValue(declaredName)
 	} else {
 		err = tx.PutJSON(declaredName, next.declared)
 	}
 	if err == nil && next.schema != nil {
-		err = cmp.Or(tx.InvalidateKeyIndex(next.schema), tx.noteGained(next.schema), tx.leaveZone(next.schema),
-			tx.takeHoursAsWritten(next.schema), tx.noteHashed(next.schema))
+		err = cmp.Or(tx.InvalidateKeyIndex(next.schema), noteAddedColumns(tx, next.schema), clearFileZone(tx, next.schema),
+			useArrowZones(tx, next.schema), noteHashedColumns(tx, next.schema))
 		tx.SetSchema(next.schema)
 	}
 	return err
@@ -122,16 +122,16 @@ func (tx *change) stageSchema(next *schemaChange) (err error) {
 // rows that were stored without it.
 const addedColumnsValue = "gained columns"
 
-// gained returns these names. Without a sound record all columns count as old.
-func (tx *change) gained() (names []string) {
+// addedColumns returns these names. Without a sound record all columns count as old.
+func addedColumns(tx *change) (names []string) {
 	if b, _ := tx.Value(addedColumnsValue); json.Unmarshal(b, &names) != nil {
 		return nil
 	}
 	return names
 }
 
-// noteGained records the new columns of the next schema.
-func (tx *change) noteGained(next *schemas.Schema) error {
+// noteAddedColumns records the new columns of the next schema.
+func noteAddedColumns(tx *change, next *schemas.Schema) error {
 	if len(tx.base.state.Imports) == 0 {
 		tx.RemoveValue(addedColumnsValue)
 		return nil
@@ -143,15 +143,15 @@ func (tx *change) noteGained(next *schemas.Schema) error {
 			names = append(names, n.Name)
 		}
 	}
-	return tx.addGained(names)
+	return markColumnsAdded(tx, names)
 }
 
-// addGained records columns that some stored rows came without.
-func (tx *change) addGained(names []string) error {
+// markColumnsAdded records columns that some stored rows came without.
+func markColumnsAdded(tx *change, names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	known := tx.gained()
+	known := addedColumns(tx)
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(known, names))))
 	if len(all) == len(known) {
 		return nil

@@ -39,7 +39,7 @@ type Source struct {
 // shares returns how to divide the rows.
 func (src *Source) shares() (Shares, error) {
 	if src.Part != "" {
-		return src.Part.all()
+		return SharesOf(src.Part)
 	}
 	if src.Shares == (Shares{}) {
 		return DefaultShares(), nil
@@ -109,7 +109,7 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 	schema := g.Schema()
 	release, served := "", false
 	st := s.state.Load()
-	if !in.src.batch && hasTimeParts(schema) && (st.isEmpty() || !st.hasFile()) {
+	if !in.src.batch && hasTimeParts(schema) && (isEmpty(st) || !hasFileImport(st)) {
 		release, served = s.tables.servedZone(schema.Name)
 	}
 	how, err := s.formatOptions(in.src, served)

@@ -57,7 +57,7 @@ type upsert struct {
 	counts    struct{ replaced, unchanged, recognised int }
 }
 
-func (tx *change) newUpsert(src *Source) *upsert {
+func newUpsert(tx *change, src *Source) *upsert {
 	return &upsert{tx: tx, name: src.Name, review: src.CSV.Review,
 		keys: schemas.NewKeys(tx.schema), byKey: tx.NewSorter(),
 		times: forget.TimesOf(tx.schema), histories: forget.HistoriesOf(tx.schema),
@@ -105,7 +105,7 @@ func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
 		return err
 	}
-	u.corrections = u.tx.newCorrections()
+	u.corrections = newCorrections(u.tx)
 	known := u.tx.NewSorter() // place, key and number, hash of the content, first seen and absences
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {

@@ -11,9 +11,9 @@ import (
 func (s *Store) fileValidator() *validate.Review {
 	sn := s.Snapshot()
 	defer sn.Close()
-	past, _ := sn.past()
+	past, _ := columnHistory(sn)
 	review := &validate.Review{Past: past, Keyed: KeyColumns(sn.Schema()) != nil}
-	review.Newest, review.Daily = sn.newestTime()
+	review.Newest, review.Daily = newestTime(sn)
 	return review
 }
 
@@ -73,7 +73,7 @@ func (s *Store) batchValidator() *validate.Review {
 	defer m.mu.Unlock()
 	if m.left <= 0 || m.imports != len(sn.state.Imports) {
 		var read int
-		m.past, read = sn.past()
+		m.past, read = columnHistory(sn)
 		m.imports, m.left = len(sn.state.Imports), max(recentRows, read/2)
 		if m.stop != nil {
 			m.stop()

@@ -22,8 +22,8 @@ const (
 	warningLife = 7 * 24 * time.Hour
 )
 
-// past returns what the newest imports show of each column, and the number of rows that it read.
-func (sn *Snapshot) past() (all map[string]*validate.History, read int) {
+// columnHistory returns what the newest imports show of each column, and the number of rows that it read.
+func columnHistory(sn *Snapshot) (all map[string]*validate.History, read int) {
 	schema, all := sn.Schema(), map[string]*validate.History{}
 	if schema == nil {
 		return all, 0
@@ -36,7 +36,7 @@ func (sn *Snapshot) past() (all map[string]*validate.History, read int) {
 		}
 	}
 	var rows Batch
-	sample, numbers := sn.state.sample(), numberColumns(schema, sn.state.Shape)
+	sample, numbers := sampleBlocks(sn.state), numberColumns(schema, sn.state.Shape)
 	for _, r := range slices.Backward(sn.state.Imports) {
 		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= minHistoryRows {
 			continue
@@ -71,10 +71,10 @@ func numberColumns(schema *schemas.Schema, sh *Shape) map[string]int {
 	return all
 }
 
-// sample chooses blocks by import: of the newest imports, and spread over all their rows, because a
+// sampleBlocks chooses blocks by import: of the newest imports, and spread over all their rows, because a
 // file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
 // confirmed file is always among them.
-func (st *State) sample() map[string][]*Block {
+func sampleBlocks(st *State) map[string][]*Block {
 	of := map[string][]*Block{}
 	for _, b := range st.Blocks {
 		if b.Visible() > 0 {
@@ -100,7 +100,7 @@ func (st *State) sample() map[string][]*Block {
 	sample, n := map[string][]*Block{}, 0
 	for _, r := range newest {
 		for i, b := range of[r.ID] {
-			if n%every == 0 || i == len(of[r.ID])-1 && r.confirmed() {
+			if n%every == 0 || i == len(of[r.ID])-1 && isConfirmed(r) {
 				sample[r.ID] = append(sample[r.ID], b)
 			}
 			n++
@@ -109,7 +109,7 @@ func (st *State) sample() map[string][]*Block {
 	return sample
 }
 
-func (r *ValidationResult) confirmed() bool {
+func isConfirmed(r *ImportRecord) bool {
 	for _, note := range r.Notes {
 		if note.Confirmed || note.Since > 0 {
 			return true
@@ -120,13 +120,13 @@ func (r *ValidationResult) confirmed() bool {
 
 // newestTime returns the latest time in the last block of rows; zero if there is none. daily says
 // that this block, or the last of one of the imports before, has another day within a few weeks.
-func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
+func newestTime(sn *Snapshot) (newest time.Time, daily bool) {
 	blocks := sn.state.InOrder()
 	if len(blocks) == 0 {
 		return newest, false
 	}
 	last := blocks[len(blocks)-1]
-	times := sn.times(last)
+	times := blockTimes(sn, last)
 	if len(times) == 0 {
 		return newest, false
 	}
@@ -143,14 +143,14 @@ func (sn *Snapshot) newestTime() (newest time.Time, daily bool) {
 			break
 		}
 		if b.ImportID != owner {
-			daily, owner, left = slices.ContainsFunc(sn.times(b), otherDay), b.ImportID, left-1
+			daily, owner, left = slices.ContainsFunc(blockTimes(sn, b), otherDay), b.ImportID, left-1
 		}
 	}
 	return newest, daily
 }
 
-// times returns the times of a block's visible rows.
-func (sn *Snapshot) times(b *Block) (all []time.Time) {
+// blockTimes returns the times of a block's visible rows.
+func blockTimes(sn *Snapshot, b *Block) (all []time.Time) {
 	schema := sn.Schema()
 	if schema == nil {
 		return nil

@@ -15,8 +15,8 @@ import (
 
 // splitWarnings returns the record's warnings that do not match, with their codes, and the codes
 // of those that do. numbers has the table's numeric columns.
-func (r *ValidationResult) splitWarnings(
-	numbers map[string]int, matches func(reasons.Warning) bool,
+func splitWarnings(
+	r *ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
 	for i, text := range r.Warnings {
 		var w reasons.Warning
@@ -34,19 +34,19 @@ func (r *ValidationResult) splitWarnings(
 	return texts, codes, matched
 }
 
-// shows reports whether the doubts are recent enough to be shown.
-func (r *ValidationResult) shows(now time.Time) bool {
+// hasRecentWarnings reports whether the doubts are recent enough to be shown.
+func hasRecentWarnings(r *ImportRecord, now time.Time) bool {
 	return now.Sub(time.Unix(r.WarnedAt, 0)) < warningLife
 }
 
 // saveWarnings writes the results of a file's review into its record. That is nil if the file has
 // only replaced rows; the newest import then stands for it.
-func (tx *change) keepReview(r *ImportRecord, src *Source) {
+func saveWarnings(tx *change, r *ImportRecord, src *Source) {
 	review := src.CSV.Review
 	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
 		return
 	}
-	tx.settle(review)
+	confirmStoredWarnings(tx, review)
 	tx.db.batchHistory.invalidate()
 	notes := maps.Clone(review.Notes)
 	if all := tx.Imports(); r == nil && len(all) > 0 {
@@ -57,7 +57,7 @@ func (tx *change) keepReview(r *ImportRecord, src *Source) {
 		return
 	}
 	r.Notes = mergeNotes(r.Notes, notes)
-	r.keepDoubts(src, tx.db.now())
+	replaceWarnings(r, src, tx.db.now())
 }
 
 func mergeNotes(old, later validate.Notes) validate.Notes {
@@ -67,13 +67,13 @@ func mergeNotes(old, later validate.Notes) validate.Notes {
 	return all
 }
 
-// settle confirms the stored jumps that are like those which a review has confirmed.
-func (tx *change) settle(review *validate.Review) {
+// confirmStoredWarnings confirms the stored jumps that are like those which a review has confirmed.
+func confirmStoredWarnings(tx *change, review *validate.Review) {
 	for _, r := range tx.Imports() {
 		if len(r.Warnings) == 0 {
 			continue
 		}
-		left, codes, settled := r.splitWarnings(numberColumns(tx.schema, tx.shape), review.Confirms)
+		left, codes, settled := splitWarnings(r, numberColumns(tx.schema, tx.shape), review.Confirms)
 		notes := validate.Notes{}
 		for _, w := range settled {
 			note := r.Notes[w.Column]
@@ -94,8 +94,8 @@ func (tx *change) settle(review *validate.Review) {
 	}
 }
 
-// keepDoubts replaces the doubts of a record, if a review has any.
-func (r *ValidationResult) keepDoubts(src *Source, now time.Time) {
+// replaceWarnings replaces the doubts of a record, if a review has any.
+func replaceWarnings(r *ImportRecord, src *Source, now time.Time) {
 	const limit = 3 // a record is written again with each single row
 	var kept []string
 	var codes []reasons.Warning
@@ -107,7 +107,7 @@ func (r *ValidationResult) keepDoubts(src *Source, now time.Time) {
 		d.Hint = ""
 		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
-			if r.shows(now) && old.Small == p.Small { // earlier batches are still wrong
+			if hasRecentWarnings(r, now) && old.Small == p.Small { // earlier batches are still wrong
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
 			}
 			pending[d.Column] = p
@@ -141,7 +141,7 @@ func (s *Store) confirmWarnings(ctx context.Context, id string) error {
 func (s *Store) Warnings() (all []string) {
 	for _, r := range s.state.Load().Imports {
 		at := time.Unix(r.WarnedAt, 0).UTC()
-		if !r.shows(s.now()) || r.Rows == 0 {
+		if !hasRecentWarnings(r, s.now()) || r.Rows == 0 {
 			continue
 		}
 		for _, text := range r.Warnings {
@@ -173,7 +173,7 @@ func (b *batchWriter) saveWarnings(tx *change) {
 	review, m := b.src.CSV.Review, &tx.db.batchHistory
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	tx.settle(review)
+	confirmStoredWarnings(tx, review)
 	if b.corrects { // the sample of the past has the wrong numbers
 		m.left = 0
 	}
@@ -186,7 +186,7 @@ func (b *batchWriter) saveWarnings(tx *change) {
 		if changed || len(review.Warned) > 0 {
 			r = tx.EditImport(r.ID)
 			r.Notes = notes
-			r.keepDoubts(b.src, time.Unix(b.arrived, 0))
+			replaceWarnings(r, b.src, time.Unix(b.arrived, 0))
 		}
 	}
 	recent := map[string][]float64{}
@@ -211,10 +211,10 @@ type corrections struct {
 }
 
 // newCorrections needs a change that holds the lock.
-func (tx *change) newCorrections() corrections {
+func newCorrections(tx *change) corrections {
 	k := corrections{tx: tx}
 	for _, r := range slices.Backward(tx.Imports()) {
-		if len(r.Pending) > 0 && r.shows(tx.db.now()) {
+		if len(r.Pending) > 0 && hasRecentWarnings(r, tx.db.now()) {
 			k.warned, k.places = append(k.warned, r.ID), numberColumns(tx.schema, tx.shape)
 		}
 	}
@@ -237,15 +237,15 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 			}
 		}
 		if found != nil {
-			found.correct(name, k.places)
+			countCorrection(found, name, k.places)
 			k.found = true
 		}
 	}
 }
 
-// correct counts a corrected number, and ends the column's doubt after the last. Older states
+// countCorrection counts a corrected number, and ends the column's doubt after the last. Older states
 // share the maps and the list, so it replaces them.
-func (r *ValidationResult) correct(column string, numbers map[string]int) {
+func countCorrection(r *ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]
 	p.Mended++
@@ -254,7 +254,7 @@ func (r *ValidationResult) correct(column string, numbers map[string]int) {
 		return
 	}
 	delete(r.Pending, column)
-	r.Warnings, r.Codes, _ = r.splitWarnings(numbers,
+	r.Warnings, r.Codes, _ = splitWarnings(r, numbers,
 		func(w reasons.Warning) bool { return w.Column == column })
 	if note := r.Notes[column]; note.Jumped && !note.Confirmed {
 		note.Jumped, note.Part = false, false

@@ -40,8 +40,8 @@ func (r *Repair) noteLost(of *ImportRecord, rows int) {
 	r.Lost[i].Rows += rows
 }
 
-// repair drops damaged blocks and mends the values, in a store whose file is sound otherwise.
-func (t *Store) repair(ctx context.Context, r *Repair, dryRun bool) error {
+// repairTable drops damaged blocks and mends the values, in a store whose file is sound otherwise.
+func repairTable(ctx context.Context, t *Store, r *Repair, dryRun bool) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (t *Store) repair(ctx context.Context, r *Repair, dryRun bool) error {
 		r.Rows -= b.Len()
 	}
 	r.Rows += int(tx.base.rows())
-	if err := tx.mendValues(ctx, r); err != nil || dryRun {
+	if err := repairValues(ctx, tx, r); err != nil || dryRun {
 		return err
 	}
 	if len(tx.written)+len(tx.values) > 0 {
@@ -76,9 +76,9 @@ func (t *Store) repair(ctx context.Context, r *Repair, dryRun bool) error {
 	return t.RecheckFeedbackIndex(ctx)
 }
 
-// mendValues writes the damaged values anew. Those of the indexes follow from the rows and the
+// repairValues writes the damaged values anew. Those of the indexes follow from the rows and the
 // other pages, unless only a bit has flipped.
-func (tx *change) mendValues(ctx context.Context, r *Repair) error {
+func repairValues(ctx context.Context, tx *change, r *Repair) error {
 	for _, v := range tx.base.state.values {
 		_, err := v.read(nil, tx.readBlob)
 		if !errors.Is(err, ErrDamaged) || tx.db.broken.Load() {

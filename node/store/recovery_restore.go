@@ -244,7 +244,7 @@ func (re *restorer) takeBlock(body []byte) error {
 	}
 	for i, m := range rows.Meta {
 		re.got++
-		if re.lenient.Check(rows.Row(i)) != nil || m.Part.check() != nil {
+		if re.lenient.Check(rows.Row(i)) != nil || CheckPart(m.Part) != nil {
 			return re.unfit()
 		}
 		if m.feedbackKey != (FeedbackKey{}) {

@@ -29,7 +29,7 @@ func (t *Store) Scrub(ctx context.Context) error {
 	}
 	err := t.VerifyPages(ctx)
 	if err == nil && ctx.Err() == nil {
-		if err = t.scrubDirectory(pace); !errors.Is(err, ErrDamaged) {
+		if err = scrubDirectory(t, pace); !errors.Is(err, ErrDamaged) {
 			return cmp.Or(ctx.Err(), err)
 		}
 	}
@@ -40,7 +40,7 @@ func (t *Store) Scrub(ctx context.Context) error {
 }
 
 // scrubDirectory reads the values, and what the next start will need.
-func (t *Store) scrubDirectory(pace *slowReader) error {
+func scrubDirectory(t *Store, pace *slowReader) error {
 	for _, name := range t.names("") {
 		b, err := t.Value(name)
 		if errors.Is(err, ErrDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back

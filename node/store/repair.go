@@ -48,7 +48,7 @@ func (t *Tables) repair(ctx context.Context, name string, dryRun bool) ([]Repair
 		if s.store == nil || s.store.VerifyFile(ctx) != nil {
 			err = t.rebuild(ctx, s, &r, dryRun)
 		} else {
-			err = s.store.repair(ctx, &r, dryRun)
+			err = repairTable(ctx, s.store, &r, dryRun)
 		}
 		if err != nil && ctx.Err() != nil {
 			return nil, ctx.Err()

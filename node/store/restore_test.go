@@ -89,7 +89,7 @@ func TestOldBackupIsRestored(t *testing.T) {
 	sn := s.Snapshot()
 	defer sn.Close()
 	for i, r := range listOf(t, sn)[:50] {
-		if r.meta.Part != DefaultShares().part("aa", i+1) || r.meta.Arrived != 1767323045 {
+		if r.meta.Part != PartOfRow(DefaultShares(), "aa", i+1) || r.meta.Arrived != 1767323045 {
 			t.Errorf("row %d has %+v", i+1, r.meta)
 		}
 	}

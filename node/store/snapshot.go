@@ -21,7 +21,7 @@ func (sn *Snapshot) Version(i int) BlockVersion {
 
 // CountIn returns how many rows of block i are in a part.
 func (sn *Snapshot) CountIn(i int, part Part) int {
-	if part.check() != nil {
+	if CheckPart(part) != nil {
 		return 0
 	}
 	return int(sn.state.InOrder()[i].counts[part.code()])

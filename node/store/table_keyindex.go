@@ -186,7 +186,7 @@ func (x *KeyIndex) Flush() error {
 func (x *KeyIndex) Append(a *Appender, row schemas.Row, m Meta) (place uint64, err error) {
 	key, _ := RowKey(x.keys, row)
 	if m.Part == "" {
-		m.Part = a.Import.Shares.at(key.High)
+		m.Part = PartOfHash(a.Import.Shares, key.High)
 	}
 	if m.FirstSeen == 0 {
 		if m.FirstSeen, err = x.FirstSeenOfNew(max(m.Arrived, a.Now)); err != nil {

@@ -15,12 +15,12 @@ var ErrUnstableSplit = errors.New("which of its rows are held back depends on al
 	"or give the schema a key")
 
 // CheckStableSplit returns ErrUnstableSplit if PrivateRows would.
-func (t *Store) CheckStableSplit() error { return t.state.Load().checkStableSplit() }
+func (t *Store) CheckStableSplit() error { return CheckStableSplit(t.state.Load()) }
 
 // CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
-func (sn *Snapshot) CheckStableSplit() error { return sn.state.checkStableSplit() }
+func (sn *Snapshot) CheckStableSplit() error { return CheckStableSplit(sn.state) }
 
-func (st *State) checkStableSplit() error {
+func CheckStableSplit(st *State) error {
 	for _, r := range st.Imports {
 		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
 			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
@@ -47,7 +47,7 @@ func (t *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	if err := sn.CheckStableSplit(); err != nil {
 		return nil, err
 	}
-	rows, err := sn.copyRows(sn.TrainsPrivately, func(m *Meta) bool { return m.Part != Held })
+	rows, err := copyRows(sn, sn.TrainsPrivately, func(m *Meta) bool { return m.Part != Held })
 	if terms != nil {
 		var invalid []int
 		convert(rows, terms, schema, func(i int) { invalid = append(invalid, i) })

@@ -21,10 +21,10 @@ func (t *Store) Rows(part Part) ([]schemas.Row, error) {
 func (sn *Snapshot) rowsIn(schema *schemas.Schema, terms *schemas.Terms, part Part) ([]schemas.Row, error) {
 	gathers := schema != nil && schema.Gathers()
 	var mine []bool
-	err := part.check()
+	err := CheckPart(part)
 	var rows []schemas.Row
 	if err == nil {
-		rows, err = sn.copyRows(func(i int) bool { return gathers || sn.CountIn(i, part) > 0 },
+		rows, err = copyRows(sn, func(i int) bool { return gathers || sn.CountIn(i, part) > 0 },
 			func(m *Meta) bool {
 				if m.Part == part || gathers {
 					mine = append(mine, m.Part == part)
@@ -63,7 +63,7 @@ func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, inval
 }
 
 // copyRows returns the wanted rows of the wanted blocks. A nil function wants all.
-func (sn *Snapshot) copyRows(block func(i int) bool, row func(*Meta) bool) ([]schemas.Row, error) {
+func copyRows(sn *Snapshot, block func(i int) bool, row func(*Meta) bool) ([]schemas.Row, error) {
 	rows := []schemas.Row{}
 	var batch Batch
 	for i := range sn.Blocks() {
@@ -85,7 +85,7 @@ func (sn *Snapshot) copyRows(block func(i int) bool, row func(*Meta) bool) ([]sc
 
 // Count returns the number of rows in a part.
 func (t *Store) Count(part Part) (n int, err error) {
-	if err := part.check(); err != nil {
+	if err := CheckPart(part); err != nil {
 		return 0, fmt.Errorf("count %s rows of %s: %w", part, t.path, err)
 	}
 	return t.state.Load().Count(part), nil
@@ -149,7 +149,7 @@ func (t *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 	if n, known := t.rowCounts.known[key]; known {
 		return n, nil
 	}
-	n, converted, err := 0, make(schemas.Row, schema.Values()), part.check()
+	n, converted, err := 0, make(schemas.Row, schema.Values()), CheckPart(part)
 	if err == nil {
 		err = sn.Scan(func(row schemas.Row, m *Meta) error {
 			if m.Part == part && terms.Into(converted, row) {

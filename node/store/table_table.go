@@ -28,7 +28,7 @@ func (t *Store) Delete(id string) (Import, error) {
 		return Import{}, err
 	}
 	defer tx.Abort()
-	r := tx.base.state.find(id)
+	r := findImport(tx.base.state, id)
 	if r == nil {
 		return Import{}, fmt.Errorf("delete import %q of %s: %w", id, t.path, ErrNoImport)
 	}
@@ -44,9 +44,9 @@ func (t *Store) Delete(id string) (Import, error) {
 	return r.Public(), nil
 }
 
-// find returns an import by its id or a unique prefix of at least 4 characters, nil if there is
+// findImport returns an import by its id or a unique prefix of at least 4 characters, nil if there is
 // none.
-func (st *State) find(id string) *ImportRecord {
+func findImport(st *State, id string) *ImportRecord {
 	if id == FeedbackID {
 		return st.Feedback()
 	}

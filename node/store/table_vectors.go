@@ -37,7 +37,7 @@ func placePrefix(encoding string, place uint64) string {
 }
 
 // vectorsOf returns the value with a block's vectors, or nil. whole says that they are up to date.
-func (st *State) vectorsOf(encoding string, b *Block) (v *value, whole bool, cut int) {
+func vectorsOf(st *State, encoding string, b *Block) (v *value, whole bool, cut int) {
 	prefix := placePrefix(encoding, b.Place)
 	i, _ := slices.BinarySearchFunc(st.values, prefix, compareName)
 	if i == len(st.values) || !strings.HasPrefix(st.values[i].name, prefix) {
@@ -98,7 +98,7 @@ func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcac
 	for i, b := range sn.state.InOrder() {
 		rows := sn.CountIn(i, Train) + sn.CountIn(i, Validation)
 		p.Rows += rows
-		if _, whole, cut := sn.state.vectorsOf(prefix, b); whole {
+		if _, whole, cut := vectorsOf(sn.state, prefix, b); whole {
 			p.Cut += cut
 		} else if rows > 0 {
 			blocks, p.Left = append(blocks, i), p.Left+rows
@@ -112,7 +112,7 @@ func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcac
 func (sn *Snapshot) Vectors(i int, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
 	now := sn.db.snapshot(true)
 	defer now.Close()
-	v, whole, _ := now.state.vectorsOf(encodingPrefix(e), sn.state.InOrder()[i])
+	v, whole, _ := vectorsOf(now.state, encodingPrefix(e), sn.state.InOrder()[i])
 	b, err := v.read(nil, sn.db.readBlob)
 	return vectorcache.Decode(b, e.Dim), whole && err == nil
 }
@@ -150,7 +150,7 @@ func (tx *change) putVectors(
 	e vectorcache.Encoding, b *Block, more vectorcache.Block, rows *Batch,
 ) error {
 	prefix := encodingPrefix(e)
-	old, _, _ := tx.base.state.vectorsOf(prefix, b)
+	old, _, _ := vectorsOf(tx.base.state, prefix, b)
 	stored, _ := old.read(nil, tx.readBlob) // damaged vectors are made anew
 	known := vectorcache.Decode(stored, e.Dim)
 	maps.Copy(known, more)
@@ -207,7 +207,7 @@ func (tx *change) pruneVectors() {
 	for _, e := range encodings {
 		prefix := encodingPrefix(e)
 		for _, b := range tx.Blocks() {
-			switch v, whole, _ := base.vectorsOf(prefix, b); {
+			switch v, whole, _ := vectorsOf(base, prefix, b); {
 			case whole:
 				sound[v.name] = true
 			case v != nil && tx.hasRoomForVectors():

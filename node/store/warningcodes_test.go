@@ -17,7 +17,7 @@ func TestStoredWarningsAreFoundByCode(t *testing.T) {
 			"a.csv:2: column price: net: its numbers are about 100 times larger than in others",
 			"a.csv:2: column weight: its numbers are about 30 times smaller than in earlier rows"}},
 	} {
-		texts, codes, matched := r.splitWarnings(numbers,
+		texts, codes, matched := splitWarnings(&ImportRecord{ValidationResult: r}, numbers,
 			func(w reasons.Warning) bool { return w == price })
 		if !slices.Equal(texts, r.Warnings[1:]) || !slices.Equal(codes, []reasons.Warning{weight}) ||
 			!slices.Equal(matched, []reasons.Warning{price}) {
