@@ -10,16 +10,49 @@ import (
 	"strings"
 
 	"choir.example/internal/usererr"
+	"choir.example/node/store/internal/engine"
 	"choir.example/privacy/seal"
 )
 
+// Backup writes schema, imports, rows and feedback as one age file. It leaves out the node's
+// identity. An interrupted backup lacks its end, and Restore refuses it. progress may be nil; it
+// receives numbers of rows.
+func (s *Store) Backup(
+	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
+) error {
+	b := NewBackup(s, s.ledger())
+	defer b.Close()
+	return b.Write(ctx, w, lock, progress)
+}
+
+// Restore reads a backup into a store without rows. It restores everything, or nothing if the
+// backup is damaged, cut short or for another key, or if ctx ends. Imports get new keys and ids.
+// progress may be nil; it receives numbers of bytes. size is the size of the backup, 0 if unknown.
+func (s *Store) Restore(
+	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64, progress func(done, size int64),
+) ([]Import, error) {
+	in := NewInput(ctx, r, &Source{Size: size, Progress: progress}, 0)
+	if err := RestoreTable(s, in, unlock, s.ledger()); err != nil {
+		return nil, fmt.Errorf("restore %s: %w; nothing was restored", s.Path(), err)
+	}
+	return s.List(), nil
+}
+
+// ledger returns the ledger of the store's Tables, or nil.
+func (s *Store) ledger() Ledger {
+	if s.tables == nil {
+		return nil
+	}
+	return s.tables.ledger
+}
+
 // SetLedger makes all backups and restores of the tables carry a ledger. Call it before the first.
-func (t *Tables) SetLedger(l Ledger) { t.policy.ledger = l }
+func (t *Tables) SetLedger(l Ledger) { t.ledger = l }
 
 // Backup writes all tables as one age file, or only the named one. It refuses to leave out a table
 // that cannot be opened. See Store.Backup.
 func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
-	return t.backup(ctx, name, w, lock, func(*Snapshot) error { return nil })
+	return t.backup(ctx, name, w, lock, func(*Backup) error { return nil })
 }
 
 // BackupSound is Backup without the damaged blocks. It first reads all rows, and calls lacks for
@@ -27,8 +60,8 @@ func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal
 func (t *Tables) BackupSound(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
-	return t.backup(ctx, name, w, lock, func(sn *Snapshot) error {
-		lost, err := sn.skipDamaged(ctx)
+	return t.backup(ctx, name, w, lock, func(b *Backup) error {
+		lost, err := b.SkipDamaged(ctx)
 		for _, l := range lost {
 			lacks(l)
 		}
@@ -36,9 +69,9 @@ func (t *Tables) BackupSound(
 	})
 }
 
-// backup calls prepare with the snapshot of each table before it writes.
+// backup calls prepare with the backup of each table before it writes.
 func (t *Tables) backup(
-	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*Snapshot) error,
+	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*Backup) error,
 ) error {
 	all, err := t.All()
 	alone := name != "" || len(t.tables()) < 2
@@ -51,27 +84,20 @@ func (t *Tables) backup(
 	if err != nil {
 		return fmt.Errorf("back up %s: %w", t.dir, err)
 	}
-	var snapshots []*Snapshot
+	var backups []*Backup
 	for _, s := range all {
-		sn := s.Snapshot()
-		defer sn.Close()
-		if err := prepare(sn); err != nil {
-			return fmt.Errorf("back up %s: %w", s.path, err)
+		b := NewBackup(s, t.ledger)
+		defer b.Close()
+		if err := prepare(b); err != nil {
+			return fmt.Errorf("back up %s: %w", s.Path(), err)
 		}
-		snapshots = append(snapshots, sn)
+		backups = append(backups, b)
 	}
 	if alone {
-		return snapshots[0].backup(ctx, w, lock, nil)
+		return backups[0].Write(ctx, w, lock, nil)
 	}
-	sealed, err := seal.SealStream(w, lock)
-	if err == nil {
-		err = t.writeTables(ctx, newFrameWriter(sealed), snapshots)
-	}
-	if err == nil {
-		err = sealed.Close()
-	}
-	if err != nil {
-		return fmt.Errorf("back up %s: %w", t.dir, DiskError(err))
+	if err := WriteArchive(ctx, w, lock, backups, *t.latest.Load()); err != nil {
+		return fmt.Errorf("back up %s: %w", t.dir, engine.DiskError(err))
 	}
 	return nil
 }
@@ -86,18 +112,22 @@ func (t *Tables) Restore(
 	defer t.mu.Unlock()
 	empty := !slices.ContainsFunc(t.tables(), (*slot).hasRows)
 	b, err := OpenArchive(NewInput(ctx, r, &Source{}, 0), unlock)
+	var wanted []string
 	if err == nil {
-		err = t.restore(b, name)
+		wanted, err = wantedTables(b, name)
+	}
+	if err == nil {
+		err = t.restore(b, wanted)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore %s: %w; nothing was restored", t.dir, err)
 	}
 	imports := []Import{}
-	for _, name := range b.wanted {
+	for _, name := range wanted {
 		imports = append(imports, t.named(name).store.List()...)
 	}
-	if len(b.wanted) == 1 {
-		b.Latest = b.wanted[0]
+	if len(wanted) == 1 {
+		b.Latest = wanted[0]
 	}
 	if empty && len(t.tables()) > 1 {
 		_ = t.setLatest(b.Latest) // without it, commands only need the name of a table
@@ -105,18 +135,22 @@ func (t *Tables) Restore(
 	return imports, nil
 }
 
-// restore restores the wanted tables. The caller holds mu.
-func (t *Tables) restore(b *Archive, only string) error {
-	b.wanted = b.Names
-	if only != "" {
-		b.wanted = []string{only}
-		if !slices.Contains(b.Names, only) {
-			return usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", ShortName(only),
-				strings.Join(b.Names, ", ")), ErrNoTable)
-		}
+// wantedTables returns the names of all tables of a backup, or only one if that is not empty.
+func wantedTables(b *Archive, only string) ([]string, error) {
+	switch {
+	case only == "":
+		return b.Names, nil
+	case slices.Contains(b.Names, only):
+		return []string{only}, nil
 	}
+	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", ShortName(only),
+		strings.Join(b.Names, ", ")), ErrNoTable)
+}
+
+// restore restores the wanted tables. The caller holds mu.
+func (t *Tables) restore(b *Archive, wanted []string) error {
 	var empty []*slot // tables here with the wanted names
-	for _, name := range b.wanted {
+	for _, name := range wanted {
 		switch s := cmp.Or(t.named(name), t.nameless()); {
 		case s == nil:
 		case s.store == nil:
@@ -127,54 +161,68 @@ func (t *Tables) restore(b *Archive, only string) error {
 			empty = append(empty, s)
 		}
 	}
-	if s := cmp.Or(t.named(b.wanted[0]), t.unused()); s != nil && len(b.wanted) == 1 {
-		return restoreOne(b, s.store)
+	if s := cmp.Or(t.named(wanted[0]), t.unused()); s != nil && len(wanted) == 1 {
+		return t.restoreInPlace(b, wanted, s.store)
 	}
-	return t.restoreIntoNew(b, empty)
+	return t.restoreIntoNew(b, wanted, empty)
+}
+
+// restoreInPlace restores one table into a store that is in use.
+func (t *Tables) restoreInPlace(b *Archive, wanted []string, s *Store) error {
+	r, err := BeginRestore(s)
+	if err != nil {
+		return err
+	}
+	defer r.Abort()
+	if err := b.Each(wanted, r.Read); err != nil {
+		return err
+	}
+	if err := r.PassLedger(t.ledger); err != nil {
+		return err
+	}
+	return r.Commit(s)
 }
 
 // restoreIntoNew restores tables into new stores, which then take the place of empty ones all at once.
-func (t *Tables) restoreIntoNew(b *Archive, empty []*slot) (err error) {
+func (t *Tables) restoreIntoNew(b *Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
-	var ledger []byte // the last table has the latest
-	err = b.Each(func(name string, plain io.Reader) error {
+	var last *Restore // it has the latest ledger
+	err = b.Each(wanted, func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
 			return err
 		}
-		tx, err := s.beginRestore()
-		if err != nil {
+		if last, err = BeginRestore(s); err != nil {
 			return err
 		}
-		defer tx.Abort()
-		if err := tx.readNamed(name, plain); err != nil {
+		defer last.Abort()
+		if err := last.Read(name, plain); err != nil {
 			return err
 		}
-		ledger = tx.ledger
 		var emptied *Store
 		if old := t.named(name); old != nil {
 			emptied = old.store
 		}
-		return tx.commitRestore(emptied)
+		return last.Commit(emptied)
 	})
 	if err != nil {
 		return err
 	}
 	for _, s := range empty { // no row may arrive there from now on
-		tx, err := s.store.beginRestore()
+		r, err := BeginRestore(s.store)
 		if err == nil {
-			defer tx.Abort()
-			err = tx.lockEmpty()
+			defer r.Abort()
+			err = r.Lock()
 		}
 		if err != nil {
 			return fmt.Errorf("table %s: %w", ShortName(s.name()), err)
 		}
 	}
-	if err := t.policy.inherit(ledger); err != nil {
+	if err := last.PassLedger(t.ledger); err != nil {
 		return err
 	}
 	return fresh.commit(empty...)

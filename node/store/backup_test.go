@@ -134,7 +134,7 @@ func TestDamagedBackupRestoresNothing(t *testing.T) {
 	refuse := func(name string, b []byte, unlock seal.Unlock, says string) {
 		t.Helper()
 		_, err := to.Restore(t.Context(), bytes.NewReader(b), unlock, 0, nil)
-		nodetest.WantError(t, err, "restore "+to.path, says, "nothing was restored")
+		nodetest.WantError(t, err, "restore "+to.db().Path(), says, "nothing was restored")
 		if err == nil || to.Schema() != nil || len(to.List()) != 0 {
 			t.Fatalf("%s: %v, %d imports", name, err, len(to.List()))
 		}

@@ -74,13 +74,13 @@ func TestAnImportDestroysTheRowsThatAnErasureCouldNotFind(t *testing.T) {
 			f.importText(s, first)
 			f.erase("u7")
 			f.ok(s.SetSchema(townOrdersSchema(t, c.after)))
-			snapshot, key := s.snapshot(true), s.state.Load().key
+			snapshot, key := s.db().Pin(), s.db().Stats().Key
 			defer snapshot.Close()
 
 			if got := f.importText(s, c.file); got.Erased != c.erased {
 				t.Errorf("%s; want %d erased", got, c.erased)
 			}
-			renewed := s.state.Load().key != key
+			renewed := s.db().Stats().Key != key
 			if want := c.erased > 0; renewed != want || snapshot.Erased() != want {
 				t.Errorf("new key: %v, snapshots ended: %v; want %v", renewed, snapshot.Erased(), want)
 			}

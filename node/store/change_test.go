@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
 )
 
 // commitEdit runs f in a change, and commits it.
@@ -29,8 +28,8 @@ func commitEdit(t testing.TB, s *Store, f func(tx *change) error) error {
 }
 
 // editBlocks reads each block and stores it by store after edit.
-func editBlocks(tx *change, edit func(*Batch), store func(*Batch) error) error {
-	var rows Batch
+func editBlocks(tx *change, edit func(*engine.Rows), store func(*engine.Rows) error) error {
+	var rows engine.Rows
 	for _, b := range tx.Blocks() {
 		if err := tx.Read(b.Place, &rows); err != nil {
 			return err
@@ -45,8 +44,8 @@ func editBlocks(tx *change, edit func(*Batch), store func(*Batch) error) error {
 
 // dropRows drops the rows that match.
 func dropRows(tx *change, match func(schemas.Row, *Meta) bool) error {
-	return editBlocks(tx, func(b *Batch) {
-		b.deleteFunc(func(i int) bool { return match(b.Row(i), &b.Meta[i]) })
+	return editBlocks(tx, func(b *engine.Rows) {
+		b.DeleteFunc(func(i int) bool { return match(b.Row(i), &b.Meta[i]) })
 	}, tx.Rewrite)
 }
 
@@ -118,13 +117,13 @@ func (m *listModel) step(tx *change, rng *rand.Rand) error {
 		n := int(income) - from
 		return n >= 0 && n < 1500 && n%every == 0
 	}
-	edit := func(f func(age *float64, m *Meta), store func(*Batch) error) error {
+	edit := func(f func(age *float64, m *Meta), store func(*engine.Rows) error) error {
 		m.each(func(r *listed) {
 			if hit(r.income) {
 				f(&r.age, &r.meta)
 			}
 		})
-		return editBlocks(tx, func(b *Batch) {
+		return editBlocks(tx, func(b *engine.Rows) {
 			for i := range b.Meta {
 				if hit(b.Row(i)[1]) {
 					f(&b.Row(i)[0], &b.Meta[i])
@@ -183,7 +182,7 @@ func TestChangesAgainstAList(t *testing.T) {
 			}
 			return onlyIf(step%7 == 6, errAborted)
 		})
-		must(t, errors.Join(onlyIf(step%7 != 6, err), s.collect(1)))
+		must(t, errors.Join(onlyIf(step%7 != 6, err), s.db().CollectGarbage()))
 		if before.Err() == nil {
 			survived++
 			if !slices.Equal(listOf(t, before), m.visible()) {
@@ -204,8 +203,8 @@ func TestChangesAgainstAList(t *testing.T) {
 			must(t, err)
 		}
 		now, values := s.Snapshot(), map[string][]byte{}
-		for _, name := range s.names("v") {
-			values[name], err = s.Value(name)
+		for _, name := range s.db().State().ValueNames("v") {
+			values[name], err = s.db().Value(name)
 			must(t, err)
 		}
 		if !slices.Equal(listOf(t, now), m.visible()) ||
@@ -218,95 +217,6 @@ func TestChangesAgainstAList(t *testing.T) {
 	if survived < 20 || survived == 60 {
 		t.Errorf("%d of 60 snapshots went on", survived)
 	}
-}
-
-// A rewrite of several transactions, with new rows, a value and a new key, happens whole or not at
-// all. When it has happened, today's keys open nothing in an older copy of the file.
-func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
-	tier.Long.Require(t)
-	dir := t.TempDir()
-	s := bulkyStore(t, dir, 5000)
-	must(t, s.Close())
-	outcomes := map[int]int{}
-	atEachWrite(t, dir, s.box, func(s *Store) error {
-		return commitEdit(t, s, func(tx *change) error {
-			tx.Destroy()
-			n := 0
-			if err := dropRows(tx, func(schemas.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
-				return err
-			}
-			_, err := tx.NewImport("new", DefaultShares()).Add(make(schemas.Row, 129), Meta{Part: Train})
-			return errors.Join(err, tx.PutValue("value", make([]byte, 1000)))
-		})
-	}, func(after *Store, done bool) {
-		value, err := after.Value("value")
-		must(t, err)
-		rows, imports := 5000, 1
-		if value != nil || done {
-			rows, imports = 4501, 2
-		}
-		wantCount(t, after, Train, rows)
-		wantNothing(t, after, imports)
-		outcomes[rows]++
-		if old, _ := after.keys.open(s.state.Load().key.String()); (old == nil) != (value != nil) {
-			t.Errorf("with %d rows, the old key exists: %v", rows, old != nil)
-		}
-	})
-	if outcomes[5000] < 6 || outcomes[4501] < 4 {
-		t.Errorf("outcomes by rows: %v", outcomes)
-	}
-}
-
-// Small commits make no more blocks than one import, and leave no garbage, even while a snapshot
-// stays open.
-func TestSmallAppendsDoNotPileUp(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 0)
-	var old *Snapshot
-	for i := range 50 {
-		must(t, commitEdit(t, s, func(tx *change) error { return appendRows(tx, "http", 100*i, 100) }))
-		if i == 2 {
-			old = s.Snapshot()
-		}
-	}
-	if blocks, blobs := len(s.state.Load().Blocks), countKeys(t, s, bucketBlobs); blocks != 5 ||
-		blobs > blocks+2 {
-		t.Errorf("5,000 rows are in %d blocks and %d blobs, want 5 and at most 7", blocks, blobs)
-	}
-	if n := len(listOf(t, old)); n != 300 {
-		t.Errorf("the snapshot has %d rows, want 300", n)
-	}
-}
-
-// Destroying or hiding rows ends snapshots and tells who has copied from one. Hiding writes no
-// rows.
-func TestSnapshotEndsWithErasure(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 10)
-	mark := func(hidden uint8) error {
-		return commitEdit(t, s, func(tx *change) error {
-			return editBlocks(tx, func(b *Batch) { b.Meta[3].Hidden = hidden }, tx.Hide)
-		})
-	}
-	ends := func(how func() error) {
-		t.Helper()
-		sn, closed, reported := s.Snapshot(), s.Snapshot(), make(chan struct{})
-		defer sn.Close()
-		closed.AfterErase(func() { close(reported) })
-		closed.Close()
-		must(t, how())
-		if err := sn.Read(0, &Batch{}); !errors.Is(err, ErrErased) || closed.Err() != ErrErased {
-			t.Fatalf("%v, and %v after Close", err, closed.Err())
-		}
-		<-reported
-	}
-	body := s.state.Load().Blocks[0].body
-	ends(func() error { return mark(1) })
-	wantCount(t, s, Train, 9)
-	if s.state.Load().Blocks[0].body != body || s.List()[0].Rows != 9 {
-		t.Errorf("hiding has rewritten the block, or the list is %+v", s.List())
-	}
-	must(t, mark(0))
-	wantCount(t, s, Train, 10)
-	ends(func() error { _, err := s.Delete(s.List()[0].ID); return err })
 }
 
 // Rows that were stored before a schema gained a key and an owner lack them, also after a rewrite
@@ -333,66 +243,7 @@ func TestOlderBlocksAreWidened(t *testing.T) {
 	s = reopen(t, s)
 	check(s)
 	must(t, commitEdit(t, s, func(tx *change) error {
-		return editBlocks(tx, func(*Batch) {}, tx.Rewrite)
+		return editBlocks(tx, func(*engine.Rows) {}, tx.Rewrite)
 	}))
 	check(s)
-}
-
-// Each row of feedback has its own time. A prediction whose row has gone is no longer answered, and
-// the others still are, whether few rows go or many.
-func TestAnswersFollowTheirRows(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 0)
-	answer := func(at int64, from, to int) (added int) {
-		var outcomes []Outcome
-		for i := from; i < to; i++ {
-			outcomes = append(outcomes, Outcome{ID: fmt.Sprint(i), Rows: []schemas.Row{{1, 1, 0, 1, 1}}})
-		}
-		taken, err := s.AddOutcomes(outcomes, false, time.Unix(at, 0))
-		must(t, onlyIf(!errors.Is(err, ErrAnswered), err))
-		return len(slices.Concat(taken.Added...))
-	}
-	answer(1, 0, 3)
-	answer(2, 3, 3+2*maxDroppedHints)
-	all := 3 + 2*maxDroppedHints + answer(3, 5000, 5005)
-	for at, gone := range map[int64]int{1: 3, 2: 2 * maxDroppedHints} {
-		must(t, commitEdit(t, s, func(tx *change) error {
-			return dropRows(tx, func(_ schemas.Row, m *Meta) bool { return m.Arrived == at })
-		}))
-		if n := countKeys(t, s, bucketFeedback); n != all-gone {
-			t.Errorf("%d predictions are listed, want %d", n, all-gone)
-		}
-		s = reopen(t, s)
-		if added := answer(9, 0, 3+2*maxDroppedHints) + answer(9, 5000, 5005); added != gone {
-			t.Errorf("%d predictions took an outcome again, want %d", added, gone)
-		}
-	}
-}
-
-// A scan allocates for each block, and not for each row.
-func TestScanDoesNotAllocateByRow(t *testing.T) {
-	sn := toyStore(t, t.TempDir(), 4*MaxBlockRows).Snapshot()
-	defer sn.Close()
-	var rows Batch
-	if n := testing.AllocsPerRun(5, func() { must(t, sn.Read(2, &rows)) }); n > 40 {
-		t.Errorf("%v allocations for a block of %d rows", n, rows.Len())
-	}
-}
-
-// Every number comes back with its bits, whichever form its column takes.
-func TestColumnsKeepEveryBit(t *testing.T) {
-	edges := []float64{0, math.Copysign(0, -1), 1, 254, 255, 256, 65534, 65535, 65536, -1, 0.5, 0.1,
-		1 << 24, 1<<24 + 1, 1e15, math.MaxFloat32, 1e39, 5e-324, math.NaN(), -math.NaN(), math.Inf(1)}
-	var out Batch
-	for _, x := range edges {
-		for _, y := range edges {
-			in := Batch{width: 2}
-			in.add(schemas.Row{x, 3}, Meta{Part: Held, Arrived: -62135596800, FirstSeen: 1<<32 + 1})
-			in.add(schemas.Row{y, x}, Meta{Part: Train, feedbackKey: FeedbackKey{2}})
-			must(t, out.decode(in.encode(&Shape{}), 2, nil))
-			if !slices.Equal(in.Meta, out.Meta) || !slices.EqualFunc(in.values, out.values,
-				func(a, b float64) bool { return math.Float64bits(orMissing(a)) == math.Float64bits(b) }) {
-				t.Fatalf("%v became %v, %+v", in.values, out.values, out.Meta)
-			}
-		}
-	}
 }

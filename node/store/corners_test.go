@@ -31,10 +31,10 @@ func TestHiddenRowWithoutATimeStartsANewLife(t *testing.T) {
 func TestCorrectionOfTwoPredictionsWithOneKeyKeepsTheRow(t *testing.T) {
 	for _, paid := range []bool{false, true} {
 		s := ordersStore(t, orderKey)
-		must(t, s.AddExample("first", orderRow(t, s, 1, false), s.now()))
+		must(t, s.AddExample("first", orderRow(t, s, 1, false), s.db().Now()))
 		rows := []schemas.Row{orderRow(t, s, 1, paid)}
 		_, err := s.AddOutcomes([]Outcome{{ID: "second", Rows: rows}, {ID: "first", Rows: rows}}, true,
-			s.now())
+			s.db().Now())
 		must(t, err)
 		if got, err := s.Rows(Train); err != nil || !slices.EqualFunc(got, rows, sameValues) {
 			t.Errorf("the table has %v, want %v: %v", got, rows, err)

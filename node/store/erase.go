@@ -1,8 +1,6 @@
 package store
 
-import (
-	"context"
-)
+import "context"
 
 // Erasing reports whether an erasure is unfinished.
 func (t *Tables) Erasing() bool { return len(t.policy.Tombstones().Orders()) > 0 }

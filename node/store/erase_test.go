@@ -287,10 +287,10 @@ func TestErasureGoesOnBesideAFailure(t *testing.T) {
 	f.add("b", "77@-5=5")
 	flipBlock(t, f.named("b"), 1)
 	writes := 0
-	f.named("a").beforeWrite = func() error { // the disk is full after the rows are hidden
+	f.named("a").db().SetBeforeWrite(func() error { // the disk is full after the rows are hidden
 		writes++
 		return onlyIf(writes > 1, syscall.ENOSPC)
-	}
+	})
 	o := f.owner("77")
 	nodetest.WantError(t, o.Err(), "table b")
 	nodetest.WantError(t, f.Erase(t.Context(), o), "ordered but not finished", "table a", "table b")

@@ -74,7 +74,7 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 func TestAnsweredPredictionsAreKept(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	addExample(t, s, "prediction-4711", schemas.Row{1, 1, 0, 1, 1})
-	dir := s.path[:len(s.path)-len("/store.db")]
+	dir := s.db().Path()[:len(s.db().Path())-len("/store.db")]
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestAnsweredPredictionsAreKept(t *testing.T) {
 			t.Errorf("%s names the prediction", path)
 		}
 	}
-	raw(t, dir, func(btx *bbolt.Tx) error { return empty(btx, bucketFeedback) })
+	raw(t, dir, func(btx *bbolt.Tx) error { return empty(btx, []byte("answered")) })
 	err := openTestStore(t, dir).AddExample("prediction-4711", schemas.Row{1, 1, 0, 1, 1}, time.Now())
 	if !errors.Is(err, ErrAnswered) {
 		t.Errorf("answered twice: %v", err)

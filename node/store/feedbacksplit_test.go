@@ -11,6 +11,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
 )
 
 // answerMany stores outcomes of the toy schema, whose amounts number them.
@@ -41,7 +42,7 @@ func partsBy(t *testing.T, s *Store, places ...int) map[string]Part {
 
 func wantShares(t *testing.T, s *Store, want Shares) {
 	t.Helper()
-	got := s.state.Load().Feedback().Public()
+	got := s.db().State().Feedback().Public()
 	for _, c := range [][2]int{{got.Train, want.Train}, {got.Validation, want.Validation},
 		{got.Held, want.Held}} {
 		if off := 100*c[0]/got.Rows - c[1]; off < -4 || off > 4 || c[1] == 0 && c[0] > 0 {
@@ -89,8 +90,8 @@ func TestFeedbackKeepsItsPart(t *testing.T) {
 	old := tx.NewImport(FeedbackID, Shares{Train: 100})
 	old.Import.Feedback = true
 	for i := range 30 {
-		key := FeedbackKeyOf(fmt.Sprint("p/", i))
-		tx.hints[key], err = old.Add(schemas.Row{1, float64(i), 0, 1, 1}, Meta{Part: Train, feedbackKey: key})
+		key := engine.FeedbackKeyOf(fmt.Sprint("p/", i))
+		_, err = old.AddFeedback(schemas.Row{1, float64(i), 0, 1, 1}, Meta{Part: Train}, key)
 		must(t, err)
 	}
 	must(t, tx.Commit())

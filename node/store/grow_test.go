@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 )
 
 // growingStore has the columns kind, n and y, and perhaps further ones.
@@ -84,11 +85,11 @@ func TestRowsAndGrowthAreOneCommit(t *testing.T) {
 				t.Errorf("%v: %s", err, s.Schema().Encode())
 			}
 		}
-		s.beforeWrite = func() error { return errors.New("no disk") }
+		s.db().SetBeforeWrite(func() error { return errors.New("no disk") })
 		if _, err := send(s, strings.NewReader(file)); err == nil || s.Schema().Digest() != first {
 			t.Errorf("%v: %s", err, s.Schema().Encode())
 		}
-		s.beforeWrite = func() error { return nil }
+		s.db().SetBeforeWrite(func() error { return nil })
 		got, err := send(s, strings.NewReader(file))
 		if err != nil || got != `1 0 0 0 new in kind: "skis"; n now ranges from 0 to 9` ||
 			old.Schema().Digest() != first {
@@ -176,7 +177,7 @@ func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
 		more = append(more, schemas.Column{Name: fmt.Sprint("c", i), Kind: schemas.Numeric, Max: 9})
 	}
 	schema := growingStore(t, more...).Schema()
-	a := &absentSets{shape: ShapeOf(schema), schema: schema}
+	a := &absentSets{shape: engine.ShapeOf(schema), schema: schema}
 	for bits := 1; bits < 1<<11; bits++ {
 		stored := slices.Repeat(schemas.Row{1}, schema.Values())
 		row, want := slices.Repeat(schemas.Row{2}, len(stored)), slices.Repeat(schemas.Row{2}, len(stored))
@@ -201,7 +202,7 @@ func TestSingleRowsGrowATableInTheJournal(t *testing.T) {
 		items.Categories = append(items.Categories, fmt.Sprint("article-", i))
 	}
 	s := growingStore(t, items)
-	const rows = JournalPages + 5
+	const rows = engine.JournalPages + 5
 	pages := pagesWritten(s, rows, func(i int) {
 		_, err := s.Append(t.Context(),
 			strings.NewReader(fmt.Sprintf("item,kind,n,y\nnew%d,shoes,%[1]d,1\n", i)), Source{}, "")
@@ -216,19 +217,5 @@ func TestSingleRowsGrowATableInTheJournal(t *testing.T) {
 	if after.Schema().Digest() != want || killed(t, after).Schema().Digest() != want ||
 		reopen(t, s).Schema().Digest() != want {
 		t.Error("a kill or a restart loses growth")
-	}
-}
-
-func TestRebuildNoticesASchemaFromBeforeGrowth(t *testing.T) {
-	s := growingStore(t)
-	first := s.Schema()
-	importCSV(t, s, Train, "kind,n,y\nskis,1,1\n")
-	tx, err := s.Edit(t.Context())
-	must(t, err)
-	defer tx.Abort()
-	now := tx.OutgrowsSchema()
-	tx.schema = first
-	if now || !tx.OutgrowsSchema() {
-		t.Errorf("with the grown schema: %v; with the first: %v", now, tx.OutgrowsSchema())
 	}
 }

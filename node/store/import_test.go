@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -22,37 +21,15 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
-	"choir.example/privacy/seal"
-
-	"go.etcd.io/bbolt"
 )
 
 // wantNothing checks that a store has so many imports, no blob that it does not need, and only the
 // wrapping key and the spare one.
 func wantNothing(t *testing.T, s *Store, imports int) {
 	t.Helper()
-	must(t, s.collect(1))
-	needed := 0
-	for e := range s.state.Load().entries() {
-		if e.content().id != 0 {
-			needed++
-		}
+	if err := s.db().CheckLeaks(); err != nil || len(s.List()) != imports {
+		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
 	}
-	if n := countKeys(t, s, bucketBlobs); n != needed {
-		t.Errorf("%d blobs, want %d", n, needed)
-	}
-	if len(s.keys.keys) != 2 || len(s.List()) != imports || len(s.snapshots) > 0 {
-		t.Errorf("%d keys, %d snapshots, %d imports; want %d imports", len(s.keys.keys),
-			len(s.snapshots), len(s.List()), imports)
-	}
-}
-
-func countKeys(t *testing.T, s *Store, bucket []byte) (n int) {
-	t.Helper()
-	must(t, s.view(func(btx *bbolt.Tx) error {
-		return btx.Bucket(bucket).ForEach(func(_, _ []byte) error { n++; return nil })
-	}))
-	return n
 }
 
 func reopen(t *testing.T, s *Store) *Store {
@@ -60,13 +37,13 @@ func reopen(t *testing.T, s *Store) *Store {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return openTestStore(t, filepath.Dir(s.path))
+	return openTestStore(t, filepath.Dir(s.db().Path()))
 }
 
 func TestSameFileAgainIsLeftAlone(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
-	s.now = func() time.Time { return at }
+	s.db().SetNow(func() time.Time { return at })
 	csv := nodetest.CSV(20) + nodetest.CSV(20)[len(nodetest.Header):] // equal rows within a file stay
 	first, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: "a.csv", Part: Train})
 	if err != nil || first.Added != 40 || first.Already {
@@ -139,23 +116,6 @@ func TestRowsAreDivided(t *testing.T) {
 	if i := done.Import; err != nil || i.Train < 750 || i.Train > 850 || i.Held != 0 ||
 		i.Train+i.Validation != 1000 {
 		t.Errorf("by default: %+v, %v", i, err)
-	}
-}
-
-// Changing a row's contents does not change its part; another digest does.
-func TestPartDependsOnFileAndNumber(t *testing.T) {
-	s, moved := DefaultShares(), 0
-	for n := 1; n <= 1000; n++ {
-		part := PartOfRow(s, "aa", n)
-		if again := PartOfRow(s, "aa", n); again != part {
-			t.Fatalf("row %d goes to part %v, then to %v", n, part, again)
-		}
-		if part != PartOfRow(s, "ab", n) {
-			moved++
-		}
-	}
-	if moved < 250 || moved > 390 { // 2 · 0.8 · 0.2
-		t.Errorf("%d of 1000 rows are elsewhere in another file, want about 320", moved)
 	}
 }
 
@@ -263,29 +223,6 @@ func TestImportIDX(t *testing.T) {
 	_, err = s.ImportIDX(t.Context(), strings.NewReader(images[:18]), strings.NewReader(labels), src)
 	nodetest.WantError(t, err, "train-images", "images", "ends within image 1 of 2")
 	wantNothing(t, s, 1)
-}
-
-// Rows and key of an import that was killed are gone after the next start.
-func TestKilledImportLeavesNothing(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 3)
-	f, err := s.beginImport(Source{Name: "big.csv"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 2 * MaxBlockRows {
-		if err := f.add(0, schemas.Row{1, 1, 0, 1, 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := f.tx.flush(nil); err != nil {
-		t.Fatal(err)
-	}
-	wantCount(t, s, Train, 3) // nobody sees them meanwhile
-	s = reopen(t, s)          // without commit or abort
-	wantNothing(t, s, 1)
-	wantCount(t, s, Train, 3)
-	importCSV(t, s, Train, nodetest.CSV(2))
-	wantCount(t, s, Train, 5)
 }
 
 // sessionsReader generates a CSV file while it is read.
@@ -417,32 +354,6 @@ func TestCancelledLargeImportIsErased(t *testing.T) {
 	}
 	wantNothing(t, s, 1)
 	wantNothing(t, reopen(t, s), 1)
-}
-
-func TestOldLayoutIsRefused(t *testing.T) {
-	dir := t.TempDir()
-	if _, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader); err != nil {
-		// a store is never older than its key
-		t.Fatal(err)
-	}
-	db, err := bbolt.Open(filepath.Join(dir, "store.db"), 0o600, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = db.Update(func(btx *bbolt.Tx) error {
-		for _, name := range []string{"meta", "train", "validation", "held"} {
-			if _, err := btx.CreateBucket([]byte(name)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	if err := errors.Join(err, db.Close()); err != nil {
-		t.Fatal(err)
-	}
-	_, err = openIn(dir)
-	nodetest.WantError(t, err, "store.db", "another version of choir",
-		"remove it and import the data again")
 }
 
 // Texts and histories become ids in the store, from JSON lines and from labelled lines. The words

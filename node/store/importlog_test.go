@@ -113,10 +113,10 @@ func TestARefusalIsKnownOnAFullDisk(t *testing.T) {
 	f := newForgetful(t)
 	s := f.table("t", `"min":1,"max":99,"owner":true`)
 	f.add("t", "7@0=1")
-	s.beforeWrite = func() error { return syscall.ENOSPC }
+	s.db().SetBeforeWrite(func() error { return syscall.ENOSPC })
 	_, _ = s.Import(t.Context(), strings.NewReader(f.csv("7@0=2")), Source{})
 	f.wantImportLog("while it is full", "file 0, rows 0, disk full 0")
-	s.beforeWrite = func() error { return nil }
+	s.db().SetBeforeWrite(func() error { return nil })
 	_, err := s.Append(t.Context(), strings.NewReader(f.csv("7@0=3")), Source{}, "")
 	must(t, err)
 	f.restart()
@@ -126,16 +126,16 @@ func TestARefusalIsKnownOnAFullDisk(t *testing.T) {
 func TestBatchesWriteTheImportLogOnceAnHour(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
-	s, written := f.table("t", `"min":1,"max":99,"key":true`), map[uint64]bool{}
+	s, written := f.table("t", `"min":1,"max":99,"key":true`), map[string]bool{}
 	for n := range 6 {
 		f.now = f.start.Add(time.Duration(n) * 20 * time.Minute)
-		before := s.state.Load().version
+		before := s.db().Stats().Commits
 		_, err := s.Append(t.Context(), strings.NewReader(f.csv(fmt.Sprint(n+1, "@0=1"))), Source{}, "")
 		must(t, err)
-		if commits := s.state.Load().version - before; commits != 1 {
+		if commits := s.db().Stats().Commits - before; commits != 1 {
 			t.Errorf("batch %d takes %d commits", n, commits)
 		}
-		written[s.state.Load().value(importLogName).id] = true
+		written[string(s.ImportLog().Encode())] = true
 	}
 	if len(written) != 2 {
 		t.Errorf("written %d times in two hours", len(written))

@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 )
 
 // absentSets numbers the sets of columns that arriving rows do not have, because a replaced row keeps
 // its values there. A CSV file has one set; each JSON object may have its own. 0 is the empty set.
 type absentSets struct {
-	shape   *Shape
+	shape   *engine.Shape
 	schema  *schemas.Schema
 	numbers map[string]uint16
 	sets    [][][2]int // by number, from 1: start and width of each column in a row

@@ -15,6 +15,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 )
@@ -68,11 +69,11 @@ func (s *Store) Append(
 	if err == nil {
 		if err = b.store(ctx, s); err != nil && !errors.Is(err, ErrRepeatedKey) &&
 			!errors.Is(err, ErrTokenReused) {
-			err = usererr.WithKind(err, ErrNotStored) // the rows are not to blame
+			err = usererr.WithKind(err, engine.ErrNotStored) // the rows are not to blame
 		}
 	}
 	if err != nil {
-		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", s.path, err), ErrNotImported)
+		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", s.Path(), err), ErrNotImported)
 	}
 	return b.Appended, nil
 }
@@ -82,7 +83,7 @@ type batchWriter struct {
 	Appended
 	src    *Source
 	token  string
-	shares Shares
+	shares engine.Shares
 	growth *data.Growth // the rows fit its schema until they are admitted
 	digest string
 	rows   []schemas.Row
@@ -97,11 +98,11 @@ type batchWriter struct {
 	corrects bool // whether it has replaced doubted numbers
 }
 
-// read reads the rows before the change starts, so that a slow sender holds up nobody.
+// read reads the rows before the transaction starts, so that a slow sender holds up nobody.
 func (b *batchWriter) read(ctx context.Context, r io.Reader, s *Store) (err error) {
 	schema := s.Schema()
 	if schema == nil {
-		return fmt.Errorf("%w; set one first", ErrNoSchema)
+		return fmt.Errorf("%w; set one first", engine.ErrNoSchema)
 	}
 	if b.shares, err = b.src.shares(); err != nil {
 		return err
@@ -131,7 +132,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, s *Store) (err erro
 
 // importName returns the name of the batch's import.
 func (b *batchWriter) importName() string {
-	if b.shares == DefaultShares() {
+	if b.shares == engine.DefaultShares() {
 		return b.src.Name
 	}
 	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation, b.shares.Held)
@@ -143,11 +144,11 @@ func (b *batchWriter) store(ctx context.Context, s *Store) error {
 		return err
 	}
 	defer tx.Abort()
-	if _, _, err := b.growth.Rebase(tx.schema); err != nil {
+	if _, _, err := b.growth.Rebase(tx.Schema()); err != nil {
 		return fmt.Errorf("%w; send the rows again", err)
 	}
-	b.arrived = s.now().Unix()
-	b.From, b.To = tx.base.state.Revision, tx.base.state.Revision
+	b.arrived = s.Now().Unix()
+	b.From, b.To = tx.Base().Revision, tx.Base().Revision
 	seen, err := b.openTokens(tx)
 	if err != nil {
 		return err
@@ -161,7 +162,7 @@ func (b *batchWriter) store(ctx context.Context, s *Store) error {
 	if err := b.admit(tx); err != nil || len(b.rows) == 0 {
 		return err
 	}
-	if tx.schema.Keyed() {
+	if tx.Schema().Keyed() {
 		err = b.merge(ctx, tx)
 	} else {
 		err = b.addAll(tx)
@@ -180,27 +181,27 @@ func (b *batchWriter) store(ctx context.Context, s *Store) error {
 		tx.LogRows()
 	}
 	b.saveWarnings(tx)
-	tx.small = len(b.rows) <= smallRows
+	tx.AllowJournal(len(b.rows))
 	return tx.Commit()
 }
 
 // The tokens of batches are in an index of their own, with a part of the batch's digest as their
 // place.
 const (
-	tokenIndexName = LocalPrefix + "tokens"
+	tokenIndexName = engine.LocalPrefix + "tokens"
 	tokenLife      = 7 * 24 * time.Hour
 )
 
 // openTokens returns the index of tokens, nil if the batch needs none. It sets Already.
 func (b *batchWriter) openTokens(tx *change) (*keyindex.Index, error) {
-	if b.token == "" && tx.schema.Keyed() {
+	if b.token == "" && tx.Schema().Keyed() {
 		return nil, nil
 	}
 	seen, err := keyindex.Open(indexValues{tx}, tokenIndexName)
 	if err != nil {
 		return nil, err
 	}
-	seen.Since = tx.db.now().Add(-tokenLife).Unix()
+	seen.Since = tx.s.Now().Add(-tokenLife).Unix()
 	own := b.entry(tx)
 	old, found, err := seen.Find(own.Key)
 	b.Already, b.firstStored = found && old.First >= seen.Since, old.First
@@ -220,11 +221,11 @@ func (b *batchWriter) entry(tx *change) keyindex.Entry {
 	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
 	digest, _ := hex.DecodeString(b.digest)
 	return keyindex.Entry{Key: keyindex.KeyOf(key[:]), Place: binary.BigEndian.Uint64(digest) >> 16,
-		First: tx.db.now().Unix()}
+		First: tx.s.Now().Unix()}
 }
 
 // findImport returns the import of the batch, nil if there is none yet.
-func (b *batchWriter) findImport(tx *change) *ImportRecord {
+func (b *batchWriter) findImport(tx *change) *engine.ImportRecord {
 	for _, r := range slices.Backward(tx.Imports()) {
 		if r.Open && r.File == b.importName() {
 			return r
@@ -241,7 +242,7 @@ func (b *batchWriter) addAll(tx *change) error {
 	}
 	a.Import.ByKey = false
 	for n, row := range b.rows {
-		if _, err := a.Add(row, Meta{Part: b.part(n)}); err != nil {
+		if _, err := a.Add(row, engine.Meta{Part: b.part(n)}); err != nil {
 			return err
 		}
 	}
@@ -250,7 +251,9 @@ func (b *batchWriter) addAll(tx *change) error {
 }
 
 // part returns the part of an admitted row without a key.
-func (b *batchWriter) part(n int) Part { return PartOfRow(b.shares, b.digest+b.token, b.numbers[n]) }
+func (b *batchWriter) part(n int) engine.Part {
+	return engine.PartOfRow(b.shares, b.digest+b.token, b.numbers[n])
+}
 
 // merge adds and replaces rows by their keys.
 func (b *batchWriter) merge(ctx context.Context, tx *change) error {
@@ -292,7 +295,7 @@ func (b *batchWriter) merge(ctx context.Context, tx *change) error {
 
 // admit removes the rows from a batch that the gate refuses, and grows the schema for the others.
 func (b *batchWriter) admit(tx *change) (err error) {
-	tx.schema = b.growth.Schema()
+	tx.UseSchema(b.growth.Schema())
 	gate, kept := tx.NewGate(), 0
 	for i, row := range b.rows {
 		if gate.Admit(row, b.timings[i]) {
@@ -303,6 +306,6 @@ func (b *batchWriter) admit(tx *change) (err error) {
 	}
 	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
 	b.Grown, err = growSchema(tx, b.growth, b.rows)
-	b.Schema = tx.schema
+	b.Schema = tx.Schema()
 	return err
 }

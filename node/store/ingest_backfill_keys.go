@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
 )
@@ -17,9 +18,9 @@ import (
 // number of further such rows, which were stored twice and stay without a key. The file lacks the
 // absent columns.
 func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
-	var blocks []*Block
-	feedback := u.tx.base.state.Feedback()
-	for _, b := range u.tx.base.state.InOrder() {
+	var blocks []*engine.Block
+	feedback := u.tx.Base().Feedback()
+	for _, b := range u.tx.Base().InOrder() {
 		if b.Place <= u.index.Keyless || feedback != nil && b.ImportID == feedback.ID {
 			blocks = append(blocks, b)
 		}
@@ -27,8 +28,8 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 	if len(blocks) == 0 || u.newRows() == 0 {
 		return 0, nil
 	}
-	lacks, kinds := missingIdentifiers(u.tx.schema), map[string]bool{}
-	err = u.tx.EachRow(ctx, blocks, func(_ *Block, rows *Batch, i int) error {
+	lacks, kinds := missingIdentifiers(u.tx.Schema()), map[string]bool{}
+	err = u.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
 		if names, keyless := lacks(rows.Row(i)); keyless && !kinds[string(names)] {
 			kinds[string(names)] = true
 		}
@@ -39,7 +40,7 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 			break
 		}
 		var n int
-		n, err = u.backfillKeysOf(ctx, blocks, names, absent, func(row schemas.Row, _ *Meta) bool {
+		n, err = u.backfillKeysOf(ctx, blocks, names, absent, func(row schemas.Row, _ *engine.Meta) bool {
 			own, keyless := lacks(row)
 			return keyless && string(own) == names
 		})
@@ -84,7 +85,7 @@ func namedIn(names string) func(*schemas.Column) bool {
 // backfillKeysOf is recognise for the stored rows that lack the named columns. It leaves imports alone whose
 // rows may equal the arriving ones by chance.
 func (u *upsert) backfillKeysOf(
-	ctx context.Context, blocks []*Block, names string, absent []string, counts Predicate,
+	ctx context.Context, blocks []*engine.Block, names string, absent []string, counts Predicate,
 ) (copies int, err error) {
 	m := &rowMatcher{tx: u.tx, file: u.eachNewRow, absent: absent, blocks: blocks, includes: counts,
 		skips:  namedIn(names),
@@ -95,7 +96,7 @@ func (u *upsert) backfillKeysOf(
 	if err != nil {
 		return 0, err
 	}
-	every := make([]int, len(u.tx.schema.Columns))
+	every := make([]int, len(u.tx.Schema().Columns))
 	for k := range every {
 		every[k] = k
 	}

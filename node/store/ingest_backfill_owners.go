@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
@@ -20,20 +21,20 @@ import (
 // former.
 
 // mayGainOwners reports whether reading the file of an import again may give its rows owners.
-func (s *Store) mayGainOwners(r *Import) bool {
-	sn := s.snapshot(true)
+func (s *Store) mayGainOwners(r *engine.Import) bool {
+	sn := s.Pin()
 	defer sn.Close()
-	digest, owners := sn.Schema().Digest(), forget.OwnersOf(sn.Schema())
+	digest, owners := sn.State().Schema.Digest(), forget.OwnersOf(sn.State().Schema)
 	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
-	return importHasRow(sn, r.ID, func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
+	return importHasRow(sn, r.ID, func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
 }
 
 // importHasRow reports whether an import has such a row, which may be hidden.
-func importHasRow(sn *Snapshot, id string, such Predicate) bool {
-	var rows Batch
-	for _, b := range sn.state.Blocks {
+func importHasRow(sn *engine.Snapshot, id string, such Predicate) bool {
+	var rows engine.Rows
+	for _, b := range sn.State().Blocks {
 		if b.ImportID != id || sn.ReadBlock(b, &rows) != nil {
 			continue // others report damage
 		}
@@ -51,14 +52,14 @@ func importHasRow(sn *Snapshot, id string, such Predicate) bool {
 type ownerBackfill struct {
 	tx     *change
 	file   *stagedRows
-	old    *ImportRecord // the earlier import of the same file, which alone is compared; may be nil
+	old    *engine.ImportRecord // the earlier import of the same file, which alone is compared; may be nil
 	owners forget.Owners
 	absent []string // the columns that the file lacks
 	paired bitset   // the rows of the file that stored rows stand for
 }
 
-func (f *fileWriter) newOwnerBackfill(old *ImportRecord, absent []string) *ownerBackfill {
-	return &ownerBackfill{tx: f.tx, file: &f.file, old: old, owners: forget.OwnersOf(f.tx.schema),
+func (f *fileWriter) newOwnerBackfill(old *engine.ImportRecord, absent []string) *ownerBackfill {
+	return &ownerBackfill{tx: f.tx, file: &f.file, old: old, owners: forget.OwnersOf(f.tx.Schema()),
 		absent: absent, paired: bitset{}}
 }
 
@@ -67,10 +68,10 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	if len(n.owners) == 0 {
 		return 0, nil
 	}
-	blocks := slices.DeleteFunc(slices.Clone(n.tx.base.state.InOrder()),
-		func(b *Block) bool { return n.old != nil && b.ImportID != n.old.ID })
-	lacks, kinds := missingIdentifiers(n.tx.schema), map[string]bool{}
-	err = n.tx.EachRow(ctx, blocks, func(_ *Block, rows *Batch, i int) error {
+	blocks := slices.DeleteFunc(slices.Clone(n.tx.Base().InOrder()),
+		func(b *engine.Block) bool { return n.old != nil && b.ImportID != n.old.ID })
+	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
+	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
 		// Rows with all their owners count only for the same file. Those of another one overlap.
 		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) && !kinds[string(names)] {
 			kinds[string(names)] = true
@@ -81,7 +82,7 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 		return 0, err
 	}
 	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
-		pairs, err := n.pair(ctx, blocks, names, func(row schemas.Row, _ *Meta) bool {
+		pairs, err := n.pair(ctx, blocks, names, func(row schemas.Row, _ *engine.Meta) bool {
 			own, _ := lacks(row)
 			return string(own) == names
 		})
@@ -96,7 +97,7 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 // pair is run for the stored rows that lack the named columns. It leaves imports alone whose rows
 // may equal those of the file by chance, and recognises nothing unless some row gains an owner.
 func (n *ownerBackfill) pair(
-	ctx context.Context, blocks []*Block, names string, counts Predicate,
+	ctx context.Context, blocks []*engine.Block, names string, counts Predicate,
 ) (int, error) {
 	m := &rowMatcher{tx: n.tx, file: n.file.without(n.paired), absent: n.absent, blocks: blocks,
 		includes: counts, skips: namedIn(names), trusts: func(v overlap.Verdict) bool {
@@ -143,13 +144,13 @@ func (n *ownerBackfill) collect(pairs *sorter.Sorter, names string, gains *sorte
 
 // write rewrites each block once. There is at least one gain.
 func (n *ownerBackfill) write(ctx context.Context, gains *sorter.Sorter) error {
-	var rows Batch
+	var rows engine.Rows
 	err := gains.Each(func(r *sorter.Record) (err error) {
 		place := r[0] >> 16
-		if rows.Len() > 0 && rows.place != place {
+		if rows.Len() > 0 && rows.Place() != place {
 			err = n.tx.Rewrite(&rows)
 		}
-		if rows.place != place {
+		if rows.Place() != place {
 			err = cmp.Or(err, ctx.Err(), n.tx.Read(place, &rows))
 		}
 		if err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/textvalue"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 	"choir.example/node/store/internal/sorter"
 )
@@ -50,15 +51,15 @@ func hashedColumnsOf(schema *schemas.Schema, value func(string) ([]byte, error))
 
 // noteHashedColumns records the columns that begin to keep texts with the next schema.
 func noteHashedColumns(tx *change, next *schemas.Schema) error {
-	if len(tx.base.state.Imports) == 0 {
+	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(hashedTextsValue)
 		return nil
 	}
 	var names []string
-	for _, known := range hashedColumnsOf(tx.schema, tx.Value) {
+	for _, known := range hashedColumnsOf(tx.Schema(), tx.Value) {
 		names = append(names, known.name)
 	}
-	old, known := ColumnsByName(tx.schema), len(names)
+	old, known := ColumnsByName(tx.Schema()), len(names)
 	for _, n := range next.Columns {
 		if was := old[n.Name]; was != nil && n.KeepsText() && !was.KeepsText() {
 			names = append(names, n.Name)
@@ -71,7 +72,7 @@ func noteHashedColumns(tx *change, next *schemas.Schema) error {
 }
 
 // lack reports whether a row has hashes in place of a text.
-func (all hashedColumns) lack(row schemas.Row, _ *Meta) bool {
+func (all hashedColumns) lack(row schemas.Row, _ *engine.Meta) bool {
 	return slices.ContainsFunc(all, func(c hashedColumn) bool { return c.lacks(row) })
 }
 
@@ -102,12 +103,12 @@ type hashedCounts struct {
 // HashedRows counts the rows that have only hashes in a column that keeps texts, and names these
 // columns. It leaves out damaged blocks.
 func (s *Store) HashedRows() (n int, columns []string) {
-	sn := s.snapshot(true)
+	sn := s.Pin()
 	defer sn.Close()
-	if !KeepsTexts(sn.Schema()) {
+	if !engine.KeepsTexts(sn.State().Schema) {
 		return 0, nil
 	}
-	hashed := hashedColumnsOf(sn.Schema(), s.Value)
+	hashed := hashedColumnsOf(sn.State().Schema, s.Value)
 	if len(hashed) == 0 {
 		return 0, nil
 	}
@@ -116,11 +117,11 @@ func (s *Store) HashedRows() (n int, columns []string) {
 	}
 	s.hashed.mu.Lock()
 	defer s.hashed.mu.Unlock()
-	var rows Batch
+	var rows engine.Rows
 	counts := map[string]int{}
-	for i, b := range sn.state.InOrder() {
+	for i, b := range sn.State().InOrder() {
 		count, known := s.hashed.known[b.VersionTag()]
-		if !known && sn.Read(i, &rows) != nil {
+		if !known && sn.Read(i, &rows.Batch) != nil {
 			continue
 		}
 		for k := 0; !known && k < rows.Len(); k++ {
@@ -135,10 +136,10 @@ func (s *Store) HashedRows() (n int, columns []string) {
 }
 
 // mayGainTexts reports whether reading the file of an import again may give its rows texts.
-func (s *Store) mayGainTexts(r *Import) bool {
-	sn := s.snapshot(true)
+func (s *Store) mayGainTexts(r *engine.Import) bool {
+	sn := s.Pin()
 	defer sn.Close()
-	hashed := hashedColumnsOf(sn.Schema(), s.Value)
+	hashed := hashedColumnsOf(sn.State().Schema, s.Value)
 	return len(hashed) > 0 && importHasRow(sn, r.ID, hashed.lack)
 }
 
@@ -147,16 +148,16 @@ func (s *Store) mayGainTexts(r *Import) bool {
 // number. If old is not nil, only that import is compared. Otherwise a few equal rows do not count:
 // a new row that is taken for a stored one is lost.
 func (f *fileWriter) backfillTexts(
-	ctx context.Context, old *ImportRecord, absent []string, paired bitset,
+	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {
 	tx := f.tx
-	hashed := slices.DeleteFunc(hashedColumnsOf(tx.schema, tx.Value),
+	hashed := slices.DeleteFunc(hashedColumnsOf(tx.Schema(), tx.Value),
 		func(h hashedColumn) bool { return slices.Contains(absent, h.name) })
 	if len(hashed) == 0 {
 		return 0, nil
 	}
-	blocks := slices.DeleteFunc(slices.Clone(tx.base.state.InOrder()),
-		func(b *Block) bool { return old != nil && b.ImportID != old.ID })
+	blocks := slices.DeleteFunc(slices.Clone(tx.Base().InOrder()),
+		func(b *engine.Block) bool { return old != nil && b.ImportID != old.ID })
 	m := &rowMatcher{tx: tx, file: f.file.each, absent: absent, blocks: blocks, includes: hashed.lack,
 		trusts: func(v overlap.Verdict) bool {
 			return old != nil || v.Overlaps && v.Most || v.Distinct && v.Equal == f.file.rows
@@ -167,9 +168,9 @@ func (f *fileWriter) backfillTexts(
 	if err != nil || pairs.Len() == 0 {
 		return 0, err
 	}
-	var rows Batch
+	var rows engine.Rows
 	err = pairs.Each(func(r *sorter.Record) (err error) {
-		if place := r[0] >> 16; rows.place != place {
+		if place := r[0] >> 16; rows.Place() != place {
 			if rows.Len() > 0 {
 				err = tx.Rewrite(&rows)
 			}

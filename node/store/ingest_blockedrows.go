@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/overlap"
@@ -26,7 +27,7 @@ type blockedRows struct {
 	// Set by compare: the rows that equal a stored one, the blocks in which their copies may be,
 	// and the combinations of columns that possible copies lack, as lacking names them.
 	stored bitset
-	blocks []*Block
+	blocks []*engine.Block
 	kinds  map[string]bool
 }
 
@@ -35,7 +36,7 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	b := &f.blocked
 	if b.rows.to == nil {
 		b.tx, b.keys = f.tx, map[keyindex.Key]bool{}
-		b.rows.to = f.tx.NewImport(f.src.Name, DefaultShares())
+		b.rows = stagedRows{tx: f.tx, to: f.tx.NewImport(f.src.Name, engine.DefaultShares())}
 	}
 	if f.upsert != nil {
 		if key, ok := RowKey(f.upsert.keys, row); ok {
@@ -45,25 +46,25 @@ func (f *fileWriter) noteBlocked(row schemas.Row) error {
 	if f.baseSchema.Check(row) != nil { // it has a new value, so no stored row equals it
 		return nil
 	}
-	return b.rows.add(row, Held)
+	return b.rows.add(row, engine.Held)
 }
 
 // compare finds the blocked rows that the table may hold without their keys. It must run before the
 // admitted rows are merged, because only the whole file shows an overlap. Admitted rows are paired
 // first, so that a blocked row never takes the equal row of a guest. old is the earlier import of
-// the same bytes, or nil. The change must hold the lock.
+// the same bytes, or nil. The transaction must hold the lock.
 func (b *blockedRows) compare(
-	ctx context.Context, admitted *stagedRows, old *ImportRecord, absent []string,
+	ctx context.Context, admitted *stagedRows, old *engine.ImportRecord, absent []string,
 ) error {
 	if b.rows.rows == 0 {
 		return nil
 	}
-	keyed := b.tx.schema.Keyed()
+	keyed := b.tx.Schema().Keyed()
 	sameFile := old != nil && !keyed
-	blocks := slices.DeleteFunc(slices.Clone(b.tx.base.state.InOrder()),
-		func(one *Block) bool { return sameFile && one.ImportID != old.ID })
+	blocks := slices.DeleteFunc(slices.Clone(b.tx.Base().InOrder()),
+		func(one *engine.Block) bool { return sameFile && one.ImportID != old.ID })
 	owned, err := b.findKinds(ctx, blocks)
-	blocks = slices.DeleteFunc(blocks, func(one *Block) bool { return !sameFile && owned[one.ImportID] })
+	blocks = slices.DeleteFunc(blocks, func(one *engine.Block) bool { return !sameFile && owned[one.ImportID] })
 	if err != nil || len(b.kinds) == 0 || len(blocks) == 0 {
 		return err
 	}
@@ -74,7 +75,7 @@ func (b *blockedRows) compare(
 		return b.rows.each(func(n int, row schemas.Row) error { return each(admitted.rows+n, row) })
 	}
 	m := &rowMatcher{tx: b.tx, file: whole, absent: absent, blocks: blocks,
-		includes: func(_ schemas.Row, m *Meta) bool { return m.Hidden&HiddenErased == 0 },
+		includes: func(_ schemas.Row, m *engine.Meta) bool { return m.Hidden&HiddenErased == 0 },
 		skips:    func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
 		trusts: func(v overlap.Verdict) bool { // as in naming.pair and upsert.adopt
 			return sameFile || v.Overlaps || v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
@@ -82,24 +83,24 @@ func (b *blockedRows) compare(
 	b.stored = bitset{}
 	overlapped := map[string]bool{}
 	err = m.run(ctx, func(n, stored uint64) error {
-		overlapped[b.tx.base.state.Block(stored>>16).ImportID] = true
+		overlapped[b.tx.Base().Block(stored>>16).ImportID] = true
 		if n >= uint64(admitted.rows) {
 			b.stored.add(n - uint64(admitted.rows))
 		}
 		return nil
 	})
-	b.blocks = slices.DeleteFunc(blocks, func(one *Block) bool { return !overlapped[one.ImportID] })
+	b.blocks = slices.DeleteFunc(blocks, func(one *engine.Block) bool { return !overlapped[one.ImportID] })
 	return err
 }
 
 // findKinds notes which columns the stored rows lack that only their values can identify. It
 // returns the imports in which some row has its owners.
-func (b *blockedRows) findKinds(ctx context.Context, blocks []*Block) (map[string]bool, error) {
-	kindOf, owners := unidentified(b.tx.schema), forget.OwnersOf(b.tx.schema)
+func (b *blockedRows) findKinds(ctx context.Context, blocks []*engine.Block) (map[string]bool, error) {
+	kindOf, owners := unidentified(b.tx.Schema()), forget.OwnersOf(b.tx.Schema())
 	owned := map[string]bool{}
 	b.kinds = map[string]bool{}
 	pass := &RowPass{change: b.tx, ctx: ctx} // damage is a gap of its own, and stops no import
-	return owned, pass.EachBlock(blocks, func(one *Block, rows *Batch) error {
+	return owned, pass.EachBlock(blocks, func(one *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			if !owners.Lacks(rows.Row(i)) {
 				owned[one.ImportID] = true
@@ -143,8 +144,8 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 		return 0, err
 	}
 	b.tx.Destroy()
-	b.tx.erases = true
-	_, err = pass.RemoveRows(func(_ schemas.Row, m *Meta) bool { return m.Hidden&HiddenErased != 0 })
+	b.tx.SetErasure(true)
+	_, err = pass.RemoveRows(func(_ schemas.Row, m *engine.Meta) bool { return m.Hidden&HiddenErased != 0 })
 	if err != nil {
 		return 0, err
 	}
@@ -154,7 +155,7 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 // equalRows pairs blocked rows with stored rows that the merge has left without an owner, and
 // returns the latter as place<<16|index.
 func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, error) {
-	copies, kindOf := bitset{}, unidentified(b.tx.schema)
+	copies, kindOf := bitset{}, unidentified(b.tx.Schema())
 	if len(b.stored) == 0 {
 		return copies, nil
 	}
@@ -166,7 +167,7 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(b.kinds), fewerNames) {
 		m := &rowMatcher{tx: b.tx, file: b.rows.without(skipped), absent: absent, blocks: b.blocks,
-			includes: func(row schemas.Row, _ *Meta) bool { return kindOf(row) == kind },
+			includes: func(row schemas.Row, _ *engine.Meta) bool { return kindOf(row) == kind },
 			skips:    namedIn(kind), trusts: func(overlap.Verdict) bool { return true }}
 		err := m.run(ctx, func(n, stored uint64) error {
 			skipped.add(n)
@@ -183,7 +184,7 @@ func (b *blockedRows) equalRows(ctx context.Context, absent []string) (bitset, e
 // hideCopies marks the equal rows as erased, and the rows that have a blocked key and lack an
 // owner. It returns their number.
 func (b *blockedRows) hideCopies(pass *RowPass, equal bitset) (found int, err error) {
-	owners, keys := forget.OwnersOf(b.tx.schema), schemas.NewKeys(b.tx.schema)
+	owners, keys := forget.OwnersOf(b.tx.Schema()), schemas.NewKeys(b.tx.Schema())
 	hasBlockedKey := func(row schemas.Row) bool {
 		if keys == nil || !owners.Lacks(row) {
 			return false
@@ -191,7 +192,7 @@ func (b *blockedRows) hideCopies(pass *RowPass, equal bitset) (found int, err er
 		key, ok := RowKey(keys, row)
 		return ok && b.keys[key]
 	}
-	err = pass.EachBlock(pass.Blocks(), func(one *Block, rows *Batch) error {
+	err = pass.EachBlock(pass.Blocks(), func(one *engine.Block, rows *engine.Rows) error {
 		before := found
 		for i := range rows.Len() {
 			if equal.has(one.Place<<16|uint64(i)) || hasBlockedKey(rows.Row(i)) {
@@ -219,9 +220,9 @@ func (f *fileWriter) commitBlocked(
 	if err := f.tx.Lock(ctx); err != nil {
 		return 0, err
 	}
-	f.tx.schema = f.tx.base.state.Schema // blocked rows do not grow it
+	f.tx.UseSchema(f.tx.Base().Schema) // blocked rows do not grow it
 	f.tx.DropImport(f.file.to.Import.ID)
-	old := importOfFile(f.tx.base.state, digest, &f.src)
+	old := importOfFile(f.tx.Base(), digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, absent); err != nil {
 		return 0, err
 	}

@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
 
@@ -34,11 +35,11 @@ var ErrOverlap = errors.New("the file repeats rows that the table has")
 func checkOverlap(
 	ctx context.Context, tx *change, file *stagedRows, absent []string, src *Source,
 ) (string, error) {
-	blocks := tx.base.state.InOrder()
+	blocks := tx.Base().InOrder()
 	if len(blocks) == 0 {
 		return "", nil
 	}
-	grown := slices.ContainsFunc(blocks, func(b *Block) bool { return b.ShapeID != tx.shape.ID })
+	grown := slices.ContainsFunc(blocks, func(b *engine.Block) bool { return b.ShapeID != tx.Shape().ID })
 	m := &rowMatcher{tx: tx, file: file.each, absent: absent, blocks: blocks, includes: everyRow,
 		skips:  func(column *schemas.Column) bool { return column.Owner && grown },
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
@@ -50,10 +51,10 @@ func checkOverlap(
 	if err != nil {
 		return "", err
 	}
-	var others []*ImportRecord
+	var others []*engine.ImportRecord
 	for i, v := range m.verdicts {
 		if v.Overlaps {
-			others = append(others, tx.base.state.Imports[i])
+			others = append(others, tx.Base().Imports[i])
 		}
 	}
 	if len(others) == 0 {
@@ -71,7 +72,7 @@ func checkOverlap(
 }
 
 // nameImports names the newest few of some imports, for a message.
-func nameImports(all []*ImportRecord) string {
+func nameImports(all []*engine.ImportRecord) string {
 	const limit = 3
 	var names []string
 	for _, r := range all[max(0, len(all)-limit):] {

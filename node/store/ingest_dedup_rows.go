@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
 
@@ -24,7 +25,7 @@ type rowMatcher struct {
 	tx       *change
 	file     rowSource
 	absent   []string // the columns that the file lacks
-	blocks   []*Block
+	blocks   []*engine.Block
 	includes Predicate                  // the stored rows that take part
 	skips    func(*schemas.Column) bool // further columns that do not count; may be nil
 	trusts   func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
@@ -57,7 +58,7 @@ func (m bitset) addAll(other bitset) {
 // run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
 func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
 	gained := m.addedColumns()
-	chosen := make([]bool, len(m.tx.base.state.Imports))
+	chosen := make([]bool, len(m.tx.Base().Imports))
 	var loose []overlap.Verdict
 	if len(gained) > 0 {
 		loose, m.copies, err = m.compare(ctx, gained, m.includes, chosen, m.trusts,
@@ -83,8 +84,8 @@ func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (
 // addedColumns returns the gained columns that count.
 func (m *rowMatcher) addedColumns() (names []string) {
 	all := addedColumns(m.tx)
-	for i := range m.tx.schema.Columns {
-		if c := &m.tx.schema.Columns[i]; isAmong(all, c) && m.compares(c) {
+	for i := range m.tx.Schema().Columns {
+		if c := &m.tx.Schema().Columns[i]; isAmong(all, c) && m.compares(c) {
 			names = append(names, c.Name)
 		}
 	}
@@ -116,8 +117,8 @@ func (m *rowMatcher) pairByKind(
 		pairs[imports[stored>>16]]++
 		return do(n, stored)
 	}
-	kinds := &rowKinds{shape: m.tx.shape, columns: gained, seen: map[string]bool{}}
-	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *Meta) bool {
+	kinds := &rowKinds{shape: m.tx.Shape(), columns: gained, seen: map[string]bool{}}
+	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *engine.Meta) bool {
 		counts := m.includes(row, meta)
 		if counts {
 			kinds.of(row)
@@ -127,7 +128,7 @@ func (m *rowMatcher) pairByKind(
 	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
 		if err == nil {
 			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
-				func(row schemas.Row, meta *Meta) bool { return m.includes(row, meta) && kinds.of(row) == kind },
+				func(row schemas.Row, meta *engine.Meta) bool { return m.includes(row, meta) && kinds.of(row) == kind },
 				chosen, func(overlap.Verdict) bool { return false }, pair)
 		}
 	}
@@ -143,10 +144,10 @@ func (m *rowMatcher) compare(
 	ctx context.Context, without []string, counts Predicate, chosen []bool,
 	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
 ) (verdicts []overlap.Verdict, copies int, err error) {
-	h := newRowHasher(m.tx.schema,
+	h := newRowHasher(m.tx.Schema(),
 		func(c *schemas.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
-	h.hashed = hashedColumnsOf(m.tx.schema, m.tx.Value)
-	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.tx.db.path), len(chosen))
+	h.hashed = hashedColumnsOf(m.tx.Schema(), m.tx.Value)
+	numbers, f := m.importNumbers(), overlap.New(filepath.Dir(m.tx.s.Path()), len(chosen))
 	defer f.Close()
 	err = m.file(func(n int, row schemas.Row) error {
 		if m.paired[0].has(uint64(n)) {
@@ -155,7 +156,7 @@ func (m *rowMatcher) compare(
 		return f.Add(overlap.File, h.hash(row), uint64(n))
 	})
 	if err == nil {
-		err = m.tx.EachRow(ctx, m.blocks, func(b *Block, rows *Batch, i int) error {
+		err = m.tx.EachRow(ctx, m.blocks, func(b *engine.Block, rows *engine.Rows, i int) error {
 			stored := b.Place<<16 | uint64(i)
 			if m.paired[1].has(stored) || !counts(rows.Row(i), &rows.Meta[i]) {
 				return nil
@@ -177,7 +178,7 @@ func (m *rowMatcher) compare(
 
 func (m *rowMatcher) importNumbers() map[string]int {
 	numbers := map[string]int{}
-	for i, r := range m.tx.base.state.Imports {
+	for i, r := range m.tx.Base().Imports {
 		numbers[r.ID] = i
 	}
 	return numbers
@@ -185,7 +186,7 @@ func (m *rowMatcher) importNumbers() map[string]int {
 
 // rowKinds sorts stored rows by which of some columns they lack.
 type rowKinds struct {
-	shape   *Shape
+	shape   *engine.Shape
 	columns []string
 	seen    map[string]bool
 }

@@ -12,6 +12,7 @@ import (
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
 
@@ -32,10 +33,10 @@ func isWorkbook(file io.Reader) bool {
 
 // workbookImports returns the imports of the same bytes: first those of the same sheet, then those
 // of an unknown sheet, then the others.
-func (f *fileWriter) workbookImports() []*ImportRecord {
-	var same, unknown, others []*ImportRecord
+func (f *fileWriter) workbookImports() []*engine.ImportRecord {
+	var same, unknown, others []*engine.ImportRecord
 	staged := f.file.to.Import
-	for _, r := range f.tx.base.state.Imports {
+	for _, r := range f.tx.Base().Imports {
 		switch {
 		case r.Digest != staged.Digest:
 		case r.Sheet == staged.Sheet:
@@ -49,14 +50,14 @@ func (f *fileWriter) workbookImports() []*ImportRecord {
 	return slices.Concat(same, unknown, others)
 }
 
-func sheetFormatOf(read data.Skipped, schema *schemas.Schema) SheetFormat {
+func sheetFormatOf(read data.Skipped, schema *schemas.Schema) engine.SheetFormat {
 	d := cmp.Or(read.Dialect, &data.Dialect{})
 	hours := cmp.Or(read.Zone, schema.Zone())
-	return SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
+	return engine.SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
 }
 
 // formatsDiffer reports whether one cell may have two values. Without a form, a sheet had no cell for it.
-func formatsDiffer(a SheetFormat, b SheetFormat) bool {
+func formatsDiffer(a engine.SheetFormat, b engine.SheetFormat) bool {
 	other := func(a, b string) bool { return a != b && a != "" && b != "" }
 	return other(a.Numbers, b.Numbers) || other(a.Dates, b.Dates) || a.Zone != b.Zone ||
 		a.Hours != b.Hours
@@ -64,20 +65,20 @@ func formatsDiffer(a SheetFormat, b SheetFormat) bool {
 
 // sharedRows says which rows of a sheet the imports of its workbook have.
 type sharedRows struct {
-	rows    bitset          // by their numbers in the sheet
-	count   int             // of rows
-	holders []*ImportRecord // the imports that have them
+	rows    bitset                 // by their numbers in the sheet
+	count   int                    // of rows
+	holders []*engine.ImportRecord // the imports that have them
 
-	foreign  int             // of count, those in imports that are not known to be of this sheet
-	unsure   int             // further rows that equal stored ones, perhaps by chance
-	disjoint []*ImportRecord // the imports of which the sheet seems to lack rows
-	damaged  *ImportRecord   // a holder that may be of this sheet, and has lost rows
+	foreign  int                    // of count, those in imports that are not known to be of this sheet
+	unsure   int                    // further rows that equal stored ones, perhaps by chance
+	disjoint []*engine.ImportRecord // the imports of which the sheet seems to lack rows
+	damaged  *engine.ImportRecord   // a holder that may be of this sheet, and has lost rows
 }
 
 // findShared compares a sheet without keys with each import of its workbook. old is the import of
 // the same sheet, or nil.
 func (f *fileWriter) findShared(
-	ctx context.Context, old *ImportRecord, absent []string,
+	ctx context.Context, old *engine.ImportRecord, absent []string,
 ) (s sharedRows, err error) {
 	s.rows = bitset{}
 	for _, r := range f.workbookImports() {
@@ -110,7 +111,7 @@ func (f *fileWriter) findShared(
 
 // shares reports whether the equal rows of another sheet's import are the same rows as those that
 // are left of this sheet: if chance does not explain them, or if that was found the first time.
-func (f *fileWriter) shares(old, other *ImportRecord, v overlap.Verdict, left int) bool {
+func (f *fileWriter) shares(old, other *engine.ImportRecord, v overlap.Verdict, left int) bool {
 	if v.Equal == 0 || f.src.Overlap == OverlapAllow {
 		return false
 	}
@@ -120,8 +121,8 @@ func (f *fileWriter) shares(old, other *ImportRecord, v overlap.Verdict, left in
 
 // mergeSheet is merge for a sheet without keys that has no whole import. old may be nil.
 func (f *fileWriter) mergeSheet(
-	ctx context.Context, old *ImportRecord, done *Imported,
-) (added, repeats *ImportRecord, err error) {
+	ctx context.Context, old *engine.ImportRecord, done *Imported,
+) (added, repeats *engine.ImportRecord, err error) {
 	s, err := f.findShared(ctx, old, done.Skipped.Absent)
 	if err == nil {
 		done.Named, err = f.backfillSharedOwners(ctx, s.holders, done.Skipped.Absent)
@@ -193,7 +194,7 @@ const sharedRowsHint = "if the sheets share rows, these count twice: delete the 
 // backfillSharedOwners gives the rows of some imports the owners that the sheet has for them. It returns the
 // number of these rows.
 func (f *fileWriter) backfillSharedOwners(
-	ctx context.Context, holders []*ImportRecord, absent []string,
+	ctx context.Context, holders []*engine.ImportRecord, absent []string,
 ) (named int, err error) {
 	n := f.newOwnerBackfill(nil, absent)
 	for _, n.old = range holders {
@@ -213,7 +214,7 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	}
 	sheet := f.file.to.Import.Sheet
 	others := slices.DeleteFunc(slices.Clone(s.holders),
-		func(r *ImportRecord) bool { return r.Sheet == sheet })
+		func(r *engine.ImportRecord) bool { return r.Sheet == sheet })
 	hint := "add --allow-overlap"
 	if others[0].Sheet == "" {
 		hint = deleteFirstHint(others[0]) + " and --allow-overlap"
@@ -225,8 +226,8 @@ func (f *fileWriter) warnSharedRows(s *sharedRows) {
 
 // checkKeyedSheet is checkDisjoint for a merged sheet with keys that has no import. It returns an
 // import of an unknown sheet that it may repeat, or nil.
-func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *ImportRecord, err error) {
-	var apart []*ImportRecord
+func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportRecord, err error) {
+	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
 		switch {
 		case r.ByKey && done.Added > 0 && f.missesRowsOf(r, f.file.rows-done.Added) && f.keysDependOnFormat():
@@ -240,14 +241,14 @@ func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *ImportRecord, err
 
 // keysDependOnFormat reports whether a key has a time or a number, which can be read in several ways.
 func (f *fileWriter) keysDependOnFormat() bool {
-	return slices.ContainsFunc(f.tx.schema.Columns, func(c schemas.Column) bool {
+	return slices.ContainsFunc(f.tx.Schema().Columns, func(c schemas.Column) bool {
 		return c.Key && (c.Kind == schemas.Time || c.Kind == schemas.Numeric)
 	})
 }
 
 // checkDisjoint is given the imports whose rows a new sheet does not seem to have. It may still have
 // them, if it reads them in another way. With strict, an import of an unknown sheet is an error.
-func (f *fileWriter) checkDisjoint(apart []*ImportRecord, strict bool) error {
+func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
 			return usererr.WithKind(fmt.Errorf("%s was imported before as %s, from a sheet that is not known; "+
@@ -256,7 +257,7 @@ func (f *fileWriter) checkDisjoint(apart []*ImportRecord, strict bool) error {
 				ErrOverlap)
 		}
 	}
-	at := slices.IndexFunc(apart, func(r *ImportRecord) bool {
+	at := slices.IndexFunc(apart, func(r *engine.ImportRecord) bool {
 		return r.Sheet == "" || f.src.hasNewSettings(r) || formatsDiffer(r.Forms, f.file.to.Import.Forms)
 	})
 	if at >= 0 {
@@ -266,7 +267,7 @@ func (f *fileWriter) checkDisjoint(apart []*ImportRecord, strict bool) error {
 	return nil
 }
 
-func deleteFirstHint(r *ImportRecord) string {
+func deleteFirstHint(r *engine.ImportRecord) string {
 	return "run choir data delete " + r.ID + ", then import each sheet that you want with its --sheet"
 }
 

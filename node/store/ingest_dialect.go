@@ -10,6 +10,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 )
 
 // DialectValue is the name of the value that says how the table's files are written.
@@ -52,15 +53,15 @@ func (s *Store) formatOptions(src *Source, served bool) (data.CSV, error) {
 	return Table{Dialect: dialect}.ReadAs(how), err
 }
 
-func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && isEmpty(s.state.Load()) }
+func (s *Store) takesFirstFile(src *Source) bool { return !src.batch && isEmpty(s.State()) }
 
 // hasFileImport reports whether a file was imported. Feedback and batches may have brought rows before.
-func hasFileImport(st *State) bool {
-	return slices.ContainsFunc(st.Imports, func(r *ImportRecord) bool { return !r.Feedback && !r.Open })
+func hasFileImport(st *engine.State) bool {
+	return slices.ContainsFunc(st.Imports, func(r *engine.ImportRecord) bool { return !r.Feedback && !r.Open })
 }
 
-func isEmpty(st *State) bool {
-	return !slices.ContainsFunc(Parts(), func(p Part) bool { return st.Count(p) > 0 })
+func isEmpty(st *engine.State) bool {
+	return !slices.ContainsFunc(engine.Parts(), func(p engine.Part) bool { return st.Count(p) > 0 })
 }
 
 // zoneNotes says what has become of a file's zone.
@@ -78,13 +79,13 @@ func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string
 	return nil
 }
 
-// saveDialect stores what a file has said about itself. The change holds the edit lock.
+// saveDialect stores what a file has said about itself. The transaction holds the edit lock.
 func saveDialect(tx *change, read data.Skipped) error {
-	if read.Zone != "" && tx.schema.Zone() != read.Zone {
-		if !isEmpty(tx.base.state) {
+	if read.Zone != "" && tx.Schema().Zone() != read.Zone {
+		if !isEmpty(tx.Base()) {
 			return errors.New("the table has got its first rows in the meantime; try again")
 		}
-		tx.SetSchema(tx.schema.WithZone(read.Zone))
+		tx.SetSchema(tx.Schema().WithZone(read.Zone))
 	}
 	if read.Dialect == nil {
 		return nil
@@ -95,11 +96,11 @@ func saveDialect(tx *change, read data.Skipped) error {
 // clearFileZone prepares a change of the schema. If that brings another zone, the one that earlier
 // files were said to be in no longer holds.
 func clearFileZone(tx *change, next *schemas.Schema) error {
-	if tx.schema == nil || next.Zone() == tx.schema.Zone() {
+	if tx.Schema() == nil || next.Zone() == tx.Schema().Zone() {
 		return nil
 	}
 	return editDialect(tx, func(d *data.Dialect) {
-		if d.Zone == tx.schema.Zone() {
+		if d.Zone == tx.Schema().Zone() {
 			d.Zone = ""
 		}
 	})
@@ -108,7 +109,7 @@ func clearFileZone(tx *change, next *schemas.Schema) error {
 // useArrowZones prepares a change of the schema. A table that starts without a zone takes the
 // hours of all Parquet files as a request would write them.
 func useArrowZones(tx *change, next *schemas.Schema) error {
-	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.base.state) {
+	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil
 	}
 	return editDialect(tx, func(d *data.Dialect) { d.ArrowZones = true })

@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -52,9 +53,9 @@ func (s *Store) GrowByOutcomes(
 		return Taken{}, err
 	}
 	defer tx.Abort()
-	plan := &feedbackPlan{shares: usualShares(tx.base.state)}
+	plan := &feedbackPlan{shares: usualShares(tx.Base())}
 	if outcomes, err = admitOutcomes(tx, g, outcomes, &plan.Taken); err == nil {
-		plan.schema, plan.keys = tx.schema, newFeedbackKeys(tx)
+		plan.schema, plan.keys = tx.Schema(), newFeedbackKeys(tx)
 		defer plan.keys.close()
 		err = planOutcomes(tx, plan, outcomes, replace)
 	}
@@ -65,7 +66,7 @@ func (s *Store) GrowByOutcomes(
 		plan.Grown = nil
 	}
 	if err != nil {
-		return Taken{}, fmt.Errorf("add feedback to %s: %w", s.path, err)
+		return Taken{}, fmt.Errorf("add feedback to %s: %w", s.Path(), err)
 	}
 	return plan.Taken, nil
 }
@@ -74,7 +75,7 @@ func (s *Store) GrowByOutcomes(
 type feedbackPlan struct {
 	Taken
 	schema  *schemas.Schema
-	shares  Shares
+	shares  engine.Shares
 	keys    *feedbackKeys
 	writes  []feedbackRow
 	removed []feedbackRow
@@ -82,19 +83,19 @@ type feedbackPlan struct {
 
 // feedbackRow is a row of the feedback.
 type feedbackRow struct {
-	key   FeedbackKey
+	key   engine.FeedbackKey
 	place uint64 // of its block; 0 for a new row
 	row   schemas.Row
-	meta  Meta
+	meta  engine.Meta
 }
 
 // itemKey is the key of row i of an outcome, from 0. Keys count the items instead of naming them,
 // because they are not encrypted.
-func itemKey(id string, i int) FeedbackKey {
+func itemKey(id string, i int) engine.FeedbackKey {
 	if i > 0 {
 		id = fmt.Sprintf("%s#%d", id, i+1)
 	}
-	return FeedbackKeyOf(id)
+	return engine.FeedbackKeyOf(id)
 }
 
 // admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
@@ -102,19 +103,19 @@ func itemKey(id string, i int) FeedbackKey {
 func admitOutcomes(
 	tx *change, g *data.Growth, outcomes []Outcome, t *Taken,
 ) (_ []Outcome, err error) {
-	if tx.schema == nil {
-		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
+	if tx.Schema() == nil {
+		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)
 	}
-	grows := g != nil && (g.Changed() || g.Outdated(tx.schema))
+	grows := g != nil && (g.Changed() || g.Outdated(tx.Schema()))
 	if grows {
-		tx.schema = g.Schema()
+		tx.UseSchema(g.Schema())
 	}
 	gate, seen := tx.NewGate(), map[string]bool{}
 	outcomes = slices.Clone(outcomes)
 	var rows []schemas.Row
 	for i := range outcomes {
 		o := &outcomes[i]
-		if err := o.check(tx.schema, seen); err != nil {
+		if err := o.check(tx.Schema(), seen); err != nil {
 			return nil, err
 		}
 		if !o.admit(gate) {
@@ -125,7 +126,7 @@ func admitOutcomes(
 	t.Expired, t.Blocked = gate.Expired, gate.Blocked
 	if grows {
 		t.Grown, err = growSchema(tx, g, rows)
-		t.Schema = tx.schema
+		t.Schema = tx.Schema()
 	} else if g != nil {
 		t.Grown = g.Grown() // values that count as unknown
 	}
@@ -133,7 +134,7 @@ func admitOutcomes(
 }
 
 func planOutcomes(tx *change, plan *feedbackPlan, outcomes []Outcome, replace bool) error {
-	if err := tx.db.repairFeedbackIndex(); err != nil {
+	if err := tx.RepairFeedbackIndex(); err != nil {
 		return err
 	}
 	for _, o := range outcomes {
@@ -154,7 +155,10 @@ func planOutcomes(tx *change, plan *feedbackPlan, outcomes []Outcome, replace bo
 		}
 		plan.noteGiven(given)
 	}
-	return onlyIf(!replace && len(plan.writes)+plan.Expired+plan.Blocked == 0, ErrAnswered)
+	if !replace && len(plan.writes)+plan.Expired+plan.Blocked == 0 {
+		return ErrAnswered
+	}
+	return nil
 }
 
 // noteGiven finds the rows that the last outcome has added among its admitted ones. Only these can
@@ -189,29 +193,20 @@ func (o *Outcome) check(schema *schemas.Schema, seen map[string]bool) error {
 }
 
 // storedFeedback returns the stored rows of an outcome. rows keeps the last block between calls.
-func storedFeedback(tx *change, id string, rows *Batch) (known []feedbackRow, err error) {
+func storedFeedback(tx *change, id string, rows *engine.Rows) (known []feedbackRow, err error) {
 	for {
-		a := feedbackRow{key: itemKey(id, len(known))}
-		if a.place, err = tx.db.hintFor(a.key); err != nil || tx.Block(a.place) == nil {
+		key := itemKey(id, len(known))
+		i, err := tx.FindFeedback(key, rows)
+		if err != nil || i < 0 {
 			return known, err
 		}
-		if rows.place != a.place {
-			if err := tx.Read(a.place, rows); err != nil {
-				return nil, err
-			}
-		}
-		i := rows.answering(a.key)
-		if i < 0 {
-			return known, nil
-		}
-		a.row, a.meta = slices.Clone(rows.Row(i)), rows.Meta[i]
-		known = append(known, a)
+		known = append(known, feedbackRow{key, rows.Place(), slices.Clone(rows.Row(i)), rows.Meta[i]})
 	}
 }
 
 // add plans the way from the known rows of an outcome to the wanted ones.
 func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
-	at, meta := p.schema.LabelPlace(), Meta{}
+	at, meta := p.schema.LabelPlace(), engine.Meta{}
 	var inputs schemas.Row
 	var labels []float64
 	if len(o.Rows) > 0 { // else other rows have their keys
@@ -260,9 +255,9 @@ func (p *feedbackPlan) add(o Outcome, known []feedbackRow, replace bool) error {
 
 // writeFeedback changes the feedback and commits.
 func writeFeedback(tx *change, p *feedbackPlan, at time.Time) error {
-	tx.usesReserve = true // an outcome cannot be sent again later, and is small
-	tx.small = len(p.writes) <= smallRows
-	edits := map[uint64]map[FeedbackKey]feedbackRow{} // by place; a nil row is removed
+	tx.UseReserve() // an outcome cannot be sent again later, and is small
+	tx.AllowJournal(len(p.writes))
+	edits := map[uint64]map[engine.FeedbackKey]feedbackRow{} // by place; a nil row is removed
 	for _, a := range p.removed {
 		a.row = nil
 		p.writes = append(p.writes, a)
@@ -272,11 +267,11 @@ func writeFeedback(tx *change, p *feedbackPlan, at time.Time) error {
 			continue
 		}
 		if edits[a.place] == nil {
-			edits[a.place] = map[FeedbackKey]feedbackRow{}
+			edits[a.place] = map[engine.FeedbackKey]feedbackRow{}
 		}
 		edits[a.place][a.key] = a
 	}
-	var rows Batch
+	var rows engine.Rows
 	for place, edit := range edits {
 		if err := correctFeedback(tx, place, edit, &rows); err != nil {
 			return err
@@ -300,7 +295,7 @@ func writeFeedback(tx *change, p *feedbackPlan, at time.Time) error {
 
 // write appends a row if it is new, and adds its key to the index. The key of a corrected row is
 // new if it includes the label.
-func (p *feedbackPlan) write(to *Appender, a feedbackRow) error {
+func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	if a.row == nil {
 		return nil
 	}
@@ -310,22 +305,20 @@ func (p *feedbackPlan) write(to *Appender, a feedbackRow) error {
 	}
 	a.meta.FirstSeen = cmp.Or(first, a.meta.FirstSeen, to.Now)
 	if a.place == 0 {
-		a.meta.feedbackKey = a.key
-		if a.place, err = to.AddUnchecked(a.row, a.meta); err != nil {
+		if a.place, err = to.AddFeedback(a.row, a.meta, a.key); err != nil {
 			return err
 		}
-		to.tx.hints[a.key] = a.place
 	}
 	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
 }
 
 // correctFeedback replaces and removes rows of a block by their answers.
-func correctFeedback(tx *change, place uint64, edit map[FeedbackKey]feedbackRow, rows *Batch) error {
+func correctFeedback(tx *change, place uint64, edit map[engine.FeedbackKey]feedbackRow, rows *engine.Rows) error {
 	if err := tx.Read(place, rows); err != nil {
 		return err
 	}
-	rows.deleteFunc(func(i int) bool {
-		a, edited := edit[rows.Meta[i].feedbackKey]
+	rows.DeleteFunc(func(i int) bool {
+		a, edited := edit[rows.FeedbackKey(i)]
 		if a.row != nil {
 			copy(rows.Row(i), a.row)
 			rows.Meta[i].Part = a.meta.Part
@@ -357,23 +350,23 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 }
 
 // feedbackAppender returns the appender for the import that holds feedback, which it makes if need be.
-func feedbackAppender(tx *change) (a *Appender) {
-	if r := tx.base.state.Feedback(); r != nil {
+func feedbackAppender(tx *change) (a *engine.Appender) {
+	if r := tx.Base().Feedback(); r != nil {
 		a = tx.AppendTo(r.ID)
 	} else {
-		a = tx.NewImport(FeedbackID, Shares{})
+		a = tx.NewImport(engine.FeedbackID, engine.Shares{})
 	}
-	a.Import.Feedback, a.Import.ByKey, a.Import.Shares = true, true, usualShares(tx.base.state)
+	a.Import.Feedback, a.Import.ByKey, a.Import.Shares = true, true, usualShares(tx.Base())
 	return a
 }
 
 // usualShares returns the shares by which most imports were split into rows to train on and rows to
 // validate on. Of equally many it takes the later ones.
-func usualShares(st *State) Shares {
-	usual, uses := DefaultShares(), map[Shares]int{}
+func usualShares(st *engine.State) engine.Shares {
+	usual, uses := engine.DefaultShares(), map[engine.Shares]int{}
 	for _, r := range st.Imports {
 		switch s := r.Shares; {
-		case s.Train == 0 || s.Validation == 0 || r.File == RecoveredFile:
+		case s.Train == 0 || s.Validation == 0 || r.File == engine.RecoveredFile:
 		case !r.Feedback:
 			if uses[s]++; uses[s] >= uses[usual] {
 				usual = s
@@ -389,7 +382,7 @@ func usualShares(st *State) Shares {
 // and the row is to be number i among them. A stored label keeps its part, wherever a correction
 // moves it, and so does a stored row whose label is corrected. A new row is split by its key, as in
 // an import. Without one it follows the outcome's id, so a basket stays together.
-func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) Part {
+func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
 	at := p.schema.LabelPlace()
 	if k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] }); k >= 0 {
 		return known[k].meta.Part
@@ -399,11 +392,11 @@ func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbac
 	}
 	if p.keys.keys != nil {
 		if key, ok := RowKey(p.keys.keys, row); ok {
-			return PartOfHash(p.shares, key.High)
+			return engine.PartOfHash(p.shares, key.High)
 		}
 	}
 	if len(known) > 0 {
 		return known[0].meta.Part
 	}
-	return PartOfRow(p.shares, FeedbackID+"|"+id, 1)
+	return engine.PartOfRow(p.shares, engine.FeedbackID+"|"+id, 1)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 )
 
@@ -17,14 +18,14 @@ type feedbackKeys struct {
 	keys   *schemas.Keys            // nil if the table has none
 	index  *KeyIndex                // nil until a row has a key
 	labels map[keyindex.Key]float64 // of the keys of this request
-	rows   Batch                    // the block that was read last, with its corrections
+	rows   engine.Rows              // the block that was read last, with its corrections
 }
 
 func newFeedbackKeys(tx *change) *feedbackKeys {
-	if tx.schema == nil {
+	if tx.Schema() == nil {
 		return &feedbackKeys{}
 	}
-	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.schema), labels: map[keyindex.Key]float64{}}
+	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()), labels: map[keyindex.Key]float64{}}
 }
 
 // keyOf returns the key of a row, if it has one, and opens the index for it.
@@ -52,7 +53,7 @@ func (f *feedbackKeys) others(
 	if f.keys == nil {
 		return o.Rows, nil
 	}
-	at := f.tx.schema.LabelPlace()
+	at := f.tx.Schema().LabelPlace()
 	for _, row := range o.Rows {
 		if len(known) > 0 { // it will get their inputs
 			label := row[at]
@@ -95,15 +96,17 @@ func (f *feedbackKeys) elsewhere(
 	if !found {
 		return false, err
 	}
-	if err := f.tx.Read(e.Place, &f.rows); err != nil {
-		return false, onlyIf(!errors.Is(err, ErrNoBlock), err)
+	if err := f.tx.Read(e.Place, &f.rows); errors.Is(err, engine.ErrNoBlock) {
+		return false, nil
+	} else if err != nil {
+		return false, err
 	}
 	for i := range f.rows.Len() {
-		row, at := f.rows.Row(i), f.tx.schema.LabelPlace()
+		row, at := f.rows.Row(i), f.tx.Schema().LabelPlace()
 		switch own, ok := RowKey(f.keys, row); {
 		case !ok || own != key:
 			continue
-		case slices.ContainsFunc(known, func(a feedbackRow) bool { return a.key == f.rows.Meta[i].feedbackKey }):
+		case slices.ContainsFunc(known, func(a feedbackRow) bool { return a.key == f.rows.FeedbackKey(i) }):
 			return false, nil
 		case row[at] == label:
 			return true, nil

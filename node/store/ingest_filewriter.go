@@ -9,6 +9,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -18,18 +19,18 @@ type fileWriter struct {
 	src    Source
 	file   stagedRows
 	gate   *forget.Gate
-	part   Part    // of all rows; empty if keys or the file's digest deal them
-	upsert *upsert // nil without a key
+	part   engine.Part // of all rows; empty if keys or the file's digest deal them
+	upsert *upsert     // nil without a key
 
 	blocked blockedRows
 
 	sheetWarnings []string // about rows that a sheet may share with others
 
 	baseSchema *schemas.Schema // the table's, when the import began
-	growth     *data.Growth    // its schema is the change's until the lock is taken
+	growth     *data.Growth    // its schema is the transaction's until the lock is taken
 }
 
-// beginImport starts a change for a new import. The caller must close it.
+// beginImport starts a transaction for a new import. The caller must close it.
 func (s *Store) beginImport(src Source) (*fileWriter, error) {
 	shares, err := src.shares()
 	if err != nil {
@@ -39,19 +40,19 @@ func (s *Store) beginImport(src Source) (*fileWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tx.schema == nil {
+	if tx.Schema() == nil {
 		tx.Abort()
-		return nil, fmt.Errorf("%w; set one first", ErrNoSchema)
+		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)
 	}
-	from, growth := tx.schema, data.NewGrowth(tx.schema)
-	tx.schema = growth.Schema()
-	f := &fileWriter{tx: tx, src: src, gate: tx.NewGate(), part: OnlyPart(shares), baseSchema: from, growth: growth,
-		file: stagedRows{to: tx.NewImport(src.Name, shares)}}
-	if tx.schema.Keyed() {
+	from, growth := tx.Schema(), data.NewGrowth(tx.Schema())
+	tx.UseSchema(growth.Schema())
+	f := &fileWriter{tx: tx, src: src, gate: tx.NewGate(), part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
+		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
+	if tx.Schema().Keyed() {
 		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
-		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.schema, tx.shape)
+		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
 		earlier, _ := s.Dialect() // reading the file reports the error
-		f.upsert.timeChanges.explainBy(src.CSV, tx.schema.Zone(), earlier.Zone)
+		f.upsert.timeChanges.explainBy(src.CSV, tx.Schema().Zone(), earlier.Zone)
 	}
 	return f, nil
 }
@@ -81,7 +82,7 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 	if err != nil {
 		return err
 	}
-	return f.file.add(row, PartOfHash(f.file.to.Import.Shares, key.High))
+	return f.file.add(row, engine.PartOfHash(f.file.to.Import.Shares, key.High))
 }
 
 // commit makes the rows visible, unless the table has got them all meanwhile.
@@ -91,9 +92,9 @@ func (f *fileWriter) commit(
 	r, done := f.file.to.Import, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped, r.ReadSettings = digest, skipped.Rows, f.src.readSettings()
 	if r.Sheet != "" {
-		r.Forms = sheetFormatOf(skipped, f.tx.schema)
+		r.Forms = sheetFormatOf(skipped, f.tx.Schema())
 	}
-	err := f.file.to.assignParts(ctx, f.file.numbers())
+	err := f.file.assignParts(ctx)
 	if err == nil {
 		err = f.tx.Lock(ctx)
 	}
@@ -103,8 +104,8 @@ func (f *fileWriter) commit(
 	if err != nil {
 		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
 	}
-	schema := f.tx.schema.Digest()
-	r.Time, r.Schema = f.tx.db.now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
+	schema := f.tx.Schema().Digest()
+	r.Time, r.Schema = f.tx.s.Now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
 	r, old, err := f.merge(ctx, &done)
 	if err == nil {
 		err = f.validateMerged(&done)
@@ -147,9 +148,9 @@ func (f *fileWriter) commit(
 
 // merge merges the staged file into the table. It returns the import of the rows that it adds, and
 // the import that the file repeats. Either may be nil.
-func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *ImportRecord, err error) {
+func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *engine.ImportRecord, err error) {
 	staged := f.file.to.Import
-	old = importOfFile(f.tx.base.state, staged.Digest, &f.src)
+	old = importOfFile(f.tx.Base(), staged.Digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
 		return nil, nil, err
 	}
@@ -180,8 +181,8 @@ func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *Imp
 // same bytes, or nil. It returns the import of the rows that are new, nil if there are none. The
 // change must hold the lock.
 func (f *fileWriter) mergeKeyless(
-	ctx context.Context, old *ImportRecord, done *Imported,
-) (_ *ImportRecord, err error) {
+	ctx context.Context, old *engine.ImportRecord, done *Imported,
+) (_ *engine.ImportRecord, err error) {
 	n := f.newOwnerBackfill(old, done.Skipped.Absent)
 	named, err := n.run(ctx)
 	if err != nil {

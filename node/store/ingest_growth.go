@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/sorter"
 )
 
@@ -15,8 +16,8 @@ import (
 // table's words meanwhile, and the gate may drop rows. So under the lock the rows that are left are
 // rebased onto the table's schema, and what they need is committed with them.
 
-// growSchema converts admitted rows that g has read to the table's schema, in place, and makes the change
-// grow that schema for them. The change must hold the lock.
+// growSchema converts admitted rows that g has read to the table's schema, in place, and makes the transaction
+// grow that schema for them. The transaction must hold the lock.
 func growSchema(tx *change, g *data.Growth, rows []schemas.Row) (data.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
@@ -30,9 +31,9 @@ func growSchema(tx *change, g *data.Growth, rows []schemas.Row) (data.Grown, err
 func rebaseGrowth(
 	tx *change, g *data.Growth, each func(adopt func(schemas.Row) error) error,
 ) (data.Grown, error) {
-	tx.schema = tx.base.state.Schema
-	next, adopt, err := g.Rebase(tx.schema)
-	if err == nil && (g.Changed() || g.Outdated(tx.schema)) {
+	tx.UseSchema(tx.Base().Schema)
+	next, adopt, err := g.Rebase(tx.Schema())
+	if err == nil && (g.Changed() || g.Outdated(tx.Schema())) {
 		err = each(adopt)
 	}
 	if err != nil {
@@ -41,9 +42,9 @@ func rebaseGrowth(
 	return applySchemaGrowth(tx, next)
 }
 
-// applySchemaGrowth makes a growth of the table's present schema part of the change.
+// applySchemaGrowth makes a growth of the table's present schema part of the transaction.
 func applySchemaGrowth(tx *change, g *data.Growth) (data.Grown, error) {
-	tx.schema = tx.base.state.Schema
+	tx.UseSchema(tx.Base().Schema)
 	if g.Changed() {
 		if err := g.Schema().Validate(); err != nil {
 			return nil, fmt.Errorf("grow: %w", err)
@@ -53,10 +54,10 @@ func applySchemaGrowth(tx *change, g *data.Growth) (data.Grown, error) {
 	return g.Grown(), nil
 }
 
-// grow makes the change grow the table's schema for the staged rows. It must hold the lock.
+// grow makes the transaction grow the table's schema for the staged rows. It must hold the lock.
 func (f *fileWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 	tx, renumbered := f.tx, false
-	if tx.base.state.Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
+	if tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
 		return applySchemaGrowth(tx, f.growth)
 	}
 	grown, err = rebaseGrowth(tx, f.growth, func(adopt func(schemas.Row) error) (err error) {
@@ -66,7 +67,7 @@ func (f *fileWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 	if err != nil || f.upsert == nil {
 		return grown, err
 	}
-	f.upsert.keys = schemas.NewKeys(tx.schema)
+	f.upsert.keys = schemas.NewKeys(tx.Schema())
 	if renumbered {
 		err = f.upsert.rehash(&f.file)
 	}
@@ -77,22 +78,22 @@ func (f *fileWriter) grow(ctx context.Context) (grown data.Grown, err error) {
 func (f *stagedRows) convert(
 	ctx context.Context, edit func(schemas.Row) error,
 ) (changed bool, _ error) {
-	var rows Batch
+	var rows engine.Rows
 	var before []float64
 	for _, place := range f.places {
-		err := cmp.Or(ctx.Err(), f.to.tx.Read(place, &rows))
-		before = append(before[:0], rows.values...)
+		err := cmp.Or(ctx.Err(), f.tx.Read(place, &rows))
+		before = append(before[:0], rows.Values()...)
 		for i := 0; err == nil && i < rows.Len(); i++ {
 			err = edit(rows.Row(i))
 		}
-		if err == nil && !slices.EqualFunc(before, rows.values, sameValue) {
-			changed, err = true, f.to.tx.Rewrite(&rows)
+		if err == nil && !slices.EqualFunc(before, rows.Values(), sameValue) {
+			changed, err = true, f.tx.Rewrite(&rows)
 		}
 		if err != nil {
 			return false, err
 		}
 	}
-	f.batch.place = 0 // it may be out of date
+	f.batch = engine.Rows{} // it may be out of date
 	return changed, nil
 }
 

@@ -12,17 +12,19 @@ import (
 
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 )
 
 // Imported is the result of an import.
 type Imported struct {
-	Import  Import       `json:"import"`  // as it is in the store; zero if no row was added
-	Added   int          `json:"added"`   // rows
-	Already bool         `json:"already"` // the same file was imported before; nothing was done
-	Skipped data.Skipped `json:"skipped"` // bad rows, which were left out
+	Import  engine.Import `json:"import"`  // as it is in the store; zero if no row was added
+	Added   int           `json:"added"`   // rows
+	Already bool          `json:"already"` // the same file was imported before; nothing was done
+	Skipped data.Skipped  `json:"skipped"` // bad rows, which were left out
 
 	Replaced  int `json:"replaced"`  // stored rows with the same key and other values
 	Unchanged int `json:"unchanged"` // rows with a key that the table has already
@@ -102,7 +104,7 @@ func (s *Store) Import(ctx context.Context, r io.Reader, src Source) (Imported, 
 }
 
 func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
-	settled := func(old *Import) bool {
+	settled := func(old *engine.Import) bool {
 		return old != nil && !s.mayGainOwners(old) && !s.mayGainTexts(old) && !src.dry.identifies()
 	}
 	old, err := s.importedBefore(ctx, r, &src)
@@ -122,7 +124,7 @@ func (s *Store) importFile(ctx context.Context, r io.Reader, src Source) (Import
 		return skipped, err
 	}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !s.Schema().Keyed() {
-		old = repeatedImport(s.state.Load(), in.digest(), &src) // a workbook is read whole before any row
+		old = repeatedImport(s.State(), in.digest(), &src) // a workbook is read whole before any row
 	}
 	noOwners := old != nil && errors.Is(err, data.ErrMissingColumn)
 	if noOwners || err != nil && settled(old) {
@@ -154,7 +156,7 @@ func (s *Store) ImportIDX(
 // importedBefore looks for a file in the store by its digest, if the file can be read twice. With
 // keys the digest says nothing: rows of the file may have been replaced or deleted since. Nor does
 // it say which sheet of a workbook is meant.
-func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*Import, error) {
+func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*engine.Import, error) {
 	file, ok := r.(io.ReadSeeker)
 	if !ok || KeyColumns(s.Schema()) != nil {
 		return nil, nil
@@ -174,13 +176,13 @@ func (s *Store) importedBefore(ctx context.Context, r io.Reader, src *Source) (*
 	if workbook {
 		return nil, nil
 	}
-	return repeatedImport(s.state.Load(), in.digest(), src), nil
+	return repeatedImport(s.State(), in.digest(), src), nil
 }
 
-func (s *Store) alreadyImported(old *Import, src Source, err error) (Imported, error) {
+func (s *Store) alreadyImported(old *engine.Import, src Source, err error) (Imported, error) {
 	if err != nil {
 		return Imported{},
-			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
+			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, s.Path(), err), ErrNotImported)
 	}
 	return Imported{Import: *old, Already: true}, nil
 }
@@ -193,7 +195,7 @@ func (s *Store) importRows(
 	f, err := s.beginImport(src)
 	if err != nil {
 		return Imported{},
-			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, s.path, err), ErrNotImported)
+			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, s.Path(), err), ErrNotImported)
 	}
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
@@ -214,7 +216,7 @@ func (s *Store) importRows(
 		err = s.SaveImportLog(ctx, func(tx *change) { tx.LogIdleFile(digest(), hasRows) })
 	}
 	if err != nil {
-		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", s.path, err), ErrNotImported)
+		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", s.Path(), err), ErrNotImported)
 	}
 	if !done.Already {
 		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked
@@ -250,9 +252,9 @@ func (s *Store) logRefusal(ctx context.Context, src Source, done Imported, err e
 
 func refusalKind(err error) importlog.Kind {
 	switch {
-	case errors.Is(err, ErrDiskFull), errors.Is(err, ErrTooLarge), IsDiskFull(err):
+	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrTooLarge), diskspace.IsFull(err):
 		return importlog.DiskFull
-	case errors.Is(err, ErrNotStored), errors.Is(err, ErrDamaged):
+	case errors.Is(err, engine.ErrNotStored), errors.Is(err, engine.ErrDamaged):
 		return importlog.NotStored
 	case errors.Is(err, ErrOverlap):
 		return importlog.ImportedBefore
@@ -272,3 +274,6 @@ func refusedRowsText(expired, blocked int) (text string) {
 	}
 	return text
 }
+
+// ErrNotImported matches every error of an import.
+var ErrNotImported = errors.New("nothing was imported")

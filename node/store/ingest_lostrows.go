@@ -3,18 +3,18 @@ package store
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/present/format"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
 
 // restoreLostRows gives an import without keys the rows of its file back that a repair has dropped. They get
 // the part and the arrival that they had. It returns the import and the number of these rows.
 func restoreLostRows(
-	ctx context.Context, tx *change, file *stagedRows, old *ImportRecord,
-) (_ *ImportRecord, added int, err error) {
+	ctx context.Context, tx *change, file *stagedRows, old *engine.ImportRecord,
+) (_ *engine.ImportRecord, added int, err error) {
 	had, added, err := findSurvivors(ctx, tx, file.each, file.rows, old, everyRow)
 	if err != nil {
 		return nil, 0, err
@@ -25,8 +25,8 @@ func restoreLostRows(
 
 // appendLostRows is refill for the rows that the table lacks, of which there are so many.
 func appendLostRows(
-	tx *change, file *stagedRows, old *ImportRecord, lacks int, has func(n int) bool,
-) (*ImportRecord, error) {
+	tx *change, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
+) (*engine.ImportRecord, error) {
 	if lacks > old.Lost {
 		return nil, fmt.Errorf("import %s lost %s of this file, but %d differ from those that "+
 			"it has; import it with the options of the first time, or delete the import first",
@@ -40,7 +40,7 @@ func appendLostRows(
 		if has(n) {
 			return nil
 		}
-		_, err := to.AddUnchecked(row, Meta{Part: old.PartOf(number)})
+		_, err := to.AddUnchecked(row, engine.Meta{Part: old.PartOf(number)})
 		return err
 	})
 	tx.DropImport(file.to.Import.ID)
@@ -50,10 +50,9 @@ func appendLostRows(
 // findSurvivors reports which of so many arriving rows an import still has, and how many it lacks. Only
 // some of the stored rows count.
 func findSurvivors(
-	ctx context.Context, tx *change, each rowSource, rows int, of *ImportRecord, counts Predicate,
+	ctx context.Context, tx *change, each rowSource, rows int, of *engine.ImportRecord, counts Predicate,
 ) (had []bool, lacks int, err error) {
-	blocks := slices.DeleteFunc(slices.Clone(tx.base.state.Blocks),
-		func(b *Block) bool { return b.ImportID != of.ID })
+	blocks := tx.Base().BlocksOf(of.ID)
 	m := &rowMatcher{tx: tx, file: each, blocks: blocks, includes: counts,
 		trusts: func(overlap.Verdict) bool { return true }}
 	had, lacks = make([]bool, rows), rows
@@ -67,14 +66,14 @@ func findSurvivors(
 // restoreLostRows stores those rows of a repeated batch that a repair has dropped. If there are none, the
 // batch stays one that was stored already.
 func (b *batchWriter) restoreLostRows(ctx context.Context, tx *change) (err error) {
-	if tx.base.state.FindImport(func(r *ImportRecord) bool { return r.Lost > 0 }) == nil {
+	if tx.Base().FindImport(func(r *engine.ImportRecord) bool { return r.Lost > 0 }) == nil {
 		return nil
 	}
 	repeated := b.Appended
 	if err := b.admit(tx); err != nil {
 		return err
 	}
-	if tx.schema.Keyed() {
+	if tx.Schema().Keyed() {
 		err = b.merge(ctx, tx)
 	} else {
 		err = b.addLost(ctx, tx)
@@ -102,7 +101,9 @@ func (b *batchWriter) addLost(ctx context.Context, tx *change) error {
 		return err
 	}
 	had, lacks, err := findSurvivors(ctx, tx, each, len(b.rows), own,
-		func(_ schemas.Row, m *Meta) bool { return m.Arrived == b.firstStored || m.Arrived == b.firstStored-1 })
+		func(_ schemas.Row, m *engine.Meta) bool {
+			return m.Arrived == b.firstStored || m.Arrived == b.firstStored-1
+		})
 	if err != nil || lacks == 0 {
 		return err
 	}
@@ -114,7 +115,7 @@ func (b *batchWriter) addLost(ctx context.Context, tx *change) error {
 			return nil
 		}
 		b.After = append(b.After, row)
-		_, err := to.Add(row, Meta{Part: b.part(n)})
+		_, err := to.Add(row, engine.Meta{Part: b.part(n)})
 		return err
 	})
 }

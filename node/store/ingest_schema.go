@@ -18,10 +18,7 @@ func (s *Store) SetSchema(schema *schemas.Schema) error {
 	if err := schema.Validate(); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	next, err := s.nextSchema(schema) // these answers do not wait for a long change
-	s.mu.Unlock()
-	if next == nil {
+	if _, next, err := s.planSchema(schema); next == nil { // without waiting for the edit lock
 		return err
 	}
 	tx, err := s.Edit(context.Background())
@@ -29,15 +26,32 @@ func (s *Store) SetSchema(schema *schemas.Schema) error {
 		return err
 	}
 	defer tx.Abort()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if next, err = s.nextSchema(schema); next == nil {
+	return s.HoldStaging(func(importing bool) error {
+		next, err := s.nextSchema(schema, importing)
+		if next == nil {
+			return err
+		}
+		if err = stageSchema(tx, next); err == nil {
+			err = tx.Commit()
+		}
+		if err != nil {
+			return fmt.Errorf("set schema of %s: %w", s.Path(), err)
+		}
+		return nil
+	})
+}
+
+// planSchema returns the table's schema, and what SetSchema would change now. next is nil if that
+// is nothing, or if given is nil.
+func (s *Store) planSchema(given *schemas.Schema) (held *schemas.Schema, next *schemaChange, _ error) {
+	err := s.HoldStaging(func(importing bool) (err error) {
+		held = s.Schema()
+		if given != nil {
+			next, err = s.nextSchema(given, importing)
+		}
 		return err
-	}
-	if err := commitSchema(tx, next); err != nil {
-		return fmt.Errorf("set schema of %s: %w", s.path, err)
-	}
-	return nil
+	})
+	return held, next, err
 }
 
 // schemaChange is what SetSchema stores.
@@ -46,13 +60,13 @@ type schemaChange struct {
 	declared *Declared       // nil if the table needs no such record
 }
 
-// nextSchema returns nil if there is nothing to change. The caller holds mu.
-func (s *Store) nextSchema(given *schemas.Schema) (_ *schemaChange, err error) {
+// nextSchema returns nil if there is nothing to change. It runs within HoldStaging.
+func (s *Store) nextSchema(given *schemas.Schema, importing bool) (_ *schemaChange, err error) {
 	given = WithoutDigests(given)
-	st, record := s.state.Load(), s.Declared()
+	st, record := s.State(), s.Declared()
 	held, schema, next := st.Schema, given, &schemaChange{}
 	switch {
-	case held != nil && (len(st.Imports) > 0 || s.staging > 0):
+	case held != nil && (len(st.Imports) > 0 || importing):
 		if schema, err = s.successor(held, given, record); err != nil {
 			return nil, err
 		}
@@ -74,9 +88,9 @@ func (s *Store) nextSchema(given *schemas.Schema) (_ *schemaChange, err error) {
 		return nil, err
 	case same:
 		return next, nil
-	case s.staging > 0:
+	case importing:
 		return nil, fmt.Errorf("an import into %s is under way with the old schema; "+
-			"set the new one when it has finished", s.path)
+			"set the new one when it has finished", s.Path())
 	}
 	next.schema = own
 	return next, nil
@@ -91,16 +105,9 @@ func (s *Store) successor(held, given *schemas.Schema, record *Declared) (*schem
 	if !schema.Covers(older) {
 		return nil, fmt.Errorf("store %s holds rows of schema %s, which differs from schema %s: "+
 			"%s; use the former, another directory, or delete all imports first",
-			s.path, held.Name, schema.Name, SchemaDifference(schema, older, "store"))
+			s.Path(), held.Name, schema.Name, SchemaDifference(schema, older, "store"))
 	}
 	return schema.After(older).WithZone(cmp.Or(given.Zone(), held.Zone())), nil
-}
-
-func commitSchema(tx *change, next *schemaChange) error {
-	if err := stageSchema(tx, next); err != nil {
-		return err
-	}
-	return tx.Commit()
 }
 
 func stageSchema(tx *change, next *schemaChange) (err error) {
@@ -132,11 +139,11 @@ func addedColumns(tx *change) (names []string) {
 
 // noteAddedColumns records the new columns of the next schema.
 func noteAddedColumns(tx *change, next *schemas.Schema) error {
-	if len(tx.base.state.Imports) == 0 {
+	if len(tx.Base().Imports) == 0 {
 		tx.RemoveValue(addedColumnsValue)
 		return nil
 	}
-	old := ColumnsByName(tx.schema)
+	old := ColumnsByName(tx.Schema())
 	var names []string
 	for i := range next.Columns {
 		if n := &next.Columns[i]; old[n.Name] == nil && n.Kind != schemas.Key && !n.Owner {

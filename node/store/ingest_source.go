@@ -12,17 +12,18 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
 // Source says what to import, and how.
 type Source struct {
-	Name   string      // name of the file, for errors and the list
-	Labels string      // name of the label file of an IDX file, for errors
-	Part   Part        // part for all rows; empty: divide them by Shares
-	Shares Shares      // zero: DefaultShares
-	Format data.Format // of the file; empty: CSV
-	CSV    data.CSV    // layout of a CSV file; SkipBad applies to every format
+	Name   string        // name of the file, for errors and the list
+	Labels string        // name of the label file of an IDX file, for errors
+	Part   engine.Part   // part for all rows; empty: divide them by Shares
+	Shares engine.Shares // zero: DefaultShares
+	Format data.Format   // of the file; empty: CSV
+	CSV    data.CSV      // layout of a CSV file; SkipBad applies to every format
 	// label of an IDX file that counts as true, all others as false; 0: labels are 0 and 1
 	Positive int
 	Size     int64                  // size of the file in bytes, for Progress; 0 if unknown
@@ -37,12 +38,12 @@ type Source struct {
 }
 
 // shares returns how to divide the rows.
-func (src *Source) shares() (Shares, error) {
+func (src *Source) shares() (engine.Shares, error) {
 	if src.Part != "" {
-		return SharesOf(src.Part)
+		return engine.SharesOf(src.Part)
 	}
-	if src.Shares == (Shares{}) {
-		return DefaultShares(), nil
+	if src.Shares == (engine.Shares{}) {
+		return engine.DefaultShares(), nil
 	}
 	return src.Shares, src.Shares.Validate()
 }
@@ -108,7 +109,7 @@ type rowAdder = func(line int, row schemas.Row) error
 func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped, error) {
 	schema := g.Schema()
 	release, served := "", false
-	st := s.state.Load()
+	st := s.State()
 	if !in.src.batch && hasTimeParts(schema) && (isEmpty(st) || !hasFileImport(st)) {
 		release, served = s.tables.servedZone(schema.Name)
 	}
@@ -118,7 +119,7 @@ func (s *Store) readRows(in *input, g *data.Growth, add rowAdder) (data.Skipped,
 	}
 	how.Growth = g
 	if how.Room == nil {
-		how.Room = &data.Room{Dir: filepath.Dir(s.path), Reserve: s.CheckSpace}
+		how.Room = &data.Room{Dir: filepath.Dir(s.Path()), Reserve: s.CheckSpace}
 	}
 	each := func(line int, row schemas.Row) error {
 		if err := in.ctx.Err(); err != nil { // such files are copied before their first row

@@ -6,15 +6,17 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 )
 
 // stagedRows are the rows of a file, in the blocks of an import that is not committed yet.
 type stagedRows struct {
-	to     *Appender
+	tx     *change
+	to     *engine.Appender
 	rows   int
 	places []uint64 // of the blocks
 	starts []int    // number of each block's first row, from 0
-	batch  Batch
+	batch  engine.Rows
 
 	read     int      // rows of the file, with those that the gate has refused
 	admitted []uint64 // a bit for each of them
@@ -44,8 +46,8 @@ func (f *stagedRows) numbers() func() int {
 	}
 }
 
-func (f *stagedRows) add(row schemas.Row, part Part) error {
-	place, err := f.to.Add(row, Meta{Part: part})
+func (f *stagedRows) add(row schemas.Row, part engine.Part) error {
+	place, err := f.to.Add(row, engine.Meta{Part: part})
 	if n := len(f.places); n == 0 || f.places[n-1] != place {
 		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
 	}
@@ -65,8 +67,8 @@ func (f *stagedRows) find(n int) (place uint64, i int) {
 // row returns row n, valid until the next call.
 func (f *stagedRows) row(n int) (schemas.Row, error) {
 	place, i := f.find(n)
-	if f.batch.place != place {
-		if err := f.to.tx.Read(place, &f.batch); err != nil {
+	if f.batch.Place() != place {
+		if err := f.tx.Read(place, &f.batch); err != nil {
 			return nil, err
 		}
 	}
@@ -100,14 +102,14 @@ func (f *stagedRows) without(marked bitset) rowSource {
 
 // drop removes the marked rows.
 func (f *stagedRows) drop(marked bitset) error {
-	left := stagedRows{to: f.to}
-	var rows Batch
+	left := stagedRows{tx: f.tx, to: f.to}
+	var rows engine.Rows
 	for k, place := range f.places {
-		if err := f.to.tx.Read(place, &rows); err != nil {
+		if err := f.tx.Read(place, &rows); err != nil {
 			return err
 		}
-		rows.deleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
-		if err := f.to.tx.Rewrite(&rows); err != nil {
+		rows.DeleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
+		if err := f.tx.Rewrite(&rows); err != nil {
 			return err
 		}
 		if rows.Len() > 0 {
@@ -119,23 +121,27 @@ func (f *stagedRows) drop(marked bitset) error {
 	return nil
 }
 
-// assignParts gives the rows the parts that the record's shares and digest say, unless they all have one.
-// number gives each in turn its number in the file.
-func (a *Appender) assignParts(ctx context.Context, number func() int) error {
-	var rows Batch
-	for _, b := range a.tx.Blocks() {
-		if b.ImportID != a.Import.ID || b.Visible()+int(b.hidden) == b.Len() {
+// assignParts gives rows without a part the one that follows from the file's digest and their
+// number. No row can be added afterwards.
+func (f *stagedRows) assignParts(ctx context.Context) error {
+	if err := f.to.Close(); err != nil {
+		return err
+	}
+	var rows engine.Rows
+	number := f.numbers()
+	for _, b := range f.tx.Blocks() {
+		if b.ImportID != f.to.Import.ID || b.AllAssigned() {
 			continue
 		}
-		if err := cmp.Or(ctx.Err(), a.tx.Read(b.Place, &rows)); err != nil {
+		if err := cmp.Or(ctx.Err(), f.tx.Read(b.Place, &rows)); err != nil {
 			return err
 		}
 		for i := range rows.Meta {
-			rows.Meta[i].Part = a.Import.PartOf(number())
+			rows.Meta[i].Part = f.to.Import.PartOf(number())
 		}
-		if err := a.tx.Rewrite(&rows); err != nil {
+		if err := f.tx.Rewrite(&rows); err != nil {
 			return err
 		}
 	}
-	return a.err
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
@@ -59,11 +60,11 @@ type upsert struct {
 
 func newUpsert(tx *change, src *Source) *upsert {
 	return &upsert{tx: tx, name: src.Name, review: src.CSV.Review,
-		keys: schemas.NewKeys(tx.schema), byKey: tx.NewSorter(),
-		times: forget.TimesOf(tx.schema), histories: forget.HistoriesOf(tx.schema),
-		timeChanges: newTimeChanges(tx.schema, tx.shape),
-		absent:      absentSets{shape: tx.shape, schema: tx.schema},
-		returning:   tx.NewSorter(), hasher: newRowHasher(tx.schema, func(*schemas.Column) bool { return true })}
+		keys: schemas.NewKeys(tx.Schema()), byKey: tx.NewSorter(),
+		times: forget.TimesOf(tx.Schema()), histories: forget.HistoriesOf(tx.Schema()),
+		timeChanges: newTimeChanges(tx.Schema(), tx.Shape()),
+		absent:      absentSets{shape: tx.Shape(), schema: tx.Schema()},
+		returning:   tx.NewSorter(), hasher: newRowHasher(tx.Schema(), func(*schemas.Column) bool { return true })}
 }
 
 func (u *upsert) close() {
@@ -99,7 +100,7 @@ func (u *upsert) newRows() int {
 	return u.byKey.Len() - u.counts.replaced - u.counts.unchanged - u.counts.recognised
 }
 
-// match finds the arriving rows that the table has, and replaces the changed ones. The change must
+// match finds the arriving rows that the table has, and replaces the changed ones. The transaction must
 // hold the lock.
 func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
@@ -112,7 +113,7 @@ func (u *upsert) match(ctx context.Context) (err error) {
 		return err
 	}
 	var group []sorter.Record
-	var rows Batch
+	var rows engine.Rows
 	err = known.Each(func(r *sorter.Record) (err error) {
 		if len(group) > 0 && group[0][0] != r[0] {
 			err, group = errors.Join(ctx.Err(), u.compare(group, &rows)), group[:0]
@@ -172,10 +173,10 @@ func (u *upsert) repeatedKeyHint() string {
 }
 
 // compare compares arriving rows with the block that got their keys. They are sorted by key.
-func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
+func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	place := group[0][0]
 	err := u.tx.Read(place, rows)
-	if err != nil && !errors.Is(err, ErrNoBlock) {
+	if err != nil && !errors.Is(err, engine.ErrNoBlock) {
 		return err
 	}
 	for i := 0; err == nil && i < rows.Len(); i++ {
@@ -212,7 +213,7 @@ func (u *upsert) compare(group []sorter.Record, rows *Batch) error {
 
 // revives reports whether a stored row has expired by its arrival. Arriving again gives it a new
 // life, as it would once the row is destroyed.
-func (u *upsert) revives(rows *Batch, i int) bool {
+func (u *upsert) revives(rows *engine.Rows, i int) bool {
 	m := &rows.Meta[i]
 	if m.Hidden&HiddenExpired == 0 {
 		return false
@@ -230,11 +231,11 @@ type replacement struct {
 }
 
 // full reports whether the rows of the pending replacements would take some 4 MiB.
-func (u *upsert) full() bool { return len(u.pending)*(u.tx.shape.Width()+6) >= 1<<19 }
+func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
 
 // replace carries out the pending replacements. newKeys says that the stored rows had no keys.
 func (u *upsert) replace(newKeys bool) error {
-	all, now := u.pending, u.tx.db.now().Unix()
+	all, now := u.pending, u.tx.s.Now().Unix()
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
 	for i := range all {
 		row, err := u.row(all[i].n)
@@ -244,7 +245,7 @@ func (u *upsert) replace(newKeys bool) error {
 		all[i].row = slices.Clone(row)
 	}
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.place, b.place) })
-	var rows Batch
+	var rows engine.Rows
 	for len(all) > 0 {
 		place := all[0].place
 		err := u.tx.Read(place, &rows)
@@ -278,7 +279,7 @@ func (u *upsert) replace(newKeys bool) error {
 }
 
 // appendNewRows appends the rows that the table does not have, and completes the index.
-func (u *upsert) appendNewRows(ctx context.Context, a *Appender) error {
+func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
 	next := 0
 	addUpTo := func(end int, first int64) error { // first is that of the last row
 		for ; next <= end; next++ {
@@ -290,7 +291,7 @@ func (u *upsert) appendNewRows(ctx context.Context, a *Appender) error {
 				u.changed.add(next, row)
 			}
 			if err == nil {
-				_, err = u.index.Append(a, row, Meta{FirstSeen: onlyFor(next == end, first)})
+				_, err = u.index.Append(a, row, engine.Meta{FirstSeen: onlyFor(next == end, first)})
 			}
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return err
@@ -316,8 +317,8 @@ func onlyFor(wanted bool, x int64) int64 {
 }
 
 // mergeFile merges a staged file into the table. It returns the import of the rows that the table
-// did not have, nil if there are none. The change must hold the lock.
-func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*ImportRecord, error) {
+// did not have, nil if there are none. The transaction must hold the lock.
+func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*engine.ImportRecord, error) {
 	tx, staged := u.tx, file.to
 	u.row = file.row
 	if err := u.match(ctx); err != nil {

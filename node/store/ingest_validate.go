@@ -9,10 +9,10 @@ import (
 
 // fileValidator returns the review for a file.
 func (s *Store) fileValidator() *validate.Review {
-	sn := s.Snapshot()
+	sn := s.DB.Snapshot()
 	defer sn.Close()
 	past, _ := columnHistory(sn)
-	review := &validate.Review{Past: past, Keyed: KeyColumns(sn.Schema()) != nil}
+	review := &validate.Review{Past: past, Keyed: KeyColumns(sn.State().Schema) != nil}
 	review.Newest, review.Daily = newestTime(sn)
 	return review
 }
@@ -67,14 +67,14 @@ type batchHistory struct {
 
 // batchValidator returns the review for a batch.
 func (s *Store) batchValidator() *validate.Review {
-	sn, m := s.Snapshot(), &s.batchHistory
+	sn, m := s.DB.Snapshot(), &s.batchHistory
 	defer sn.Close()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.left <= 0 || m.imports != len(sn.state.Imports) {
+	if m.left <= 0 || m.imports != len(sn.State().Imports) {
 		var read int
 		m.past, read = columnHistory(sn)
-		m.imports, m.left = len(sn.state.Imports), max(recentRows, read/2)
+		m.imports, m.left = len(sn.State().Imports), max(recentRows, read/2)
 		if m.stop != nil {
 			m.stop()
 		}

@@ -8,6 +8,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 )
 
 // A file is compared with a sample of the table's newest rows, which is read for the purpose. So
@@ -23,8 +24,8 @@ const (
 )
 
 // columnHistory returns what the newest imports show of each column, and the number of rows that it read.
-func columnHistory(sn *Snapshot) (all map[string]*validate.History, read int) {
-	schema, all := sn.Schema(), map[string]*validate.History{}
+func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read int) {
+	schema, all := sn.State().Schema, map[string]*validate.History{}
 	if schema == nil {
 		return all, 0
 	}
@@ -35,9 +36,9 @@ func columnHistory(sn *Snapshot) (all map[string]*validate.History, read int) {
 			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
 		}
 	}
-	var rows Batch
-	sample, numbers := sampleBlocks(sn.state), numberColumns(schema, sn.state.Shape)
-	for _, r := range slices.Backward(sn.state.Imports) {
+	var rows engine.Rows
+	sample, numbers := sampleBlocks(sn.State()), numberColumns(schema, sn.State().Shape)
+	for _, r := range slices.Backward(sn.State().Imports) {
 		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= minHistoryRows {
 			continue
 		}
@@ -48,7 +49,7 @@ func columnHistory(sn *Snapshot) (all map[string]*validate.History, read int) {
 			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
 				continue
 			}
-			rows.deleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
+			rows.DeleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
 			for name, at := range numbers {
 				for past, i := all[name], 0; i < rows.Len(); i++ {
 					past.Number(rows.Row(i)[at], rows.Meta[i].Arrived)
@@ -61,7 +62,7 @@ func columnHistory(sn *Snapshot) (all map[string]*validate.History, read int) {
 }
 
 // numberColumns returns the places of a schema's numbers in a row, by name.
-func numberColumns(schema *schemas.Schema, sh *Shape) map[string]int {
+func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	all := map[string]int{}
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" {
@@ -74,14 +75,14 @@ func numberColumns(schema *schemas.Schema, sh *Shape) map[string]int {
 // sampleBlocks chooses blocks by import: of the newest imports, and spread over all their rows, because a
 // file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
 // confirmed file is always among them.
-func sampleBlocks(st *State) map[string][]*Block {
-	of := map[string][]*Block{}
+func sampleBlocks(st *engine.State) map[string][]*engine.Block {
+	of := map[string][]*engine.Block{}
 	for _, b := range st.Blocks {
 		if b.Visible() > 0 {
 			of[b.ImportID] = append(of[b.ImportID], b)
 		}
 	}
-	var newest []*ImportRecord
+	var newest []*engine.ImportRecord
 	rows, blocks := 0, 0
 	for i, r := range slices.Backward(st.Imports) {
 		if !r.Open && len(st.Imports)-i > historyImports && rows >= minHistoryRows {
@@ -97,7 +98,7 @@ func sampleBlocks(st *State) map[string][]*Block {
 	}
 	// wide rows have smaller blocks, and cost as much
 	every := max(1, rows/historyRows, blocks/(2*historyImports))
-	sample, n := map[string][]*Block{}, 0
+	sample, n := map[string][]*engine.Block{}, 0
 	for _, r := range newest {
 		for i, b := range of[r.ID] {
 			if n%every == 0 || i == len(of[r.ID])-1 && isConfirmed(r) {
@@ -109,7 +110,7 @@ func sampleBlocks(st *State) map[string][]*Block {
 	return sample
 }
 
-func isConfirmed(r *ImportRecord) bool {
+func isConfirmed(r *engine.ImportRecord) bool {
 	for _, note := range r.Notes {
 		if note.Confirmed || note.Since > 0 {
 			return true
@@ -120,8 +121,8 @@ func isConfirmed(r *ImportRecord) bool {
 
 // newestTime returns the latest time in the last block of rows; zero if there is none. daily says
 // that this block, or the last of one of the imports before, has another day within a few weeks.
-func newestTime(sn *Snapshot) (newest time.Time, daily bool) {
-	blocks := sn.state.InOrder()
+func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
+	blocks := sn.State().InOrder()
 	if len(blocks) == 0 {
 		return newest, false
 	}
@@ -150,17 +151,17 @@ func newestTime(sn *Snapshot) (newest time.Time, daily bool) {
 }
 
 // blockTimes returns the times of a block's visible rows.
-func blockTimes(sn *Snapshot, b *Block) (all []time.Time) {
-	schema := sn.Schema()
+func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
+	schema := sn.State().Schema
 	if schema == nil {
 		return nil
 	}
 	k := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
-	var rows Batch
+	var rows engine.Rows
 	if k < 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
 		return nil
 	}
-	at := sn.state.Shape.Columns[schema.Columns[k].Name][0]
+	at := sn.State().Shape.Columns[schema.Columns[k].Name][0]
 	for i := range rows.Len() {
 		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
 			all = append(all, data.TimeOf(x))

@@ -14,6 +14,7 @@ import (
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/sorter"
 )
 
@@ -28,7 +29,7 @@ type changedColumn struct {
 	pixel bool // of an image
 }
 
-func newChangedValues(schema *schemas.Schema, sh *Shape) (all changedValues) {
+func newChangedValues(schema *schemas.Schema, sh *engine.Shape) (all changedValues) {
 	places := numberColumns(schema, sh)
 	for _, name := range slices.Sorted(maps.Keys(places)) {
 		all = append(all, changedColumn{name: name, at: places[name],
@@ -110,7 +111,7 @@ type timeChanges struct {
 	readIn  []*time.Location // the zones in which a time that named none may have been read
 }
 
-func newTimeChanges(schema *schemas.Schema, sh *Shape) (m timeChanges) {
+func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 	for k := range schema.Columns {
 		if c := &schema.Columns[k]; c.Kind == schemas.Time {
 			m.column, m.at = c.Name, sh.Columns[c.Name][0]

@@ -11,12 +11,13 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/reasons"
+	"choir.example/node/store/internal/engine"
 )
 
 // splitWarnings returns the record's warnings that do not match, with their codes, and the codes
 // of those that do. numbers has the table's numeric columns.
 func splitWarnings(
-	r *ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
+	r *engine.ImportRecord, numbers map[string]int, matches func(reasons.Warning) bool,
 ) (texts []string, codes, matched []reasons.Warning) {
 	for i, text := range r.Warnings {
 		var w reasons.Warning
@@ -35,19 +36,19 @@ func splitWarnings(
 }
 
 // hasRecentWarnings reports whether the doubts are recent enough to be shown.
-func hasRecentWarnings(r *ImportRecord, now time.Time) bool {
+func hasRecentWarnings(r *engine.ImportRecord, now time.Time) bool {
 	return now.Sub(time.Unix(r.WarnedAt, 0)) < warningLife
 }
 
 // saveWarnings writes the results of a file's review into its record. That is nil if the file has
 // only replaced rows; the newest import then stands for it.
-func saveWarnings(tx *change, r *ImportRecord, src *Source) {
+func saveWarnings(tx *change, r *engine.ImportRecord, src *Source) {
 	review := src.CSV.Review
 	if review == nil || len(review.Notes)+len(review.Warned) == 0 {
 		return
 	}
 	confirmStoredWarnings(tx, review)
-	tx.db.batchHistory.invalidate()
+	tx.s.batchHistory.invalidate()
 	notes := maps.Clone(review.Notes)
 	if all := tx.Imports(); r == nil && len(all) > 0 {
 		maps.DeleteFunc(notes, func(_ string, note validate.Note) bool { return note.Absent })
@@ -57,7 +58,7 @@ func saveWarnings(tx *change, r *ImportRecord, src *Source) {
 		return
 	}
 	r.Notes = mergeNotes(r.Notes, notes)
-	replaceWarnings(r, src, tx.db.now())
+	replaceWarnings(r, src, tx.s.Now())
 }
 
 func mergeNotes(old, later validate.Notes) validate.Notes {
@@ -73,7 +74,7 @@ func confirmStoredWarnings(tx *change, review *validate.Review) {
 		if len(r.Warnings) == 0 {
 			continue
 		}
-		left, codes, settled := splitWarnings(r, numberColumns(tx.schema, tx.shape), review.Confirms)
+		left, codes, settled := splitWarnings(r, numberColumns(tx.Schema(), tx.Shape()), review.Confirms)
 		notes := validate.Notes{}
 		for _, w := range settled {
 			note := r.Notes[w.Column]
@@ -95,7 +96,7 @@ func confirmStoredWarnings(tx *change, review *validate.Review) {
 }
 
 // replaceWarnings replaces the doubts of a record, if a review has any.
-func replaceWarnings(r *ImportRecord, src *Source, now time.Time) {
+func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 	const limit = 3 // a record is written again with each single row
 	var kept []string
 	var codes []reasons.Warning
@@ -129,7 +130,7 @@ func (s *Store) confirmWarnings(ctx context.Context, id string) error {
 	if r == nil || r.Warnings == nil {
 		return nil
 	}
-	r.ValidationResult = ValidationResult{Notes: maps.Clone(r.Notes)}
+	r.ValidationResult = engine.ValidationResult{Notes: maps.Clone(r.Notes)}
 	for name, note := range r.Notes {
 		note.Confirmed = note.Jumped
 		r.Notes[name] = note
@@ -139,9 +140,9 @@ func (s *Store) confirmWarnings(ctx context.Context, id string) error {
 
 // Warnings returns the doubts with which rows were stored lately.
 func (s *Store) Warnings() (all []string) {
-	for _, r := range s.state.Load().Imports {
+	for _, r := range s.State().Imports {
 		at := time.Unix(r.WarnedAt, 0).UTC()
-		if !hasRecentWarnings(r, s.now()) || r.Rows == 0 {
+		if !hasRecentWarnings(r, s.Now()) || r.Rows == 0 {
 			continue
 		}
 		for _, text := range r.Warnings {
@@ -160,17 +161,17 @@ func (b *batchWriter) confirms(tx *change) bool {
 // confirm ends the doubts about the batch's import, and lets later rows be like the batch.
 func (b *batchWriter) confirm(tx *change) error {
 	r, review := tx.EditImport(b.findImport(tx).ID), b.src.CSV.Review
-	r.ValidationResult = ValidationResult{Notes: r.Notes.With(review.Notes, cmp.Or(b.firstStored, r.WarnedAt))}
+	r.ValidationResult = engine.ValidationResult{Notes: r.Notes.With(review.Notes, cmp.Or(b.firstStored, r.WarnedAt))}
 	if err := tx.Commit(); err != nil {
 		return err
 	}
-	tx.db.batchHistory.invalidate()
+	tx.s.batchHistory.invalidate()
 	return nil
 }
 
 // saveWarnings writes the results of a batch's review into its import, and notes its last rows.
 func (b *batchWriter) saveWarnings(tx *change) {
-	review, m := b.src.CSV.Review, &tx.db.batchHistory
+	review, m := b.src.CSV.Review, &tx.s.batchHistory
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	confirmStoredWarnings(tx, review)
@@ -190,7 +191,7 @@ func (b *batchWriter) saveWarnings(tx *change) {
 		}
 	}
 	recent := map[string][]float64{}
-	for name, at := range numberColumns(tx.schema, tx.shape) {
+	for name, at := range numberColumns(tx.Schema(), tx.Shape()) {
 		values := slices.Clone(m.recent[name])
 		for _, row := range b.After[max(0, len(b.After)-recentRows):] {
 			if math.Abs(row[at]) > 0 {
@@ -202,7 +203,7 @@ func (b *batchWriter) saveWarnings(tx *change) {
 	m.recent, m.left = recent, m.left-len(b.After)
 }
 
-// corrections ends the doubts about stored rows that a change replaces by corrected ones.
+// corrections ends the doubts about stored rows that a transaction replaces by corrected ones.
 type corrections struct {
 	tx     *change
 	warned []string       // ids of the imports that show doubts about numbers, newest first
@@ -210,12 +211,12 @@ type corrections struct {
 	found  bool           // whether a number was corrected
 }
 
-// newCorrections needs a change that holds the lock.
+// newCorrections needs a transaction that holds the lock.
 func newCorrections(tx *change) corrections {
 	k := corrections{tx: tx}
 	for _, r := range slices.Backward(tx.Imports()) {
-		if len(r.Pending) > 0 && hasRecentWarnings(r, tx.db.now()) {
-			k.warned, k.places = append(k.warned, r.ID), numberColumns(tx.schema, tx.shape)
+		if len(r.Pending) > 0 && hasRecentWarnings(r, tx.s.Now()) {
+			k.warned, k.places = append(k.warned, r.ID), numberColumns(tx.Schema(), tx.Shape())
 		}
 	}
 	return k
@@ -228,7 +229,7 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 		if sameValue(before[at], after[at]) {
 			continue
 		}
-		var found *ImportRecord
+		var found *engine.ImportRecord
 		for _, id := range k.warned {
 			r := k.tx.EditImport(id)
 			if r.Pending[name].Corrects(before[at], after[at]) &&
@@ -245,7 +246,7 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 
 // countCorrection counts a corrected number, and ends the column's doubt after the last. Older states
 // share the maps and the list, so it replaces them.
-func countCorrection(r *ImportRecord, column string, numbers map[string]int) {
+func countCorrection(r *engine.ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]
 	p.Mended++

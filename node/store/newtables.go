@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"choir.example/internal/platform/osfile"
+	"choir.example/node/store/internal/engine"
 )
 
 // unfinishedFile, with an extension, says that the directories in TablesDir with that extension are
@@ -29,10 +30,10 @@ func (t *Tables) beginTables() (*newTables, error) {
 		return t.beginTables()
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, DiskError(err)
+		return nil, engine.DiskError(err)
 	}
 	err := os.WriteFile(n.path(unfinishedFile), nil, 0o600)
-	return n, DiskError(errors.Join(err, osfile.SyncDir(dir), osfile.SyncDir(t.dir)))
+	return n, engine.DiskError(errors.Join(err, osfile.SyncDir(dir), osfile.SyncDir(t.dir)))
 }
 
 func (n *newTables) path(name string) string {
@@ -43,7 +44,7 @@ func (n *newTables) path(name string) string {
 func (n *newTables) add(name string) (*Store, error) {
 	dir := n.path(pathName(name))
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return nil, DiskError(err)
+		return nil, engine.DiskError(err)
 	}
 	s := n.t.openSlot(dir)
 	n.slots = append(n.slots, s)
@@ -73,5 +74,5 @@ func (n *newTables) abort() error {
 			return err
 		}
 	}
-	return removeIfThere(n.path(unfinishedFile))
+	return engine.RemoveIfExists(n.path(unfinishedFile))
 }

@@ -65,8 +65,9 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	schema.LabelColumn().Categories = nil
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(schema))
+	const feedbackBlock = 256 // rows
 	var baskets []Outcome
-	for i := range feedbackRows {
+	for i := range feedbackBlock {
 		baskets = append(baskets, Outcome{ID: fmt.Sprint(i),
 			Rows: []schemas.Row{{1, 0, 1, 0}, {1, 0, 2, 0}}, Basket: true})
 	}
@@ -77,13 +78,13 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 	lock, unlock := nodetest.LockPair(t)
 	var out bytes.Buffer
 	must(t, s.Backup(t.Context(), &out, lock, func(done, _ int64) {
-		if done > feedbackRows {
+		if done > feedbackBlock {
 			return
 		}
 		if taken, err := s.AddOutcomes(last, true, time.Time{}); err != nil || taken.Corrected != 2 {
 			t.Fatal(taken, err)
 		}
-		must(t, s.collect(1))
+		must(t, s.db().CollectGarbage())
 	}))
 	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
 		t.Errorf("damage %q, error %v", s.Damage(), err)
@@ -93,5 +94,5 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 		t.Errorf("the backup has another state, error %v", err)
 	}
 	wantCount(t, s, Train, 399)
-	wantCount(t, s, Validation, 2*feedbackRows-1-399)
+	wantCount(t, s, Validation, 2*feedbackBlock-1-399)
 }

@@ -36,8 +36,8 @@ func TestImagesAreStoredAsBytes(t *testing.T) {
 		}
 		importCSV(t, s, Train, text.String())
 		stored := 0
-		for _, b := range s.state.Load().Blocks {
-			stored += len(sealedBlock(t, s, b))
+		for _, b := range s.db().State().Blocks {
+			stored += sealedSize(t, s, b)
 		}
 		if stored > 3*(size.Values()+150) {
 			t.Errorf("3 images of %d values take %d bytes", size.Values(), stored)
@@ -55,14 +55,4 @@ func TestImagesAreStoredAsBytes(t *testing.T) {
 			}
 		}
 	}
-}
-
-func FuzzBlockOfImages(f *testing.F) {
-	b := Batch{width: 4}
-	b.add(schemas.Row{1, 1 << 40, 7, 0}, Meta{Part: Train})
-	f.Add(b.encode(&Shape{image: [2]int{1, 3}}))
-	f.Fuzz(func(_ *testing.T, plain []byte) {
-		_ = new(Batch).decode(plain, 4, nil)
-		_ = new(Batch).decode(plain, 5, &widening{places: []int{0, 3, 4, 1}, blank: make(schemas.Row, 5)})
-	})
 }

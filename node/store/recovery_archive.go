@@ -26,36 +26,50 @@ const (
 	frameSection = 'N' // name and bytes
 	framePiece   = 'P'
 
-	sectionLatest = "latest" // see Find
+	sectionLatest = "latest" // see WriteArchive
 )
 
-func (t *Tables) writeTables(ctx context.Context, out *frameWriter, snapshots []*Snapshot) error {
-	out.text(tablesMagic)
-	for _, sn := range snapshots {
-		out.write(frameTable, []byte(sn.Schema().Name))
+// WriteArchive writes the backups of several tables as one age file. latest is the name of the
+// table whose schema was set last.
+func WriteArchive(
+	ctx context.Context, w io.Writer, lock seal.Lock, backups []*Backup, latest string,
+) error {
+	sealed, err := seal.SealStream(w, lock)
+	if err != nil {
+		return err
 	}
-	var latest canon.Writer
-	latest.String(sectionLatest)
-	latest.String(*t.latest.Load())
-	out.write(frameSection, latest.Buf)
+	out := newFrameWriter(sealed)
+	out.text(tablesMagic)
+	for _, b := range backups {
+		out.write(frameTable, []byte(b.name()))
+	}
+	var section canon.Writer
+	section.String(sectionLatest)
+	section.String(latest)
+	out.write(frameSection, section.Buf)
 	out.write(frameEnd)
-	for _, sn := range snapshots {
+	for _, b := range backups {
 		out.write(framePiece, []byte(backupMagic))
-		if err := sn.writeTable(ctx, pieceWriter{out}, func(int64) {}); err != nil {
-			return fmt.Errorf("table %s: %w", ShortName(sn.Schema().Name), err)
+		if err := b.writeTable(ctx, pieceWriter{out}, func(int64) {}); err != nil {
+			return fmt.Errorf("table %s: %w", ShortName(b.name()), err)
 		}
 		out.write(framePiece)
 	}
-	for _, sn := range snapshots { // no table may keep a customer whom a later one has lost
-		if err := sn.Err(); err != nil {
-			return fmt.Errorf("table %s: %w; start the backup again", ShortName(sn.Schema().Name), err)
+	for _, b := range backups { // no table may keep a customer whom a later one has lost
+		if err := b.sn.Err(); err != nil {
+			return fmt.Errorf("table %s: %w; start the backup again", ShortName(b.name()), err)
 		}
 	}
 	if out.err != nil {
 		return out.err
 	}
-	return out.w.Flush()
+	if err := out.w.Flush(); err != nil {
+		return err
+	}
+	return sealed.Close()
 }
+
+func (b *Backup) name() string { return b.sn.State().Schema.Name }
 
 // pieceWriter writes the pieces of a table.
 type pieceWriter struct{ out *frameWriter }
@@ -69,12 +83,13 @@ func (p pieceWriter) Write(b []byte) (int, error) {
 
 // Archive is a backup whose tables have not been read yet.
 type Archive struct {
-	in            *bufio.Reader
-	Names, wanted []string
-	Latest        string
-	single        io.Reader // the plaintext, if it is the backup of a Store
+	in     *bufio.Reader
+	Names  []string  // of its tables
+	Latest string    // see WriteArchive
+	single io.Reader // the plaintext, if it is the backup of a Store
 }
 
+// OpenArchive decrypts a backup of one or several tables, and reads their names.
 func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	plain, err := seal.OpenStream(r, unlock)
 	if err != nil {
@@ -89,7 +104,7 @@ func OpenArchive(r io.Reader, unlock seal.Unlock) (*Archive, error) {
 	case backupMagic, oldBackupMagic:
 		return b, b.readSchema(string(magic))
 	}
-	return nil, errors.Join(ErrNoBackup, onlyIf(errors.Is(err, seal.ErrSealed), backupError(err)))
+	return nil, noBackupError(err)
 }
 
 // readSchema finds the name of the only table.
@@ -143,14 +158,14 @@ func (b *Archive) readHead() error {
 }
 
 // Each calls read with the plaintext of each wanted table. It reads the whole backup.
-func (b *Archive) Each(read func(name string, plain io.Reader) error) error {
+func (b *Archive) Each(wanted []string, read func(name string, plain io.Reader) error) error {
 	if b.single != nil {
 		return read(b.Names[0], b.single)
 	}
 	for i, name := range b.Names {
 		var err error
 		pieces := &pieceReader{in: b.in, last: i == len(b.Names)-1}
-		if slices.Contains(b.wanted, name) {
+		if slices.Contains(wanted, name) {
 			err = read(name, pieces)
 		} else {
 			_, err = io.Copy(io.Discard, pieces)
@@ -192,28 +207,4 @@ func (p *pieceReader) next() error {
 		}
 	}
 	return nil
-}
-
-// restoreOne restores one table into a store that is in use.
-func restoreOne(b *Archive, t *Store) error {
-	tx, err := t.beginRestore()
-	if err != nil {
-		return err
-	}
-	defer tx.Abort()
-	if err := b.Each(tx.readNamed); err != nil {
-		return err
-	}
-	if err := t.policy.inherit(tx.ledger); err != nil {
-		return err
-	}
-	return tx.commitRestore(t)
-}
-
-// readNamed is readBackup for a table whose name is known.
-func (tx *change) readNamed(name string, plain io.Reader) error {
-	if err := tx.readBackup(plain); err != nil {
-		return err
-	}
-	return onlyIf(tx.schema.Name != name, ErrDamagedBackup)
 }

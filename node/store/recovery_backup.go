@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"choir.example/internal/encoding/canon"
+	"choir.example/node/store/internal/engine"
 	"choir.example/privacy/seal"
 )
 
@@ -28,47 +28,65 @@ const (
 	maxFrame    = 64 << 20
 )
 
-// Backup writes schema, imports, rows and feedback as one age file. It leaves out the node's
-// identity. An interrupted backup lacks its end, and Restore refuses it. progress may be nil; it
-// receives numbers of rows.
-func (t *Store) Backup(
-	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
-) error {
-	sn := t.Snapshot()
-	defer sn.Close()
-	return sn.backup(ctx, w, lock, progress)
+// Backup is a snapshot of a table that is about to be backed up.
+type Backup struct {
+	table  *Store
+	sn     *engine.Snapshot
+	ledger Ledger // may be nil
 }
 
-func (sn *Snapshot) backup(
+// NewBackup takes a snapshot of a table. ledger may be nil. The caller must close the result.
+func NewBackup(t *Store, ledger Ledger) *Backup { return &Backup{t, t.DB.Snapshot(), ledger} }
+
+// Close releases the snapshot.
+func (b *Backup) Close() { b.sn.Close() }
+
+// SkipDamaged reads all rows, leaves the damaged blocks out of the backup, and returns the losses.
+func (b *Backup) SkipDamaged(ctx context.Context) ([]Loss, error) {
+	damaged, err := b.sn.DamagedBlocks(ctx)
+	if err != nil || len(damaged) == 0 {
+		return nil, err
+	}
+	st := b.sn.State()
+	r := Repair{Table: st.Schema.Name}
+	for _, block := range damaged {
+		r.noteLost(st.Import(block.ImportID), block.Len())
+	}
+	b.sn.Omit(damaged)
+	return r.Lost, nil
+}
+
+// Write writes the backup as one age file. progress may be nil; it receives numbers of rows.
+func (b *Backup) Write(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
 ) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("back up %s: %w", sn.db.path, DiskError(err))
+			err = fmt.Errorf("back up %s: %w", b.table.Path(), engine.DiskError(err))
 		}
 	}()
-	if sn.Schema() == nil {
-		return fmt.Errorf("%w, and no rows", ErrNoSchema)
+	if b.sn.State().Schema == nil {
+		return fmt.Errorf("%w, and no rows", engine.ErrNoSchema)
 	}
 	sealed, err := seal.SealStream(w, lock)
 	if err != nil {
 		return err
 	}
-	if err := sn.writeBackup(ctx, sealed, progress); err != nil {
+	if err := b.writePlain(ctx, sealed, progress); err != nil {
 		return err
 	}
 	return sealed.Close()
 }
 
-// writeBackup writes the plaintext of a backup.
-func (sn *Snapshot) writeBackup(
+// writePlain writes the plaintext of a backup.
+func (b *Backup) writePlain(
 	ctx context.Context, plain io.Writer, progress func(done, rows int64),
 ) error {
 	if _, err := io.WriteString(plain, backupMagic); err != nil {
 		return err
 	}
-	done, all := int64(0), sn.rows()
-	return sn.writeTable(ctx, plain, func(rows int64) {
+	done, all := int64(0), b.sn.State().Len()
+	return b.writeTable(ctx, plain, func(rows int64) {
 		done += rows
 		if progress != nil {
 			progress(done, all)
@@ -76,96 +94,90 @@ func (sn *Snapshot) writeBackup(
 	})
 }
 
-// rows returns the number of rows, with hidden ones.
-func (sn *Snapshot) rows() (n int64) {
-	for _, r := range sn.state.Imports {
-		n += int64(r.Rows + r.Hidden)
-	}
-	return n
-}
-
 // writeTable writes the stream of a table. It tells progress how many rows each block has added.
-func (sn *Snapshot) writeTable(ctx context.Context, w io.Writer, progress func(rows int64)) error {
-	if sn.Schema() == nil {
-		return fmt.Errorf("%w, and no rows", ErrNoSchema)
+func (b *Backup) writeTable(ctx context.Context, w io.Writer, progress func(rows int64)) error {
+	if b.sn.State().Schema == nil {
+		return fmt.Errorf("%w, and no rows", engine.ErrNoSchema)
 	}
 	out := newFrameWriter(w)
-	out.write(frameSchema, sn.Schema().Encode())
-	err := sn.writeValues(out)
+	out.write(frameSchema, b.sn.State().Schema.Encode())
+	err := b.writeValues(out)
 	if err == nil {
-		err = sn.writeImports(ctx, out, progress)
+		err = b.writeImports(ctx, out, progress)
 	}
-	if errors.Is(err, ErrErased) {
+	if errors.Is(err, engine.ErrErased) {
 		return fmt.Errorf("%w; start the backup again", err)
 	}
-	if errors.As(err, new(*BlockError)) {
+	if engine.IsBlockError(err) {
 		return fmt.Errorf("%w, and a backup with --skip-damaged leaves the rest out", err)
 	}
 	if err != nil {
 		return err
 	}
-	out.write(frameEnd, binary.AppendUvarint(nil, uint64(sn.rows())))
+	out.write(frameEnd, binary.AppendUvarint(nil, uint64(b.sn.State().Len())))
 	return errors.Join(out.err, out.w.Flush())
 }
 
-// InBackups reports whether backups have the value of a name.
-func InBackups(name string) bool {
-	return !strings.HasPrefix(name, LocalPrefix) && !strings.HasPrefix(name, shapePrefix)
-}
-
-func (sn *Snapshot) writeValues(out *frameWriter) error {
-	if lost := sn.db.policy.lostTombstones; lost != nil {
-		return lost
-	}
-	// An erasure that finished after the snapshot was taken has ended it.
-	if stones := sn.db.policy.Tombstones(); len(stones) > 0 {
-		out.writeValue(tombstonesValue, stones.Encode())
-	}
-	if err := sn.db.policy.writeLedger(out); err != nil {
+func (b *Backup) writeValues(out *frameWriter) error {
+	policy := b.table.policy
+	if err := policy.lostTombstones; err != nil {
 		return err
 	}
-	for _, v := range sn.state.values {
-		if !InBackups(v.name) {
+	// An erasure that finished after the snapshot was taken has ended it.
+	if stones := policy.Tombstones(); len(stones) > 0 {
+		out.writeValue(tombstonesValue, stones.Encode())
+	}
+	if b.ledger != nil {
+		exported, err := b.ledger.Export()
+		if err != nil {
+			return err
+		}
+		out.writeValue(ledgerValue, exported)
+	}
+	for _, name := range b.sn.State().ValueNames("") {
+		if !engine.InBackups(name) {
 			continue
 		}
-		b, err := v.read(nil, sn.readBlob)
-		if errors.Is(err, ErrDamaged) {
-			b, err = v.read(nil, sn.db.readFlipped)
+		value, err := b.sn.Value(name)
+		if errors.Is(err, engine.ErrDamaged) {
+			value, err = b.sn.RecoverValue(name)
 		}
 		if err != nil {
 			return err
 		}
-		out.writeValue(v.name, b)
+		out.writeValue(name, value)
 	}
 	return out.err
 }
 
-func (sn *Snapshot) writeImports(
+func (b *Backup) writeImports(
 	ctx context.Context, out *frameWriter, progress func(rows int64),
 ) error {
-	var rows Batch
-	blocks := sn.state.InOrder()
-	for _, r := range sn.state.Imports {
-		out.write(frameImport, r.encode())
+	var buffer engine.Rows
+	blocks := b.sn.State().InOrder()
+	for _, r := range b.sn.State().Imports {
+		out.write(frameImport, r.Encode())
 		for ; len(blocks) > 0 && blocks[0].ImportID == r.ID; blocks = blocks[1:] {
-			b := blocks[0]
-			if err := sn.ReadBlock(b, &rows); err != nil {
+			block, err := b.sn.ExportBlock(blocks[0], &buffer)
+			if err != nil {
 				return err
 			}
-			if b.ShapeID != sn.state.Shape.ID {
-				rows.encode(sn.state.Shape)
-			}
-			var head canon.Writer
-			head.Uint(b.Place)
-			head.Bytes(b.marks)
-			out.write(frameBlock, head.Buf, rows.plain)
+			out.write(frameBlock, blockHead(block), block.Plain)
 			if err := errors.Join(out.err, ctx.Err()); err != nil {
 				return err
 			}
-			progress(int64(b.Len()))
+			progress(int64(blocks[0].Len()))
 		}
 	}
 	return nil
+}
+
+// blockHead returns what precedes the rows in a frameBlock.
+func blockHead(block engine.BlockData) []byte {
+	var head canon.Writer
+	head.Uint(block.Place)
+	head.Bytes(block.Marks)
+	return head.Buf
 }
 
 // frameWriter writes a backup. It keeps the first error.
@@ -215,21 +227,3 @@ type Ledger interface {
 
 // ledgerValue names the ledger in the stream of each table. No store keeps it.
 const ledgerValue = "node/ledger"
-
-func (f *Policy) writeLedger(out *frameWriter) error {
-	if f.ledger == nil {
-		return nil
-	}
-	b, err := f.ledger.Export()
-	if err == nil {
-		out.writeValue(ledgerValue, b)
-	}
-	return err
-}
-
-func (f *Policy) inherit(exported []byte) error {
-	if f.ledger == nil {
-		return nil
-	}
-	return f.ledger.Inherit(exported)
-}

@@ -1,83 +1,89 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+
+	"choir.example/node/store/internal/engine"
 )
 
-// rebuild repairs a table by way of a new file. The caller holds mu.
-func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) (err error) {
-	if s.store == nil && !errors.Is(s.err, ErrDamaged) {
-		return s.err
-	}
-	b := &rebuilding{Repair: r, path: filepath.Join(s.dir, FileName), live: s.store}
-	if b.live != nil { // a change that began before the damage was known ends first
-		tx, err := b.live.Edit(ctx)
+// Rebuild repairs a table whose file has damaged pages or a damaged directory. It salvages what can
+// be read into a new file, repairs that like any other, and passes its path to install, which puts
+// it in the place of the old one. live is the open table, or nil if it could not be opened.
+func Rebuild(
+	ctx context.Context, dir string, cfg engine.Config, policy *Policy, live *Store, r *Repair, dryRun bool,
+	install func(path string) error,
+) (err error) {
+	var liveDB *engine.DB
+	if live != nil { // a transaction that began before the damage was known ends first
+		tx, err := live.Edit(ctx)
 		if err != nil {
 			return err
 		}
 		defer tx.Abort()
+		liveDB = live.DB
 	}
-	next := newStore(b.path+rebuiltSuffix, t.key.Sub("store"), t.log)
-	next.policy = t.policy
-	if b.live != nil {
-		next.beforeWrite = b.live.beforeWrite
-	}
-	defer func() { err = errors.Join(err, removeIfThere(next.path)) }()
-	if err := b.build(ctx, next, dryRun); err != nil || dryRun {
+	salvaged, err := engine.Salvage(ctx, dir, cfg, liveDB)
+	if errors.Is(err, engine.ErrUnsalvageable) {
+		return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a backup "+
+			"or import the data again", filepath.Join(dir, engine.FileName), err, r.Table)
+	} else if err != nil {
 		return err
 	}
-	if b.keys.check() != nil {
-		if err := b.keys.write(b.keys.keys); err != nil {
-			return err
-		}
-	}
-	if err := next.beforeWrite(); err != nil {
+	defer func() { err = errors.Join(err, salvaged.Discard()) }()
+	r.noteSalvage(salvaged)
+	next := &Store{DB: salvaged.DB, policy: policy}
+	if err := adoptSalvaged(ctx, next, salvaged, r); err != nil {
 		return err
 	}
-	return t.swap(ctx, s, next.path)
+	if err := repairTable(ctx, next, r, dryRun); err != nil || dryRun {
+		return err
+	}
+	if err := salvaged.Finish(); err != nil {
+		return err
+	}
+	return install(next.Path())
 }
 
-func (b *rebuilding) beyondRepair(why error) error {
-	return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a backup "+
-		"or import the data again", b.path, why, b.Table)
+// noteSalvage adds what a salvage has found to the report.
+func (r *Repair) noteSalvage(s *engine.Salvaged) {
+	r.Table = cmp.Or(s.Table, r.Table)
+	for _, id := range s.Recreated {
+		r.noteRepaired("the record of import " + id)
+	}
+	r.noteRepaired("its file")
+	for _, lost := range s.Lost {
+		r.noteLost(lost.Import, lost.Rows)
+	}
+	if s.Incomplete {
+		r.Warnings = append(r.Warnings, "a part of the directory is lost, so more rows may be gone "+
+			"than are counted here")
+	}
+	if s.JournalDamaged {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the newest "+
+			"batches and outcomes are lost; send them again", engine.JournalPages))
+	}
 }
 
-// replay adds the sound part of the journal, and counts the rows of the rest.
-func (b *rebuilding) replay(ctx context.Context, next *Store) error {
-	var found journalContents
-	if b.root != nil {
-		var err error
-		if found, err = next.readJournal(b.path+journalSuffix, b.root); err != nil {
-			return err
-		}
-		if err := next.replay(found.sound); err != nil {
-			return err
-		}
-	}
-	if found.damaged {
-		b.countLost(next.state.Load(), found.later)
-	}
-	tx, err := next.Edit(ctx)
+// adoptSalvaged checks the schema of a salvaged table, and resets its key index if keys may be lost.
+func adoptSalvaged(ctx context.Context, t *Store, s *engine.Salvaged, r *Repair) error {
+	tx, err := t.Edit(ctx)
 	if err != nil {
 		return err
 	}
 	defer tx.Abort()
-	if b.live == nil && tx.OutgrowsSchema() {
-		return ErrEarlierSchema
-	}
-	if tx.shape != nil && len(tx.Blocks()) > 0 { // its entry may be lost
-		err = tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded)
-	}
-	if (b.incomplete || found.damaged) && KeyColumns(tx.schema) != nil {
-		b.Warnings = append(b.Warnings, "keys may be lost: as after a restore, jobs with a window "+
-			"leave out the new keys of one day; import the lost rows first")
-		err = errors.Join(err, tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
-	}
-	if err != nil {
+	if err := s.CheckSchema(tx.Tx); err != nil {
 		return err
+	}
+	if (s.Incomplete || s.JournalDamaged) && KeyColumns(tx.Schema()) != nil {
+		r.Warnings = append(r.Warnings, "keys may be lost: as after a restore, jobs with a window "+
+			"leave out the new keys of one day; import the lost rows first")
+		if err := tx.MarkKeysLost(); err != nil {
+			return err
+		}
 	}
 	return tx.Commit()
 }

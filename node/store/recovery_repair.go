@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"choir.example/node/store/internal/engine"
 )
 
 // Repair says what a repair did to a table, or would do.
@@ -31,7 +33,7 @@ type Loss struct {
 func (r *Repair) Sound() bool { return len(r.Lost)+len(r.Mended) == 0 && r.Failed == "" }
 
 // noteLost adds rows to the loss of an import.
-func (r *Repair) noteLost(of *ImportRecord, rows int) {
+func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
 	id := of.Public().ID
 	i := slices.IndexFunc(r.Lost, func(l Loss) bool { return l.Import == id })
 	if i < 0 {
@@ -47,8 +49,8 @@ func repairTable(ctx context.Context, t *Store, r *Repair, dryRun bool) error {
 		return err
 	}
 	defer tx.Abort()
-	tx.usesReserve = true
-	damaged, err := tx.base.DamagedBlocks(ctx)
+	tx.UseReserve()
+	damaged, err := damagedBlocks(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -59,12 +61,12 @@ func repairTable(ctx context.Context, t *Store, r *Repair, dryRun bool) error {
 		tx.DropBlock(b.Place)
 		r.Rows -= b.Len()
 	}
-	r.Rows += int(tx.base.rows())
+	r.Rows += int(tx.Base().Len())
 	if err := repairValues(ctx, tx, r); err != nil || dryRun {
 		return err
 	}
-	if len(tx.written)+len(tx.values) > 0 {
-		tx.repairs, tx.endsJournal = true, true
+	if tx.HasWrites() {
+		tx.MarkRepair()
 		err = tx.Commit()
 	} else {
 		err = tx.EndJournal() // its pages may be damaged
@@ -76,21 +78,27 @@ func repairTable(ctx context.Context, t *Store, r *Repair, dryRun bool) error {
 	return t.RecheckFeedbackIndex(ctx)
 }
 
+func damagedBlocks(ctx context.Context, t *Store) ([]*engine.Block, error) {
+	sn := t.Pin()
+	defer sn.Close()
+	return sn.DamagedBlocks(ctx)
+}
+
 // repairValues writes the damaged values anew. Those of the indexes follow from the rows and the
 // other pages, unless only a bit has flipped.
 func repairValues(ctx context.Context, tx *change, r *Repair) error {
-	for _, v := range tx.base.state.values {
-		_, err := v.read(nil, tx.readBlob)
-		if !errors.Is(err, ErrDamaged) || tx.db.broken.Load() {
+	for _, name := range tx.Base().ValueNames("") {
+		_, err := tx.Value(name)
+		if !errors.Is(err, engine.ErrDamaged) || tx.s.Broken() {
 			if err := errors.Join(err, ctx.Err()); err != nil {
 				return err
 			}
 			continue
 		}
-		if err := tx.RepairValue(v); err != nil {
+		if err := tx.RepairValue(name); err != nil {
 			return err
 		}
-		r.noteRepaired(DescribeValue(v.name))
+		r.noteRepaired(DescribeValue(name))
 	}
 	if err := tx.RepairKeyIndex(ctx, r); err != nil {
 		return err

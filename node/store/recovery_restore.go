@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/canon"
+	"choir.example/node/store/internal/engine"
 	"choir.example/privacy/seal"
 )
 
@@ -24,36 +25,85 @@ const (
 	frameFeedbackKey = 'A'
 )
 
-// Restore reads a backup into a store without rows. It restores everything, or nothing if the
-// backup is damaged, cut short or for another key, or if ctx ends. Imports get new keys and ids.
-// progress may be nil; it receives numbers of bytes. size is the size of the backup, 0 if unknown.
-func (t *Store) Restore(
-	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64, progress func(done, size int64),
-) ([]Import, error) {
-	if err := t.restore(NewInput(ctx, r, &Source{Size: size, Progress: progress}, 0),
-		unlock); err != nil {
-		return nil, fmt.Errorf("restore %s: %w; nothing was restored", t.path, err)
-	}
-	return t.List(), nil
-}
+// Errors about a backup that cannot be read.
+var (
+	ErrDamagedBackup = errors.New("the backup is damaged or incomplete, or this is not a backup")
+	ErrNoBackup      = errors.New("this is not a backup of a store, or another version of choir made it")
+)
 
-func (t *Store) restore(r io.Reader, unlock seal.Unlock) error {
-	tx, err := t.beginRestore()
+// RestoreTable restores the encrypted backup of one table into an empty one. ledger may be nil.
+func RestoreTable(t *Store, r io.Reader, unlock seal.Unlock, ledger Ledger) error {
+	re, err := BeginRestore(t)
 	if err != nil {
 		return err
 	}
-	defer tx.Abort()
+	defer re.Abort()
 	plain, err := seal.OpenStream(r, unlock)
 	if err != nil {
 		return backupError(err)
 	}
-	if err := tx.readBackup(plain); err != nil {
+	if err := re.read(plain); err != nil {
 		return err
 	}
-	if err := t.policy.inherit(tx.ledger); err != nil {
+	if err := re.PassLedger(ledger); err != nil {
 		return err
 	}
-	return tx.commitRestore(t)
+	return re.Commit(t)
+}
+
+// Restore is a transaction that fills an empty table from a backup.
+type Restore struct {
+	tx     *change
+	ledger []byte // of the backup; nil if it has none
+}
+
+// BeginRestore starts a restore. The caller must abort it, also after Commit.
+func BeginRestore(t *Store) (*Restore, error) {
+	tx, err := t.BeginRestore()
+	if err != nil {
+		return nil, err
+	}
+	return &Restore{tx: tx}, nil
+}
+
+// Abort ends the restore. Unless it was committed, nothing is restored.
+func (r *Restore) Abort() { r.tx.Abort() }
+
+// Read reads the plaintext of the named table, as Archive.Each gives it, and takes the edit lock.
+func (r *Restore) Read(name string, plain io.Reader) error {
+	if err := r.read(plain); err != nil {
+		return err
+	}
+	if r.tx.Schema().Name != name {
+		return ErrDamagedBackup
+	}
+	return nil
+}
+
+// PassLedger gives the backup's ledger to that of the node, which may be nil. The rows must not be
+// put into use before.
+func (r *Restore) PassLedger(to Ledger) error {
+	if to == nil {
+		return nil
+	}
+	return to.Inherit(r.ledger)
+}
+
+// Commit stores what was read. emptied is the table that this one replaces, and may be nil: its
+// keys keep the day on which they were first seen.
+func (r *Restore) Commit(emptied *Store) error {
+	if err := r.tx.KeepFirstSeen(emptied); err != nil {
+		return err
+	}
+	return r.tx.Commit()
+}
+
+// noBackupError explains why the start of a backup was not found.
+func noBackupError(err error) error {
+	if errors.Is(err, seal.ErrSealed) {
+		return errors.Join(ErrNoBackup, backupError(err))
+	}
+	return ErrNoBackup
 }
 
 // backupError explains why a backup cannot be opened.
@@ -67,68 +117,55 @@ func backupError(err error) error {
 	return err
 }
 
-// beginRestore starts a change of a store without rows. The caller must abort it.
-func (t *Store) beginRestore() (*change, error) {
-	tx := t.Begin()
-	t.mu.Lock()
-	alone := t.staging == 1
-	t.mu.Unlock()
-	if !alone || len(tx.base.state.Imports) > 0 {
-		tx.Abort()
-		return nil, ErrHoldsRows
-	}
-	tx.restore = true
-	return tx, nil
-}
-
-// readBackup reads the plaintext of a backup of either version, up to io.EOF. Afterwards the change
+// read reads the plaintext of a backup of either version, up to io.EOF. Afterwards the transaction
 // holds the lock, and is ready to commit.
-func (tx *change) readBackup(plain io.Reader) error {
+func (r *Restore) read(plain io.Reader) error {
 	in := bufio.NewReaderSize(plain, 1<<16)
 	magic := make([]byte, len(backupMagic))
 	_, err := io.ReadFull(in, magic)
 	old := string(magic) == oldBackupMagic
 	if err != nil || !old && string(magic) != backupMagic {
-		return errors.Join(ErrNoBackup, onlyIf(errors.Is(err, seal.ErrSealed), backupError(err)))
+		return noBackupError(err)
 	}
-	if err := tx.readTable(in, old); err != nil {
+	if err := r.readTable(in, old); err != nil {
 		return err
 	}
 	if _, err := in.ReadByte(); !errors.Is(err, io.EOF) {
 		return errors.Join(errors.New("there is data after the end of the backup"), backupError(err))
 	}
-	return tx.lockEmpty()
+	return r.Lock()
 }
 
-// lockEmpty takes the lock for a restore.
-func (tx *change) lockEmpty() error {
-	if err := tx.Lock(context.Background()); err != nil {
+// Lock takes the edit lock, so that no row arrives from now on. It fails if one has.
+func (r *Restore) Lock() error {
+	if err := r.tx.Lock(context.Background()); err != nil {
 		return err
 	}
-	if len(tx.base.state.Imports) > 0 {
+	if len(r.tx.Base().Imports) > 0 {
 		return errors.New("rows were added in the meantime; restore into an empty store")
 	}
 	return nil
 }
 
-// restorer reads the stream of a table.
-type restorer struct {
-	tx           *change
-	old          bool            // the stream is of the first version
-	lenient      *schemas.Schema // the backup's, without required values: rows may be older than a column
-	to           *Appender       // the import to which rows belong
-	want         int             // its number of rows, by its record
-	got          int             // its rows so far
-	last         uint64          // place of its last block
-	feedbackRows int             // its rows that have an answer
-	rows         uint64          // of all imports
-	batch        Batch
+// streamReader reads the stream of a table.
+type streamReader struct {
+	*Restore
+	old          bool                   // the stream is of the first version
+	lenient      *schemas.Schema        // the backup's, without required values: rows may be older than a column
+	imports      []*engine.ImportRecord // so far
+	to           *engine.Appender       // the import to which rows belong
+	want         int                    // its number of rows, by its record
+	got          int                    // its rows so far
+	last         uint64                 // place of its last block
+	feedbackRows int                    // its rows that have an answer
+	rows         uint64                 // of all imports
+	batch        engine.Rows
 	row          schemas.Row // an old row of feedback that awaits its answer
 }
 
 // readTable reads the stream of a table, and no byte more.
-func (tx *change) readTable(in *bufio.Reader, old bool) error {
-	re := &restorer{tx: tx, old: old}
+func (r *Restore) readTable(in *bufio.Reader, old bool) error {
+	re := &streamReader{Restore: r, old: old}
 	var body []byte
 	for {
 		kind, err := readFrame(in, &body)
@@ -162,7 +199,7 @@ func readFrame(in *bufio.Reader, body *[]byte) (byte, error) {
 	return kind, err
 }
 
-func (re *restorer) take(kind byte, body []byte) error {
+func (re *streamReader) take(kind byte, body []byte) error {
 	switch {
 	case kind == frameSchema && re.lenient == nil:
 		return re.takeSchema(body)
@@ -170,10 +207,10 @@ func (re *restorer) take(kind byte, body []byte) error {
 		return re.takeImport(body)
 	case kind == frameValue && re.lenient != nil && !re.old:
 		r := canon.NewReader(body)
-		if name := r.String(); r.Err() == nil && InBackups(name) {
+		if name := r.String(); r.Err() == nil && engine.InBackups(name) {
 			value := body[len(binary.AppendUvarint(nil, uint64(len(name))))+len(name):]
 			if name == ledgerValue {
-				re.tx.ledger = slices.Clone(value)
+				re.ledger = slices.Clone(value)
 				return nil
 			}
 			return re.tx.PutValue(name, value)
@@ -182,14 +219,14 @@ func (re *restorer) take(kind byte, body []byte) error {
 		return re.takeBlock(body)
 	case kind == frameRow && re.to != nil && re.old:
 		return re.takeRow(body)
-	case kind == frameFeedbackKey && re.row != nil && len(body) == len(FeedbackKey{}):
+	case kind == frameFeedbackKey && re.row != nil && len(body) == len(engine.FeedbackKey{}):
 		re.feedbackRows++
-		return re.addOld(FeedbackKey(body))
+		return re.addOld(engine.FeedbackKey(body))
 	}
 	return fmt.Errorf("the backup has a part %q in the wrong place", kind)
 }
 
-func (re *restorer) takeSchema(body []byte) error {
+func (re *streamReader) takeSchema(body []byte) error {
 	schema, err := schemas.ParseSchema(body)
 	if err != nil {
 		return err
@@ -205,84 +242,79 @@ func (re *restorer) takeSchema(body []byte) error {
 }
 
 // takeImport ends an import and starts the next.
-func (re *restorer) takeImport(body []byte) error {
+func (re *streamReader) takeImport(body []byte) error {
 	if err := re.checkImport(); err != nil {
 		return err
 	}
-	var r ImportRecord
+	var r engine.ImportRecord
 	err := json.Unmarshal(body, &r)
-	if err == nil && r.Feedback && slices.ContainsFunc(re.tx.added,
-		func(r *ImportRecord) bool { return r.Feedback }) {
+	if err == nil && r.Feedback && slices.ContainsFunc(re.imports,
+		func(r *engine.ImportRecord) bool { return r.Feedback }) {
 		err = errors.New("it is feedback, as an earlier one is")
 	}
 	if err != nil {
-		return fmt.Errorf("import %d of the backup: %w", len(re.tx.added)+1, err)
+		return fmt.Errorf("import %d of the backup: %w", len(re.imports)+1, err)
 	}
 	if re.to != nil { // only the newest import needs an appender, and its memory
-		re.to.flush()
-		re.tx.appenders = nil
-		if re.to.err != nil {
-			return re.to.err
+		if err := re.to.Close(); err != nil {
+			return err
 		}
 	}
 	r.ID = re.tx.NewImportID()
 	re.to, re.want, re.got, re.last, re.feedbackRows = re.tx.AddImport(r), r.Rows+r.Hidden, 0, 0, 0
-	re.to.Now = r.Time.Unix()
+	re.to.Now, re.imports = r.Time.Unix(), append(re.imports, re.to.Import)
 	return nil
 }
 
-func (re *restorer) takeBlock(body []byte) error {
+func (re *streamReader) takeBlock(body []byte) error {
 	tx, rows, r := re.tx, &re.batch, canon.NewReader(body)
-	place, marks := r.Uint(), r.Bytes()
-	var head canon.Writer
-	head.Uint(place)
-	head.Bytes(marks)
-	if r.Err() != nil || place <= re.last || place > math.MaxInt64 || tx.written[place] != nil ||
-		rows.decode(body[len(head.Buf):], tx.shape.Width(), nil) != nil ||
-		applyMarks(marks, rows.Meta) != nil {
+	block := engine.BlockData{Place: r.Uint(), Marks: r.Bytes()}
+	if r.Err() == nil {
+		block.Plain = body[len(blockHead(block)):]
+	}
+	if r.Err() != nil || block.Place <= re.last || block.Place > math.MaxInt64 ||
+		tx.Changed(block.Place) || block.Decode(tx.Shape(), rows) != nil {
 		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got, re.to.Import.File)
 	}
 	for i, m := range rows.Meta {
 		re.got++
-		if re.lenient.Check(rows.Row(i)) != nil || CheckPart(m.Part) != nil {
+		if re.lenient.Check(rows.Row(i)) != nil || engine.CheckPart(m.Part) != nil {
 			return re.unfit()
 		}
-		if m.feedbackKey != (FeedbackKey{}) {
+		if rows.FeedbackKey(i) != (engine.FeedbackKey{}) {
 			re.feedbackRows++
 		}
 	}
-	for last := tx.db.lastPlace.Load(); last < place; last = tx.db.lastPlace.Load() {
-		tx.db.lastPlace.CompareAndSwap(last, place)
-	}
-	rows.place, re.last, re.rows = place, place, re.rows+uint64(rows.Len())
-	return tx.write(re.to.Import.ID, rows)
+	re.last, re.rows = block.Place, re.rows+uint64(rows.Len())
+	return tx.RestoreBlock(re.to.Import.ID, rows)
 }
 
-func (re *restorer) unfit() error {
+func (re *streamReader) unfit() error {
 	return fmt.Errorf("row %d of import %s does not fit the schema", re.got, re.to.Import.File)
 }
 
-func (re *restorer) takeRow(body []byte) (err error) {
+func (re *streamReader) takeRow(body []byte) (err error) {
 	re.got++
 	re.rows++
-	if re.row, err = re.tx.schema.DecodeRow(body); err != nil {
+	if re.row, err = re.tx.Schema().DecodeRow(body); err != nil {
 		return re.unfit()
 	}
 	if re.to.Import.Feedback {
 		return nil
 	}
-	return re.addOld(FeedbackKey{})
+	return re.addOld(engine.FeedbackKey{})
 }
 
 // addOld adds the row that was read last.
-func (re *restorer) addOld(answer FeedbackKey) error {
-	_, err := re.to.AddUnchecked(re.row, Meta{Part: re.to.Import.PartOf(re.got), feedbackKey: answer})
+func (re *streamReader) addOld(key engine.FeedbackKey) error {
+	meta := engine.WithFeedbackKey(engine.Meta{Part: re.to.Import.PartOf(re.got)}, key)
+	_, err := re.to.AddUnchecked(re.row, meta)
 	re.row = nil
 	return err
 }
 
 // checkImport checks that the newest import is complete.
-func (re *restorer) checkImport() error {
+func (re *streamReader) checkImport() error {
 	switch {
 	case re.to == nil:
 	case re.got != re.want:
@@ -297,7 +329,7 @@ func (re *restorer) checkImport() error {
 }
 
 // checkEnd checks that the stream is complete.
-func (re *restorer) checkEnd(body []byte) error {
+func (re *streamReader) checkEnd(body []byte) error {
 	if n, k := binary.Uvarint(body); k != len(body) || n != re.rows {
 		return fmt.Errorf("the backup should have %d rows and has %d", n, re.rows)
 	}

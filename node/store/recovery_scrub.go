@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"choir.example/internal/platform/pause"
+	"choir.example/node/store/internal/engine"
 )
 
 // scrubRate is how many bytes a second Scrub reads.
@@ -17,44 +18,40 @@ const scrubRate = 4 << 20
 // Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
 // wait for a few rows at most.
 func (t *Store) Scrub(ctx context.Context) error {
-	var rows Batch
+	var rows engine.Rows
 	pace := &slowReader{ctx: ctx}
-	for _, b := range t.state.Load().Blocks {
+	for _, b := range t.State().Blocks {
 		if err := t.VerifyBlock(b.Place, &rows); err != nil {
 			return err
 		}
-		if err := pace.wait(len(rows.plain)); err != nil {
+		if err := pace.wait(rows.StoredSize()); err != nil {
 			return err
 		}
 	}
-	err := t.VerifyPages(ctx)
+	err := t.VerifyPages(ctx, func(f io.ReaderAt) io.ReaderAt { return &slowReader{ctx, f, 0} })
 	if err == nil && ctx.Err() == nil {
-		if err = scrubDirectory(t, pace); !errors.Is(err, ErrDamaged) {
+		if err = scrubDirectory(t, pace); !errors.Is(err, engine.ErrDamaged) {
 			return cmp.Or(ctx.Err(), err)
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		t.damage.stopWrites(err)
+		t.StopWrites(err)
 	}
 	return ctx.Err()
 }
 
 // scrubDirectory reads the values, and what the next start will need.
 func scrubDirectory(t *Store, pace *slowReader) error {
-	for _, name := range t.names("") {
+	for _, name := range t.State().ValueNames("") {
 		b, err := t.Value(name)
-		if errors.Is(err, ErrDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back
+		if errors.Is(err, engine.ErrDamaged) && strings.HasPrefix(name, vectorsPrefix) { // they come back
 			err = t.dropValue(pace.ctx, name)
 		}
 		if err := errors.Join(err, pace.wait(len(b))); err != nil {
 			return err
 		}
 	}
-	if err := t.lockEdits(pace.ctx); err != nil {
-		return err
-	}
-	defer func() { <-t.edits }()
-	return t.checkDirectory()
+	return t.VerifyDirectory(pace.ctx)
 }
 
 // slowReader reads at most scrubRate bytes a second.

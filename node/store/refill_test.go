@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
 )
 
 // However an import loses its last row, its file brings the rows back with their first day.
@@ -19,7 +20,7 @@ func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 			return f
 		},
 		"directory": func(f *forgetful) *forgetful {
-			wipeEntry(t, f.Main(), f.Main().state.Load().Blocks[0])
+			must(t, f.Main().db().CorruptEntry(f.Main().db().State().Blocks[0]))
 			f.restart()
 			f.repaired()
 			return f
@@ -52,12 +53,12 @@ func TestSmallFileKeepsItsFirstDay(t *testing.T) {
 // One customer is erased before the import, one before the damage, and one after it with the last
 // row that the import has.
 func TestRefilledRowsKeepTheirSplit(t *testing.T) {
-	f, file := newForgetful(t), ordersFrom(0, MaxBlockRows+22)
+	f, file := newForgetful(t), ordersFrom(0, engine.MaxBlockRows+22)
 	s := f.orders(orderOwner)
 	f.erase("c1")
 	importOrders(t, s, file, Source{})
 	f.erase("c2")
-	before, last := ordersIn(t, s), fmt.Sprint("c", (MaxBlockRows+21)%50)
+	before, last := ordersIn(t, s), fmt.Sprint("c", (engine.MaxBlockRows+21)%50)
 	flipBlock(t, s, 0)
 	if all := f.repaired(); all[0].Rows != 1 {
 		t.Fatalf("%+v", all)

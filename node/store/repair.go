@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"choir.example/internal/platform/osfile"
+	"choir.example/node/store/internal/engine"
 )
 
 // Repair reads all tables, or only the named one. It drops the blocks of rows that are damaged, and
@@ -54,11 +55,20 @@ func (t *Tables) repair(ctx context.Context, name string, dryRun bool) ([]Repair
 			return nil, ctx.Err()
 		}
 		if err != nil {
-			r = Repair{Table: s.name(), Failed: DiskError(err).Error()}
+			r = Repair{Table: s.name(), Failed: engine.DiskError(err).Error()}
 		}
 		all = append(all, r)
 	}
 	return all, nil
+}
+
+// rebuild repairs a table by way of a new file. The caller holds mu.
+func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) error {
+	if s.store == nil && !errors.Is(s.err, engine.ErrDamaged) {
+		return s.err
+	}
+	return Rebuild(ctx, s.dir, engine.Config{Key: t.key.Sub("store"), Log: t.log}, t.policy, s.store, r, dryRun,
+		func(path string) error { return t.swap(ctx, s, path) })
 }
 
 // swap gives a table another file, and opens it again.

@@ -3,9 +3,9 @@ package store
 import (
 	"bytes"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	randv2 "math/rand/v2"
 	"os"
@@ -21,9 +21,8 @@ import (
 	"choir.example/internal/testutil/testseed"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
 	"choir.example/privacy/seal"
-
-	"go.etcd.io/bbolt"
 )
 
 // orders makes the table of orders.
@@ -73,7 +72,7 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 	for name, more := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey}} {
 		t.Run(name, func(t *testing.T) {
 			f := newForgetful(t)
-			s, file := f.orders(more...), ordersFrom(0, 2*MaxBlockRows+9)
+			s, file := f.orders(more...), ordersFrom(0, 2*engine.MaxBlockRows+9)
 			id := importOrders(t, s, file, Source{}).Import.ID
 			f.table("other", noOwner)
 			f.add("other", "1@0=1")
@@ -83,13 +82,13 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 
 			lock, unlock := nodetest.LockPair(t)
 			var backup bytes.Buffer
-			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), RepairHint, "--skip-damaged")
+			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), engine.RepairHint, "--skip-damaged")
 			backup.Reset()
 			var lacks []Loss
 			f.ok(f.BackupSound(t.Context(), "", &backup, lock, func(l Loss) { lacks = append(lacks, l) }))
-			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", MaxBlockRows}}
+			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", engine.MaxBlockRows}}
 			if !slices.Equal(lacks, want) || !slices.Equal(all[0].Lost, want) ||
-				all[0].Rows != MaxBlockRows+9 || !all[1].Sound() {
+				all[0].Rows != engine.MaxBlockRows+9 || !all[1].Sound() {
 				t.Fatalf("the backup lacks %v; repaired: %+v", lacks, all)
 			}
 			elsewhere := newForgetful(t)
@@ -97,8 +96,8 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 			f.ok(err)
 			f.restart()
 			for _, s := range []*Store{f.named("orders"), elsewhere.named("orders")} {
-				wantAmong(t, s, before, MaxBlockRows)
-				wantImported(t, importOrders(t, s, file, Source{}), MaxBlockRows, 0, MaxBlockRows+9, 0)
+				wantAmong(t, s, before, engine.MaxBlockRows)
+				wantImported(t, importOrders(t, s, file, Source{}), engine.MaxBlockRows, 0, engine.MaxBlockRows+9, 0)
 				wantAmong(t, s, before, 0)
 				if !importOrders(t, s, file, Source{}).Already {
 					t.Error("the file is imported a third time")
@@ -126,12 +125,12 @@ func TestRepairOfImagesAndTexts(t *testing.T) {
 		importCSV(t, s, Train, file)
 		before, err := s.Rows(Train)
 		f.ok(err)
-		flipBlock(t, s, len(s.state.Load().Blocks)-1) // it has one row
+		flipBlock(t, s, len(s.db().State().Blocks)-1) // it has one row
 		if all := f.repaired(); lostRows(all) != 1 {
 			t.Errorf("%+v", all)
 		}
 		importCSV(t, s, Train, file)
-		if after, err := s.Rows(Train); err != nil || !slices.EqualFunc(before, after, sameBits) {
+		if after, err := s.Rows(Train); err != nil || !slices.EqualFunc(before, after, func(a, b schemas.Row) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
 			t.Errorf("%s: %d rows, or others than before: %v", schema.Name, len(after), err)
 		}
 	}
@@ -145,7 +144,7 @@ func TestRepairFinishesAnErasure(t *testing.T) {
 	f.add("a", "5@-1=3 77@-1=4")
 	owner := f.owner("77")
 	flipBlock(t, f.named("a"), 1)
-	nodetest.WantError(t, f.Erase(t.Context(), owner), RepairHint)
+	nodetest.WantError(t, f.Erase(t.Context(), owner), engine.RepairHint)
 	if all := f.repaired(); lostRows(all) != 2 || f.Erasing() {
 		t.Errorf("%+v, erasing: %v", all, f.Erasing())
 	}
@@ -156,12 +155,9 @@ func TestRepairFinishesAnErasure(t *testing.T) {
 // spoil changes the sealed bytes of the values whose names end alike.
 func spoil(t *testing.T, s *Store, suffix string, how func([]byte)) {
 	t.Helper()
-	for _, v := range s.state.Load().values {
-		b := &Block{body: v.body}
-		if strings.HasSuffix(v.name, suffix) && v.body.id != 0 {
-			sealed := sealedBlock(t, s, b)
-			how(sealed)
-			must(t, s.update(func(btx *bbolt.Tx) error { return blobOf(btx, b).Put(blobKey, sealed) }))
+	for _, name := range s.db().State().ValueNames("") {
+		if strings.HasSuffix(name, suffix) {
+			must(t, s.db().CorruptValue(name, how))
 		}
 	}
 }
@@ -190,7 +186,7 @@ func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 			}
 			spoil(t, s, "/1", c.how) // the second of three pages
 			_, err := s.Import(t.Context(), strings.NewReader(ordersFrom(0, 2000)), Source{})
-			nodetest.WantError(t, err, RepairHint)
+			nodetest.WantError(t, err, engine.RepairHint)
 			if r := f.repaired()[0]; len(r.Lost) > 0 || (len(r.Warnings) > 0) != c.doubt {
 				t.Errorf("%+v", r)
 			}
@@ -226,7 +222,7 @@ func busyShop(t *testing.T, imports int) (dir string, box *seal.Box, all map[int
 	}
 	box, err := seal.OpenKeys(filepath.Join(f.dir, "keys"), rand.Reader)
 	must(t, err)
-	return filepath.Dir(copyFiles(t, f.dir)), box, ordersIn(t, s)
+	return copyFiles(t, f.dir), box, ordersIn(t, s)
 }
 
 // damagedCopy opens a copy of a directory in which one file was changed.
@@ -234,7 +230,7 @@ func damagedCopy(
 	t *testing.T, dir string, box *seal.Box, file string, how func([]byte),
 ) *forgetful {
 	t.Helper()
-	f := &forgetful{t: t, dir: filepath.Dir(copyFiles(t, dir))}
+	f := &forgetful{t: t, dir: copyFiles(t, dir)}
 	b, err := os.ReadFile(filepath.Join(f.dir, file))
 	must(t, err)
 	how(b)
@@ -242,77 +238,61 @@ func damagedCopy(
 	f.Tables, err = OpenTables(f.dir, box)
 	must(t, err)
 	t.Cleanup(func() { _ = f.Close() })
-	if why := f.Damage(); why != "" && !strings.Contains(why, RepairHint) {
+	if why := f.Damage(); why != "" && !strings.Contains(why, engine.RepairHint) {
 		t.Errorf("no cure in %q", why)
 	}
 	return f
 }
 
-// notingReader notes where each page starts that is read.
-type notingReader struct {
-	io.ReaderAt
-	starts []int
-}
+// Layout of bbolt's pages.
+const (
+	pageHeader, pageElement, metaBytes = 16, 16, 64
+	branchPage, leafPage               = 1, 2
+)
 
-func (r *notingReader) ReadAt(b []byte, at int64) (int, error) {
-	if len(b) > metaBytes && !slices.Contains(r.starts, int(at)) {
-		r.starts = append(r.starts, int(at))
-	}
-	return r.ReaderAt.ReadAt(b, at)
-}
+func pageKind(page []byte) uint16 { return binary.NativeEndian.Uint16(page[8:]) }
+func pageCount(page []byte) int   { return int(binary.NativeEndian.Uint16(page[10:])) }
 
 // usedPages returns a store's file, and where its pages in use start. They are in the order of the
-// tree, because bbolt numbers them by chance.
+// tree, because bbolt numbers them at random. The last one lists the free pages.
 func usedPages(t *testing.T, dir string) (file []byte, starts []int) {
 	file, err := os.ReadFile(filepath.Join(dir, FileName))
 	must(t, err)
-	r := &notingReader{ReaderAt: bytes.NewReader(file), starts: []int{0, os.Getpagesize()}}
-	c, root, free, err := newestMeta(r, uint64(len(file)))
-	must(t, errors.Join(err, c.bucket(root), c.freelist(free)))
-	return file, r.starts
+	size := os.Getpagesize()
+	u32 := func(at int) int { return int(binary.NativeEndian.Uint32(file[at:])) }
+	u64 := func(at int) int { return int(binary.NativeEndian.Uint64(file[at:])) }
+	var walk func(id int)
+	walk = func(id int) {
+		page := id * size
+		starts = append(starts, page)
+		for i := range pageCount(file[page:]) {
+			e := page + pageHeader + i*pageElement
+			if pageKind(file[page:]) == branchPage {
+				walk(u64(e + 8))
+			} else if value := e + u32(e+4) + u32(e+8); u32(e) == 1 && u64(value) != 0 { // a bucket
+				walk(u64(value))
+			}
+		}
+	}
+	meta := pageHeader
+	if u64(size+meta+48) > u64(meta+48) {
+		meta += size
+	}
+	starts = []int{0, size}
+	walk(u64(meta + 16))
+	return file, append(starts, u64(meta+32)*size)
 }
 
 // usedByte draws a byte of a page that holds something. Every other one is among the elements.
 func usedByte(rng *randv2.Rand, page []byte) int {
 	used := pageHeader + metaBytes
-	if kind := flags(page); kind == flagLeaf || kind == flagBranch {
-		used = pageHeader + pageElement*count(page)
+	if kind := pageKind(page); kind == leafPage || kind == branchPage {
+		used = pageHeader + pageElement*pageCount(page)
 	}
-	if rng.IntN(2) == 0 && flags(page) == flagLeaf {
+	if rng.IntN(2) == 0 && pageKind(page) == leafPage {
 		used = len(bytes.TrimRight(page, "\x00"))
 	}
 	return int(rng.Float64() * float64(used))
-}
-
-// A flipped bit can make an element look like one of another kind, which no seal proves.
-func TestSalvageOfAFlippedElement(t *testing.T) {
-	dir, box, _ := busyShop(t, 12)
-	file, starts := usedPages(t, dir)
-	path, box := filepath.Join(dir, FileName), box.Sub("store")
-	keys, err := openKeyFile(filepath.Join(dir, KeysFileName), box)
-	must(t, err)
-	for i, start := range starts {
-		page := file[start:]
-		for at := 0; flags(page) == flagLeaf && at < pageHeader+count(page)*pageElement; at++ {
-			for bit := range 8 {
-				hard := at%pageElement == 8 && bit == 3 || at%pageElement == 5 && bit == 6 ||
-					at == 12 && bit < 2 // the page seems to include the free pages after it
-				if !hard && !tier.Soak.Enabled() {
-					continue
-				}
-				place := start + at
-				overwrite(t, path, place, []byte{file[place] ^ 1<<bit})
-				w, err := openDamagedFile(path, box, keys)
-				must(t, err)
-				if found, _, whole := w.salvage(); !whole || found.layout != journalLayout {
-					t.Errorf("page %d of the tree, byte %d, bit %d: whole: %v, layout %q", i, at, bit,
-						whole, found.layout)
-				}
-				must(t, w.f.Close())
-				overwrite(t, path, place, file[place:place+1])
-			}
-		}
-	}
 }
 
 // Wherever a bit flips, the repair loses at most one block, counts it, and forgets no key.
@@ -330,7 +310,7 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 			case 0:
 				file, page, at = KeysFileName, 0, rng.IntN(100)
 			case 1:
-				file, at = FileName+journalSuffix, rng.IntN(7*pageBytes)
+				file, at = journalFile, rng.IntN(7*pageBytes)
 				page = at / pageBytes
 			}
 			name := fmt.Sprintf("seed %d, %s, page %d, byte %d, bit %d", seed, file, page,
@@ -359,25 +339,18 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 	}
 }
 
-// wipeEntry overwrites an entry of the directory.
-func wipeEntry(t *testing.T, s *Store, e entry) {
-	must(t, s.update(func(btx *bbolt.Tx) error {
-		return btx.Bucket(bucketDirectory).Put([]byte(e.slot()), make([]byte, 100))
-	}))
-}
-
 // A running node has the directory in memory, and loses nothing with it. A stopped one loses the
 // block of a lost entry, and only the name of a lost record.
 func TestRepairOfALostDirectory(t *testing.T) {
-	for running, lost := range map[bool]int{true: 0, false: MaxBlockRows} {
+	for running, lost := range map[bool]int{true: 0, false: engine.MaxBlockRows} {
 		f := newForgetful(t)
 		s := f.orders(orderKey)
-		importOrders(t, s, ordersFrom(10, 10+2*MaxBlockRows), Source{})
+		importOrders(t, s, ordersFrom(10, 10+2*engine.MaxBlockRows), Source{})
 		importOrders(t, s, ordersFrom(0, 5), Source{})
 		must(t, errors.Join(sendOrder(t, s, 6, 1), sendOrder(t, s, 7, 1)))
-		before, st := ordersIn(t, s), s.state.Load()
-		wipeEntry(t, s, st.Blocks[0])
-		wipeEntry(t, s, st.Imports[1])
+		before, st := ordersIn(t, s), s.db().State()
+		must(t, s.db().CorruptEntry(st.Blocks[0]))
+		must(t, s.db().CorruptEntry(st.Imports[1]))
 		if !running {
 			f.restart()
 		}
@@ -392,7 +365,7 @@ func TestRepairOfALostDirectory(t *testing.T) {
 
 func TestRepairOfAWipedJournal(t *testing.T) {
 	dir, box, before := busyShop(t, 1)
-	f := damagedCopy(t, dir, box, FileName+journalSuffix, func(b []byte) {
+	f := damagedCopy(t, dir, box, journalFile, func(b []byte) {
 		clear(b[3*pageBytes:][:pageBytes])
 	})
 	if all := f.repaired(); lostRows(all) != 4 || len(all[0].Warnings) != 2 {
@@ -425,18 +398,19 @@ func TestRepairSurvivesAFaultAtEachWrite(t *testing.T) {
 			s := f.Main()
 			flipBlock(t, s, 1)
 			if rebuilds {
-				wipeEntry(t, s, s.state.Load().Imports[0])
+				must(t, s.db().CorruptEntry(s.db().State().Imports[0]))
 			}
 			left, after := writes, []*forgetful{f}
-			s.beforeWrite = func() error {
+			s.db().SetBeforeWrite(func() error {
 				if left--; left == -1 {
 					after = append(after, damagedCopy(t, f.dir, box, FileName, func([]byte) {}))
 				}
 				return onlyIf(left < 0, syscall.ENOSPC)
-			}
+			})
 			_, err := f.Repair(t.Context(), "", false)
 			f.ok(err)
-			done, s.beforeWrite = left >= 0, func() error { return nil }
+			done = left >= 0
+			s.db().SetBeforeWrite(func() error { return nil })
 			for _, f := range after {
 				f.repaired()
 				wantAmong(t, f.Main(), before, 10)

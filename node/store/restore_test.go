@@ -3,14 +3,18 @@ package store
 import (
 	"bufio"
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"testing"
 	"time"
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
 )
 
 // streamOf returns the stream of a table with some frames, as pairs of a kind and a body.
@@ -27,21 +31,28 @@ func streamOf(t testing.TB, frames ...any) []byte {
 
 // blockFrame returns the body of a frame with one row.
 func blockFrame(place byte, row schemas.Row, m Meta) []byte {
-	rows := Batch{width: len(row)}
-	rows.add(row, m)
-	return append([]byte{place, 0}, rows.encode(&Shape{})...)
+	constant := func(out []byte, x float64) []byte {
+		return binary.LittleEndian.AppendUint64(append(out, 0), math.Float64bits(x))
+	}
+	part := slices.Index(append(Parts(), ""), m.Part)
+	out := []byte{place, 0, 1}                                              // no marks, one row
+	out = append(constant(constant(constant(out, float64(part)), 0), 0), 0) // no times, no feedback
+	for _, x := range row {
+		out = constant(out, x)
+	}
+	return out
 }
 
 func restoreStream(s *Store, magic string, stream []byte) error {
-	tx, err := s.beginRestore()
+	r, err := BeginRestore(s)
 	if err != nil {
 		return err
 	}
-	defer tx.Abort()
-	if err := tx.readBackup(bytes.NewReader(append([]byte(magic), stream...))); err != nil {
+	defer r.Abort()
+	if err := r.read(bytes.NewReader(append([]byte(magic), stream...))); err != nil {
 		return err
 	}
-	return tx.commitRestore(s)
+	return r.Commit(s)
 }
 
 func TestMalformedBlocksAreRefused(t *testing.T) {
@@ -81,7 +92,7 @@ func TestOldBackupIsRestored(t *testing.T) {
 	for range 50 {
 		frames = append(frames, frameRow, row)
 	}
-	d := FeedbackKeyOf("p")
+	d := engine.FeedbackKeyOf("p")
 	frames = append(frames, frameImport, []byte(`{"rows":1,"shares":{"train":100},"feedback":true}`),
 		frameRow, row, frameFeedbackKey, d[:], frameEnd, []byte{51})
 	s := openTestStore(t, t.TempDir())
@@ -89,7 +100,7 @@ func TestOldBackupIsRestored(t *testing.T) {
 	sn := s.Snapshot()
 	defer sn.Close()
 	for i, r := range listOf(t, sn)[:50] {
-		if r.meta.Part != PartOfRow(DefaultShares(), "aa", i+1) || r.meta.Arrived != 1767323045 {
+		if r.meta.Part != engine.PartOfRow(DefaultShares(), "aa", i+1) || r.meta.Arrived != 1767323045 {
 			t.Errorf("row %d has %+v", i+1, r.meta)
 		}
 	}
@@ -102,13 +113,13 @@ func TestOldBackupIsRestored(t *testing.T) {
 func TestBackupLeavesOutLocalValues(t *testing.T) {
 	s, to := toyStore(t, t.TempDir(), 1), openTestStore(t, t.TempDir())
 	must(t, commitEdit(t, s, func(tx *change) error {
-		return errors.Join(tx.PutValue("a", nil), tx.PutValue(LocalPrefix+"a", nil))
+		return errors.Join(tx.PutValue("a", nil), tx.PutValue(engine.LocalPrefix+"a", nil))
 	}))
 	var plain bytes.Buffer
 	writePlainBackup(t, s, &plain)
 	must(t, restoreStream(to, "", plain.Bytes()))
-	if len(to.names("a")) != 1 || len(to.names(LocalPrefix+"a")) != 0 {
-		t.Errorf("restored %q", to.names(""))
+	if len(to.db().State().ValueNames("a")) != 1 || len(to.db().State().ValueNames(engine.LocalPrefix+"a")) != 0 {
+		t.Errorf("restored %q", to.db().State().ValueNames(""))
 	}
 }
 
@@ -120,7 +131,7 @@ func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 	writePlainBackup(t, from, &plain)
 	empty := openTestStore(t, dir)
 	must(t, empty.Close())
-	atEachWrite(t, dir, empty.box,
+	atEachWrite(t, dir,
 		func(s *Store) error { return restoreStream(s, "", plain.Bytes()) },
 		func(s *Store, done bool) {
 			if s.Schema() == nil && !done {
@@ -141,14 +152,17 @@ func FuzzBackupStream(f *testing.F) {
 	s := openTestStore(f, f.TempDir())
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		for _, old := range []bool{false, true} {
-			tx, err := s.beginRestore()
+			r, err := BeginRestore(s)
 			must(t, err)
-			if tx.readTable(bufio.NewReader(bytes.NewReader(stream)), old) == nil {
-				must(t, editBlocks(tx, func(*Batch) {}, tx.Rewrite))
-				_, err = tx.nextState()
+			if r.readTable(bufio.NewReader(bytes.NewReader(stream)), old) == nil {
+				must(t, editBlocks(r.tx, func(*engine.Rows) {}, r.tx.Rewrite))
+				for _, b := range r.tx.Blocks() {
+					if !b.AllAssigned() {
+						t.Errorf("the block at %d could not be committed", b.Place)
+					}
+				}
 			}
-			tx.Abort()
-			must(t, err)
+			r.Abort()
 		}
 	})
 }
@@ -156,7 +170,7 @@ func FuzzBackupStream(f *testing.F) {
 // writePlainBackup writes the plaintext of a backup.
 func writePlainBackup(t *testing.T, s *Store, plain *bytes.Buffer) {
 	t.Helper()
-	sn := s.Snapshot()
-	defer sn.Close()
-	must(t, sn.writeBackup(t.Context(), plain, nil))
+	b := NewBackup(s, nil)
+	defer b.Close()
+	must(t, b.writePlain(t.Context(), plain, nil))
 }

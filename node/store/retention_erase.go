@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -67,7 +68,7 @@ func (n *Tables) hideOrdered(ctx context.Context, orders forget.Tombstones) erro
 // replaced. hidden says that all rows of the orders are hidden, so the others need no test.
 func (n *Tables) destroyOrdered(ctx context.Context, orders forget.Tombstones, hidden bool) error {
 	err := n.withOrdered(ctx, orders, func(pass *RowPass, ordered Predicate) error {
-		_, err := pass.DestroyRows(func(row schemas.Row, m *Meta) bool {
+		_, err := pass.DestroyRows(func(row schemas.Row, m *engine.Meta) bool {
 			return (!hidden || m.Hidden&HiddenErased != 0) && ordered(row, m)
 		})
 		return err
@@ -85,7 +86,7 @@ func (n *Tables) withOrdered(
 ) error {
 	return n.passOwned(ctx, func(pass *RowPass) error {
 		pass.WholeOwners = true
-		return f(pass, ErasedBy(pass.schema, orders))
+		return f(pass, ErasedBy(pass.Schema(), orders))
 	})
 }
 
@@ -131,8 +132,8 @@ func (n *Tables) eraseOwnerless(ctx context.Context) error {
 	n.mu.Lock() // a restore under way may bring further tables
 	defer n.mu.Unlock()
 	return n.passOwned(ctx, func(pass *RowPass) error {
-		owners := forget.OwnersOf(pass.schema)
-		_, err := pass.DestroyRows(func(row schemas.Row, _ *Meta) bool { return owners.Lacks(row) })
+		owners := forget.OwnersOf(pass.Schema())
+		_, err := pass.DestroyRows(func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
 		return err
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/sealedfile"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -119,7 +120,7 @@ func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
 	unread := e.store.Pass(ctx, e.count)
 	if upTo := e.release(destroy); upTo != forget.Never && ctx.Err() == nil {
 		unread = e.store.Pass(ctx, func(pass *RowPass) (err error) {
-			pass.erases = false
+			pass.SetErasure(false)
 			e.Destroyed, err = pass.DestroyRows(e.older(pass, upTo))
 			return err
 		})
@@ -127,7 +128,7 @@ func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
 	}
 	if e.misHidden {
 		unread = cmp.Or(unread, e.store.Pass(ctx, func(pass *RowPass) error {
-			pass.erases = false
+			pass.SetErasure(false)
 			return pass.HideOnly(HiddenExpired, e.older(pass, hide))
 		}))
 	}
@@ -138,25 +139,25 @@ func (e *tableSweep) run(ctx context.Context, last []Expiry) error {
 }
 
 // rowTime returns a function for the time from which a row's age counts.
-func (e *tableSweep) rowTime(pass *RowPass) func(schemas.Row, *Meta) int64 {
-	times, since := forget.TimesOf(pass.schema), cmp.Or(e.Clock.Since, e.Node)
-	return func(row schemas.Row, m *Meta) int64 { return times.Born(row, m.Arrived, since) }
+func (e *tableSweep) rowTime(pass *RowPass) func(schemas.Row, *engine.Meta) int64 {
+	times, since := forget.TimesOf(pass.Schema()), cmp.Or(e.Clock.Since, e.Node)
+	return func(row schemas.Row, m *engine.Meta) int64 { return times.Born(row, m.Arrived, since) }
 }
 
 func (e *tableSweep) older(pass *RowPass, cutoff int64) Predicate {
 	born := e.rowTime(pass)
-	return func(row schemas.Row, m *Meta) bool { return born(row, m) < cutoff }
+	return func(row schemas.Row, m *engine.Meta) bool { return born(row, m) < cutoff }
 }
 
 // count finds out what there is to do.
 func (e *tableSweep) count(pass *RowPass) error {
 	hide, destroy := e.Cutoffs(e.Table)
-	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*Block).HasHidden) {
+	if hide == forget.Never && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
 		return nil
 	}
 	born := e.rowTime(pass)
 	e.revision, e.oldest = e.store.Revision(), e.Node
-	return pass.Scan(func(_ *Block, row schemas.Row, m *Meta) {
+	return pass.Scan(func(_ *engine.Block, row schemas.Row, m *engine.Meta) {
 		at := born(row, m)
 		e.oldest, e.misHidden = min(e.oldest, at), e.misHidden || at < hide != (m.Hidden&HiddenExpired != 0)
 		if at >= hide {

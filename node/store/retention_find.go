@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/privacy/audit"
 )
@@ -69,10 +70,10 @@ type OwnedRows struct {
 
 // OwnedRow is a row with readable values.
 type OwnedRow struct {
-	From    string    `json:"from"`           // a file's name, FeedbackID, or a prediction's id
-	Part    Part      `json:"part,omitempty"` // empty for a prediction
-	Arrived time.Time `json:"arrived"`
-	Hidden  bool      `json:"hidden,omitempty"` // it waits to be destroyed, and is not used
+	From    string      `json:"from"`           // a file's name, FeedbackID, or a prediction's id
+	Part    engine.Part `json:"part,omitempty"` // empty for a prediction
+	Arrived time.Time   `json:"arrived"`
+	Hidden  bool        `json:"hidden,omitempty"` // it waits to be destroyed, and is not used
 	// by column: a number, text or boolean, a list of these, or nil for a missing value
 	Values map[string]any `json:"values"`
 }
@@ -186,25 +187,25 @@ func (n *Tables) searchAll(ctx context.Context, o *Owned, values bool) error {
 
 // search finds the owner's rows in one table.
 func (o *Owned) search(pass *RowPass, found *OwnedRows, values bool, now int64) error {
-	owners, times := forget.OwnersOf(pass.schema), forget.TimesOf(pass.schema)
-	describer := found.describe(pass.schema)
+	owners, times := forget.OwnersOf(pass.Schema()), forget.TimesOf(pass.Schema())
+	describer := found.describe(pass.Schema())
 	for _, e := range parseEncodings(pass.Value(encodingsName)) {
 		if !slices.Contains(found.Encoded, e.Column) {
 			found.Encoded = append(found.Encoded, e.Column)
 		}
 	}
-	return pass.Scan(func(b *Block, row schemas.Row, m *Meta) {
+	return pass.Scan(func(b *engine.Block, row schemas.Row, m *engine.Meta) {
 		if !o.wants(owners, row, &found.Ownerless) {
 			return
 		}
 		found.Count++
 		first := time.Unix(min(m.FirstSeen, m.Arrived), 0).UTC()
-		if m.Part != Held && (found.Since.IsZero() || first.Before(found.Since)) {
+		if m.Part != engine.Held && (found.Since.IsZero() || first.Before(found.Since)) {
 			found.Since = first
 		}
 		o.latest = max(o.latest, times.Latest(row, m.Arrived, now))
 		if values {
-			found.Rows = append(found.Rows, OwnedRow{From: pass.base.state.Import(b.ImportID).File, Part: m.Part,
+			found.Rows = append(found.Rows, OwnedRow{From: pass.Base().Import(b.ImportID).File, Part: m.Part,
 				Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,
 				Values: describer.Values(row)})
 		}

@@ -2,26 +2,17 @@ package store
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"choir.example/node/internal/nodetest"
-
-	"go.etcd.io/bbolt"
+	"choir.example/node/store/internal/engine"
 )
-
-// flipBlock flips a bit of a block's rows. The file's pages stay valid.
-func flipBlock(t *testing.T, s *Store, i int) {
-	t.Helper()
-	b := s.state.Load().Blocks[i]
-	sealed := sealedBlock(t, s, b)
-	sealed[len(sealed)-1] ^= 1
-	must(t, s.update(func(btx *bbolt.Tx) error { return blobOf(btx, b).Put(blobKey, sealed) }))
-}
 
 // The scrub finds every damaged row, and notices when the rows are good again.
 func TestScrubCountsDamagedRows(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 3*MaxBlockRows+6)
+	s := toyStore(t, t.TempDir(), 3*engine.MaxBlockRows+6)
 	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
 		t.Fatalf("a sound store: %v, %s", err, s.Damage())
 	}
@@ -42,10 +33,8 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 // A damaged directory would fail the next start. The scrub tells while memory still has it.
 func TestScrubFindsADamagedDirectory(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 5)
-	must(t, s.update(func(btx *bbolt.Tx) error {
-		return btx.Bucket(bucketDirectory).Put([]byte(s.state.Load().Blocks[0].slot()), []byte("x"))
-	}))
-	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), RepairHint) {
+	must(t, s.db().CorruptEntry(s.db().State().Blocks[0]))
+	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), engine.RepairHint) {
 		t.Errorf("%v, %q", err, s.Damage())
 	}
 	lock, _ := nodetest.LockPair(t)
@@ -56,20 +45,13 @@ func TestScrubFindsADamagedDirectory(t *testing.T) {
 // nothing is written.
 func TestScrubFindsDamagedPages(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 700)
-	f, err := os.OpenFile(s.path, os.O_RDWR, 0)
+	f, err := os.OpenFile(s.db().Path(), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, _, free, err := newestMeta(f, uint64(info.Size()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte{0x77}, int64(free*c.size)+8); err != nil {
+	_, starts := usedPages(t, filepath.Dir(s.db().Path()))
+	if _, err := f.WriteAt([]byte{0x77}, int64(starts[len(starts)-1])+8); err != nil {
 		// the kind of the page that lists free pages
 		t.Fatal(err)
 	}

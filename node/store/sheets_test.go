@@ -17,6 +17,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
 )
 
 // sheet has visits of these ids: on 05/04/2026, and from 50 on on 04/04/2026.
@@ -111,7 +112,7 @@ func (s *sheetTable) forgetSheets() {
 	must(s.t, err)
 	defer tx.Abort()
 	for _, r := range s.List() {
-		tx.EditImport(r.ID).ReadSettings = ReadSettings{}
+		tx.EditImport(r.ID).ReadSettings = engine.ReadSettings{}
 	}
 	must(s.t, tx.Commit())
 }

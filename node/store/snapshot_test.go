@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"path/filepath"
 	"runtime"
 	"testing"
 
@@ -33,10 +34,12 @@ func BenchmarkScan(b *testing.B) {
 // BenchmarkOpen also reports the memory that an open store keeps.
 func BenchmarkOpen(b *testing.B) {
 	s := sessionStore(b)
+	dir := filepath.Dir(s.db().Path())
+	key := dataKey(b, dir)
 	for b.Loop() {
 		must(b, s.Close())
 		var err error
-		s, err = openStore(s.path, s.box, nil)
+		s, err = Open(dir, key)
 		must(b, err)
 	}
 	heap := func() float64 {
@@ -48,7 +51,7 @@ func BenchmarkOpen(b *testing.B) {
 	}
 	rows, open := float64(s.List()[0].Rows), heap()
 	must(b, s.Close())
-	s.state.Store(nil)
+	s = nil
 	b.ReportMetric((open-heap())/rows, "heap-B/row")
 }
 

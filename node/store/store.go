@@ -9,22 +9,35 @@
 package store
 
 import (
-	"log/slog"
-	"path/filepath"
 	"time"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/privacy/seal"
 )
 
 // Open opens the store in a node's directory, or makes one, under the node's data key. It refuses a
 // damaged file. It converts the store of an earlier version, which cannot open it afterwards.
-func Open(dir string, dataKey *seal.Box) (*Store, error) { return openLogged(dir, dataKey, nil) }
-
-// openLogged is Open with a log, which may be nil.
-func openLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Store, error) {
-	return openStore(filepath.Join(dir, FileName), dataKey.Sub("store"), log)
+func Open(dir string, dataKey *seal.Box) (*Store, error) {
+	key := dataKey.Sub("store")
+	policy := newPolicy(dir, key)
+	if err := policy.load(); err != nil {
+		return nil, err
+	}
+	return open(dir, engine.Config{Key: key}, policy, nil)
 }
+
+// open opens the store in a directory. tables may be nil.
+func open(dir string, cfg engine.Config, policy *Policy, tables *Tables) (*Store, error) {
+	db, err := engine.Open(dir, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Store{DB: db, policy: policy, tables: tables}, nil
+}
+
+// Revision counts the changes of rows and schema since the store was opened.
+func (s *Store) Revision() uint64 { return s.State().Revision }
 
 // AddExample stores the true outcome of a prediction as a row. All these rows belong to the import
 // FeedbackID. Each prediction id counts once; a second outcome gives ErrAnswered, even if it

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -152,7 +151,7 @@ func TestImportIsAllOrNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n, err := importAs(t, s, Train, c.csv, "bad.csv")
-			nodetest.WantError(t, err, append(c.says, s.path)...)
+			nodetest.WantError(t, err, append(c.says, s.db().Path())...)
 			if n != 0 {
 				t.Errorf("%d rows are said to be there", n)
 			}
@@ -232,7 +231,7 @@ func TestStoreTakesOneSchema(t *testing.T) {
 	s := toyStore(t, dir, 2)
 	other := nodetest.Schema(t)
 	other.Columns[0].Max = 99
-	nodetest.WantError(t, s.SetSchema(other), s.path, "holds rows of schema toy", "differs")
+	nodetest.WantError(t, s.SetSchema(other), s.db().Path(), "holds rows of schema toy", "differs")
 	if err := s.SetSchema(nodetest.Schema(t)); err != nil {
 		t.Errorf("the same schema again: %v", err)
 	}
@@ -316,56 +315,6 @@ func (c *callWhenRead) Read(b []byte) (int, error) {
 	return c.r.Read(b)
 }
 
-// No file contains texts or numbers of a row. Equal rows are encrypted differently.
-func TestValuesAreEncryptedAtRest(t *testing.T) {
-	dir := t.TempDir()
-	s := openTestStore(t, dir)
-	const planted, number = "planted-category-4711", 13579.246801357913
-	schema := nodetest.ParseSchema(t, `{"name":"secret","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","min":0,"max":1e6},
-		{"name":"y","kind":"boolean"}],"ignore":["note"]}`)
-	if err := s.SetSchema(schema); err != nil {
-		t.Fatal(err)
-	}
-	row := fmt.Sprintf("%v,1,%s\n", number, planted)
-	importCSV(t, s, Train, "x,y,note\n"+strings.Repeat(row, 50))
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	forms := [][]byte{
-		[]byte(planted), fmt.Appendf(nil, "%v", number),
-		binary.LittleEndian.AppendUint64(nil, math.Float64bits(number)),
-		binary.BigEndian.AppendUint64(nil, math.Float64bits(number)),
-		[]byte(`"name":"secret"`),
-	}
-	for path, body := range nodetest.ReadFiles(t, dir) {
-		for _, form := range forms {
-			if bytes.Contains(body, form) {
-				t.Errorf("%s holds %q", path, form)
-			}
-		}
-	}
-	s = openTestStore(t, dir)
-	importCSV(t, s, Train, "x,y,note\n"+strings.Repeat(row, 50)+"\n")
-	a, b := s.state.Load().Blocks[0], s.state.Load().Blocks[1]
-	if a.body.key == b.body.key || bytes.Equal(sealedBlock(t, s, a)[24:], sealedBlock(t, s, b)[24:]) {
-		t.Error("two blocks of equal rows are sealed alike")
-	}
-}
-
-// blobOf returns the bucket with the rows of a block.
-func blobOf(btx *bbolt.Tx, b *Block) *bbolt.Bucket {
-	return btx.Bucket(bucketBlobs).Bucket(numberKey(b.body.id))
-}
-
-func sealedBlock(t *testing.T, s *Store, b *Block) (sealed []byte) {
-	t.Helper()
-	must(t, s.view(func(btx *bbolt.Tx) error {
-		sealed = bytes.Clone(blobOf(btx, b).Get(blobKey))
-		return nil
-	}))
-	return sealed
-}
-
 func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
@@ -382,87 +331,6 @@ func raw(t *testing.T, dir string, f func(btx *bbolt.Tx) error) {
 	}
 	if err := errors.Join(db.Update(f), db.Close()); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// Blocks and entries are bound to their places, so moved, swapped, dropped and changed ones are
-// noticed.
-func TestMovedRowsAreFoundOut(t *testing.T) {
-	dir := t.TempDir()
-	s := toyStore(t, dir, 2*MaxBlockRows+1)
-	importCSV(t, s, Validation, nodetest.CSV(1))
-	blocks, record := s.state.Load().Blocks, []byte(s.state.Load().Imports[0].slot())
-	first, other := sealedBlock(t, s, blocks[0]), sealedBlock(t, s, blocks[3])
-	flipped, slot := sealedBlock(t, s, blocks[1]), []byte(blocks[1].slot())
-	flipped[len(flipped)-1] ^= 1
-	must(t, s.Close())
-	whole, err := os.ReadFile(s.path)
-	must(t, err)
-	put := func(i int, sealed []byte) func(*bbolt.Tx) error {
-		return func(btx *bbolt.Tx) error { return blobOf(btx, blocks[i]).Put(blobKey, sealed) }
-	}
-	second := []string{"rows 1025 to 2048 of import", "does not verify"}
-	for name, c := range map[string]struct {
-		change func(btx *bbolt.Tx) error
-		says   []string
-	}{
-		"moved to another key":    {put(1, first), second},
-		"moved to another import": {put(2, other), []string{"row 2049 of import", "does not verify"}},
-		"one bit flipped":         {put(1, flipped), second},
-		"cut":                     {put(1, []byte("x")), second},
-		"dropped in the midst": {func(btx *bbolt.Tx) error {
-			return deleteBlobs(btx, []uint64{blocks[1].body.id})
-		}, []string{"block", "is missing", RepairHint}},
-		"dropped at the end": {func(btx *bbolt.Tx) error {
-			return deleteBlobs(btx, []uint64{blocks[3].body.id})
-		}, []string{"block", "is missing", RepairHint}},
-		"dropped from the directory": {func(btx *bbolt.Tx) error {
-			return btx.Bucket(bucketDirectory).Delete(slot)
-		}, []string{"rows are missing", RepairHint}},
-		"added": {func(btx *bbolt.Tx) error {
-			all := btx.Bucket(bucketDirectory)
-			return all.Put([]byte(numberedSlot(slotBlock, 99)), bytes.Clone(all.Get(slot)))
-		}, []string{"directory", "does not verify"}},
-		"a key of another length": {func(btx *bbolt.Tx) error {
-			return btx.Bucket(bucketBlobs).Put([]byte("x"), []byte("x"))
-		}, []string{"malformed name"}},
-		"all rows gone": {func(btx *bbolt.Tx) error { return empty(btx, bucketBlobs) },
-			[]string{"block", "is missing"}},
-		"another record": {func(btx *bbolt.Tx) error {
-			return btx.Bucket(bucketDirectory).Put(record, first)
-		}, []string{"directory", "does not verify"}},
-		"another schema": {func(btx *bbolt.Tx) error {
-			return btx.Bucket(bucketMeta).Put(metaSchema, first)
-		}, []string{"schema", "does not verify"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			nodetest.WriteFile(t, s.path, whole)
-			raw(t, dir, c.change)
-			s, err := openIn(dir)
-			if err == nil {
-				_, err = s.Rows(Train)
-				_ = s.Close()
-			}
-			nodetest.WantError(t, err, append(c.says, filepath.Join(dir, "store.db"))...)
-		})
-	}
-}
-
-// The error about a row that does not fit the schema has its number, but no values, because errors
-// are logged.
-func TestErrorsOfRowsHoldNoValue(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 1)
-	b := s.state.Load().Blocks[0]
-	rows := Batch{Meta: []Meta{{Part: Train}}, values: []float64{77.125, -4, 0, 0, 1, 1}, width: 6}
-	box, err := s.box.Under(b.body.key[:])
-	must(t, err)
-	must(t, s.update(func(btx *bbolt.Tx) error {
-		return blobOf(btx, b).Put(blobKey, box.Seal(blobPlace(b.body.id), rows.encode(&Shape{})))
-	}))
-	_, err = s.Rows(Train)
-	nodetest.WantError(t, err, "row 1 of import "+b.ImportID+": the data do not fit the schema")
-	if strings.Contains(err.Error(), " -4") || strings.Contains(err.Error(), "income") {
-		t.Errorf("the error tells of the row: %v", err)
 	}
 }
 
@@ -545,34 +413,6 @@ func TestStoreWhereNothingCanBeWritten(t *testing.T) {
 	nodetest.WantError(t, err, "store.db", "it is not a file")
 }
 
-// A store that is cut anywhere is refused with advice, and the file does not change.
-func TestCutStoreIsRefused(t *testing.T) {
-	dir := t.TempDir()
-	if err := toyStore(t, dir, 500).Close(); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(dir, "store.db")
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, _, _, err := newestMeta(bytes.NewReader(whole), uint64(len(whole)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	used := len(c.seen) * int(c.size) // what follows is room for more
-	for _, n := range []int{0, 1, 64, 4095, 4096, 5000, 8192, 12288, used / 2, used - 4096, used - 1} {
-		nodetest.WriteFile(t, path, whole[:n])
-		_, err := openIn(dir)
-		nodetest.WantError(t, err, path, "the file is damaged", RepairHint)
-		if info, err := os.Stat(path); err != nil || info.Size() != int64(n) {
-			t.Errorf("the file was changed: %v, %v", info.Size(), err)
-		}
-	}
-	nodetest.WriteFile(t, path, whole)
-	wantCount(t, openTestStore(t, dir), Train, 500)
-}
-
 // If any bits flip, the store returns an error, or the right rows and accepts new ones. It never
 // crashes, hangs or returns wrong rows. A flip in a meta page undoes the last import, as after an
 // incomplete write.
@@ -598,7 +438,7 @@ func TestFlippedBitsNeverPassSilently(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	box = box.Sub("store")
+
 	const seed = 7
 	rng := randv2.New(randv2.NewPCG(seed, 0))
 	refused := 0
@@ -630,7 +470,7 @@ var errWrongRows = errors.New("other rows than were imported")
 
 // survives opens a store, reads it and imports into it. It returns the first error.
 func survives(path string, box *seal.Box, want []schemas.Row) error {
-	s, err := openStore(path, box, nil)
+	s, err := Open(filepath.Dir(path), box)
 	if err != nil {
 		return err
 	}
@@ -657,35 +497,6 @@ func survives(path string, box *seal.Box, want []schemas.Row) error {
 	}
 	return nil
 }
-
-// A branch page that refers to itself would make bbolt loop forever.
-func TestLoopOfPagesIsFound(t *testing.T) {
-	dir := t.TempDir()
-	if err := manyBlocks(t, dir).Close(); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(dir, "store.db")
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := false
-	for at := 2 * 4096; at < len(b); at += 4096 {
-		if flags(b[at:]) == flagBranch {
-			found = true
-			binary.NativeEndian.PutUint64(b[at+pageHeader+8:], binary.NativeEndian.Uint64(b[at:]))
-		}
-	}
-	if !found {
-		t.Fatal("the store has no branch page")
-	}
-	nodetest.WriteFile(t, path, b)
-	_, err = openIn(dir)
-	nodetest.WantError(t, err, "is used twice", RepairHint)
-}
-
-// manyBlocks returns a store whose directory has several pages.
-func manyBlocks(t *testing.T, dir string) *Store { return toyStore(t, dir, 40*MaxBlockRows) }
 
 // If the disk fails under an open store, all calls return errors. None crashes or hangs.
 func TestStoreWhoseFileShrinks(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
 )
 
 // A table with Grow has values that no person has seen. So it keeps a record of what people have
@@ -103,22 +104,22 @@ func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
 // SchemaToShare returns the table's schema without the rare and personal values that came with its
 // rows; see data.ToShare. It is nil if the store has no schema.
 func (t *Store) SchemaToShare() (*schemas.Schema, error) {
-	sn := t.snapshot(true)
+	sn := t.Pin()
 	defer sn.Close()
-	own, set := sn.Schema(), &schemas.Schema{}
+	own, set := sn.State().Schema, &schemas.Schema{}
 	if d := t.Declared(); d != nil {
 		set = d.Schema
 	} else if own == nil || !own.Grow {
 		return own, nil
 	}
 	shared, err := data.ToShare(own, set, func(each func(schemas.Row)) error {
-		return sn.Scan(func(row schemas.Row, _ *Meta) error {
+		return sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 			each(row)
 			return nil
 		})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read rows of %s: %w", t.path, err)
+		return nil, fmt.Errorf("read rows of %s: %w", t.Path(), err)
 	}
 	return shared, nil
 }
@@ -126,7 +127,7 @@ func (t *Store) SchemaToShare() (*schemas.Schema, error) {
 // WithoutDigests returns a schema as a table has it. A table names an encoder only as a hint. With
 // a digest it would take a vector in place of a text.
 func WithoutDigests(schema *schemas.Schema) *schemas.Schema {
-	if !KeepsTexts(schema) {
+	if !engine.KeepsTexts(schema) {
 		return schema
 	}
 	own := *schema

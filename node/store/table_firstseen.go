@@ -2,10 +2,12 @@ package store
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -18,7 +20,7 @@ const (
 	UnknownFirstSeen = 1
 	// catchUpName holds until when new keys may be ones that the backup lacks. It is empty from a
 	// restore until the first new key, and missing in a table that was never restored.
-	catchUpName = LocalPrefix + "keys/catch-up"
+	catchUpName = engine.LocalPrefix + "keys/catch-up"
 	daySeconds  = 24 * 60 * 60
 )
 
@@ -40,44 +42,43 @@ func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
 
 // catchUpEnd returns when the day ends that begins with the first new key after a restore.
 func (tx *change) catchUpEnd(now int64) (int64, error) {
-	if tx.findValue(catchUpName) == nil {
-		return UnknownFirstSeen, nil
-	}
 	b, err := tx.Value(catchUpName)
 	if err != nil {
 		return 0, err
 	}
+	if b == nil {
+		return UnknownFirstSeen, nil
+	}
 	if len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b)), nil
 	}
-	tx.db.log.Warn("rows with new keys may have been here before the restore, so jobs with a window "+
-		"leave out those of the next 24 hours; import now what the backup lacks", "table", tx.schema.Name)
+	tx.s.Log().Warn("rows with new keys may have been here before the restore, so jobs with a window "+
+		"leave out those of the next 24 hours; import now what the backup lacks", "table", tx.Schema().Name)
 	until := now + daySeconds
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }
 
-// commitRestore completes the index of a restore with that of the emptied table that it replaces,
-// which may be nil, and commits. The change holds its lock.
-func (tx *change) commitRestore(emptied *Store) error {
-	if err := tx.KeepFirstSeen(emptied); err != nil {
-		return err
-	}
-	return tx.Commit()
+// MarkKeysLost records that the index may lack keys. It is completed from the rows, and new keys
+// are treated as after a restore.
+func (tx *change) MarkKeysLost() error {
+	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
 }
 
+// KeepFirstSeen completes the key index of a restore with that of the emptied table that it
+// replaces, which may be nil. The transaction holds the lock.
 func (tx *change) KeepFirstSeen(emptied *Store) error {
-	for _, v := range tx.base.state.values {
-		_, restored := tx.values[v.name]
-		if !restored && (v.name == keyIndexName || strings.HasPrefix(v.name, keyIndexName+"/")) {
-			tx.RemoveValue(v.name)
+	for _, name := range tx.Base().ValueNames(keyIndexName) {
+		inIndex := name == keyIndexName || strings.HasPrefix(name, keyIndexName+"/")
+		if inIndex && !tx.ValueChanged(name) {
+			tx.RemoveValue(name)
 		}
 	}
 	if err := tx.PutValue(catchUpName, nil); err != nil || emptied == nil {
 		return err
 	}
-	before := emptied.newChange() // only to read
-	defer before.Abort()
-	if err := tx.mergeKeys(indexValues{before}); err != nil {
+	before := emptied.Pin()
+	defer before.Close()
+	if err := tx.mergeKeys(readOnlyValues{before}); err != nil {
 		return fmt.Errorf("keep the days of the table's earlier keys: %w", err)
 	}
 	return nil
@@ -137,14 +138,14 @@ func (tx *change) forgetFirstSeen(rows *sorter.Sorter) error {
 }
 
 func (tx *change) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) error {
-	if tx.Block(place) == nil || !tx.schema.Keyed() {
+	if tx.Block(place) == nil || !tx.Schema().Keyed() {
 		return nil
 	}
-	var rows Batch
+	var rows engine.Rows
 	if err := tx.Read(place, &rows); err != nil {
 		return err
 	}
-	of := schemas.NewKeys(tx.schema)
+	of := schemas.NewKeys(tx.Schema())
 	for i := range rows.Meta {
 		if key, ok := RowKey(of, rows.Row(i)); ok && keys[key] {
 			rows.Meta[i].FirstSeen = UnknownFirstSeen
@@ -152,3 +153,10 @@ func (tx *change) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) er
 	}
 	return tx.Rewrite(&rows)
 }
+
+// readOnlyValues are the values of a snapshot, for an index that is only read.
+type readOnlyValues struct{ sn *engine.Snapshot }
+
+func (v readOnlyValues) Get(_ []byte, name string) ([]byte, error) { return v.sn.Value(name) }
+func (readOnlyValues) Put(string, []byte) error                    { return errors.ErrUnsupported }
+func (readOnlyValues) Remove(string)                               {}

@@ -7,16 +7,19 @@ import (
 	"strconv"
 
 	"choir.example/internal/data/importlog"
+	"choir.example/node/store/internal/engine"
 )
 
 // importLogName is the value with the table's importlog.Record. It is small enough for the
 // directory, so reading it needs no disk, and writing it no free space beyond the reserve.
-const importLogName = LocalPrefix + "imports"
+const importLogName = engine.LocalPrefix + "imports"
 
 // ImportLog says when the table took rows, and when it last refused a file. It reads only memory.
 func (t *Store) ImportLog() importlog.Record {
-	st := t.state.Load()
-	return t.importLogFrom(st.value(importLogName), st)
+	sn := t.Pin()
+	defer sn.Close()
+	encoded, _ := sn.Value(importLogName) // it is in the directory, so reading cannot fail
+	return t.importLogFrom(encoded, sn.State())
 }
 
 // NoteRefusal records that a file for this table was refused before it reached Import. A table that
@@ -26,19 +29,19 @@ func (t *Store) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 		return errors.New("note a refused import: its kind is unknown")
 	}
 	if t.Schema() == nil {
-		return ErrNoSchema
+		return engine.ErrNoSchema
 	}
-	t.refusal.Store(new(t.ImportLog().Refuse(t.now(), kind)))
+	t.refusal.Store(new(t.ImportLog().Refuse(t.Now(), kind)))
 	return t.SaveImportLog(ctx, func(*change) {})
 }
 
 // importLogFrom returns the record in a value. Without one, the times of the imports make it.
-func (t *Store) importLogFrom(v *value, st *State) (r importlog.Record) {
+func (t *Store) importLogFrom(encoded []byte, st *engine.State) (r importlog.Record) {
 	var err error
-	if v != nil {
-		r, err = importlog.Decode(v.inline)
+	if encoded != nil {
+		r, err = importlog.Decode(encoded)
 	}
-	if v == nil || err != nil {
+	if encoded == nil || err != nil {
 		r = importLogOf(st.Imports)
 	}
 	if latest := t.refusal.Load(); latest != nil {
@@ -47,11 +50,11 @@ func (t *Store) importLogFrom(v *value, st *State) (r importlog.Record) {
 	return r
 }
 
-func importLogOf(imports []*ImportRecord) (r importlog.Record) {
-	byTime := func(a, b *ImportRecord) int { return a.Time.Compare(b.Time) }
+func importLogOf(imports []*engine.ImportRecord) (r importlog.Record) {
+	byTime := func(a, b *engine.ImportRecord) int { return a.Time.Compare(b.Time) }
 	for _, i := range slices.SortedFunc(slices.Values(imports), byTime) {
 		switch {
-		case i.File == RecoveredFile:
+		case i.File == engine.RecoveredFile:
 		case i.Feedback || i.Open:
 			r.Arrive(i.Time)
 		default:
@@ -67,7 +70,7 @@ func markOf(digest string) uint16 {
 	return uint16(mark)
 }
 
-// SaveImportLog commits a change that holds only the record.
+// SaveImportLog commits a transaction that holds only the record.
 func (t *Store) SaveImportLog(ctx context.Context, note func(*change)) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -76,19 +79,19 @@ func (t *Store) SaveImportLog(ctx context.Context, note func(*change)) error {
 	defer tx.Abort()
 	note(tx)
 	tx.keepImportLog()
-	if len(tx.values) == 0 {
+	if !tx.HasWrites() {
 		return nil
 	}
 	return tx.Commit()
 }
 
-// editImportLog writes the record, if the edit or an unsaved refusal changes it. The change holds
+// editImportLog writes the record, if the edit or an unsaved refusal changes it. The transaction holds
 // the edit lock.
 func (tx *change) editImportLog(edit func(*importlog.Record)) {
-	old := tx.findValue(importLogName)
-	r := tx.db.importLogFrom(old, tx.base.state)
+	old, _ := tx.Value(importLogName)
+	r := tx.s.importLogFrom(old, tx.Base())
 	edit(&r)
-	if b := r.Encode(); old == nil || !slices.Equal(b, old.inline) {
+	if b := r.Encode(); old == nil || !slices.Equal(b, old) {
 		_ = tx.PutValue(importLogName, b) // a small value cannot fail
 	}
 }
@@ -97,22 +100,22 @@ func (tx *change) editImportLog(edit func(*importlog.Record)) {
 func (tx *change) keepImportLog() { tx.editImportLog(func(*importlog.Record) {}) }
 
 // LogRows records a batch or feedback, in the commit of its rows.
-func (tx *change) LogRows() { tx.editImportLog(func(r *importlog.Record) { r.Arrive(tx.db.now()) }) }
+func (tx *change) LogRows() { tx.editImportLog(func(r *importlog.Record) { r.Arrive(tx.s.Now()) }) }
 
 // LogFile records a file that is taken.
 func (tx *change) LogFile(digest string) {
-	tx.editImportLog(func(r *importlog.Record) { r.TakeFile(tx.db.now(), markOf(digest)) })
+	tx.editImportLog(func(r *importlog.Record) { r.TakeFile(tx.s.Now(), markOf(digest)) })
 }
 
 // LogIdleFile records a file that changes no row. If it has rows and is the last file again, it is
 // refused. No import may have its digest, because it only replaced rows, or because they expired.
 func (tx *change) LogIdleFile(digest string, hasRows bool) {
 	tx.editImportLog(func(r *importlog.Record) {
-		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && tx.dry == nil {
-			tx.db.refusal.Store(new(r.Refuse(tx.db.now(), importlog.ImportedBefore)))
-			r.Refusal = *tx.db.refusal.Load()
+		if hasRows && r.Imported != 0 && r.Mark == markOf(digest) && !tx.IsDryRun() {
+			tx.s.refusal.Store(new(r.Refuse(tx.s.Now(), importlog.ImportedBefore)))
+			r.Refusal = *tx.s.refusal.Load()
 		} else {
-			r.TakeFile(tx.db.now(), markOf(digest))
+			r.TakeFile(tx.s.Now(), markOf(digest))
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -22,7 +23,7 @@ const (
 // salvageIndex adds what can be read of an index to a sorter, and removes the index. ok is false if
 // the index is whole, and stays.
 func (tx *change) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
-	names := tx.base.state.ValueNames(name)
+	names := tx.Base().ValueNames(name)
 	if keyindex.IsWhole(indexValues{tx}, name, names) {
 		return keyindex.Loss{}, false, nil
 	}
@@ -93,10 +94,10 @@ func (tx *change) RepairKeyIndex(ctx context.Context, r *Repair) error {
 	r.noteRepaired(DescribeValue(keyIndexName))
 	var cover keyCoverage
 	b, _ := tx.Value(keyCoverageName) // mendValues has removed a damaged one
-	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, KeyColumns(tx.schema))
-	if tx.schema.Keyed() {
-		keys := schemas.NewKeys(tx.schema)
-		err = tx.EachRow(ctx, tx.Blocks(), func(b *Block, rows *Batch, i int) error {
+	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, KeyColumns(tx.Schema()))
+	if tx.Schema().Keyed() {
+		keys := schemas.NewKeys(tx.Schema())
+		err = tx.EachRow(ctx, tx.Blocks(), func(b *engine.Block, rows *engine.Rows, i int) error {
 			key, ok := RowKey(keys, rows.Row(i))
 			if !ok {
 				return nil

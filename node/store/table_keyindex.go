@@ -3,11 +3,12 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 	"choir.example/node/store/internal/sorter"
 )
@@ -31,7 +32,7 @@ type keyCoverage struct {
 	Copies int `json:"copies,omitempty"`
 }
 
-// KeyIndex is the index of keys within a change that holds the lock.
+// KeyIndex is the index of keys within a transaction that holds the lock.
 type KeyIndex struct {
 	*keyindex.Index
 	keyCoverage
@@ -43,18 +44,15 @@ type KeyIndex struct {
 	gaps         []keyindex.Gap
 }
 
-// indexValues are the values of a change, for package keyindex.
+// indexValues are the values of a transaction, for package keyindex.
 type indexValues struct{ tx *change }
 
 func (v indexValues) Get(room []byte, name string) ([]byte, error) {
-	return v.tx.findValue(name).read(room[:0], v.tx.readBlob)
+	return v.tx.ValueInto(room, name)
 }
 
 func (v indexValues) Put(name string, b []byte) error { return v.tx.PutValue(name, b) }
 func (v indexValues) Remove(name string)              { v.tx.RemoveValue(name) }
-
-// NewSorter returns a sorter on the store's disk.
-func (tx *change) NewSorter() *sorter.Sorter { return sorter.New(filepath.Dir(tx.db.path)) }
 
 // KeyRecord returns a record that is sorted by a key, and then by a row's number.
 func KeyRecord(key keyindex.Key, n int, a, b uint64) sorter.Record {
@@ -82,7 +80,7 @@ func KeyColumns(schema *schemas.Schema) []string {
 
 // InvalidateKeyIndex notes that the index is out of date, if the next schema has another key.
 func (tx *change) InvalidateKeyIndex(next *schemas.Schema) error {
-	if slices.Equal(KeyColumns(tx.schema), KeyColumns(next)) {
+	if slices.Equal(KeyColumns(tx.Schema()), KeyColumns(next)) {
 		return nil
 	}
 	return tx.PutValue(keyCoverageName, nil)
@@ -91,7 +89,7 @@ func (tx *change) InvalidateKeyIndex(next *schemas.Schema) error {
 // invalidateCopies notes that the index is out of date, if a destruction or a repair may leave only
 // such rows of a key as are not in it. A damaged cover must not keep rows from being destroyed.
 func (tx *change) invalidateCopies() error {
-	if !tx.destroys && !tx.repairs {
+	if !tx.Destroys() && !tx.Repairs() {
 		return nil
 	}
 	var cover keyCoverage
@@ -108,7 +106,7 @@ func (tx *change) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 	if err != nil {
 		return nil, withRepairHint(err)
 	}
-	x := &KeyIndex{Index: index, tx: tx, keys: schemas.NewKeys(tx.schema), fresh: tx.NewSorter()}
+	x := &KeyIndex{Index: index, tx: tx, keys: schemas.NewKeys(tx.Schema()), fresh: tx.NewSorter()}
 	if x.gaps, err = tx.keyGaps(); err != nil {
 		return nil, err
 	}
@@ -140,7 +138,7 @@ func (x *KeyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
 
 func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 	x.keyCoverage = keyCoverage{Columns: x.keys.Columns()}
-	err := x.tx.EachRow(ctx, x.tx.base.state.InOrder(), func(b *Block, rows *Batch, i int) error {
+	err := x.tx.EachRow(ctx, x.tx.Base().InOrder(), func(b *engine.Block, rows *engine.Rows, i int) error {
 		key, ok := RowKey(x.keys, rows.Row(i))
 		if !ok {
 			x.Keyless = max(x.Keyless, b.Place)
@@ -183,10 +181,10 @@ func (x *KeyIndex) Flush() error {
 
 // Append appends a row with a key that the table does not have. first is when the key was first seen,
 // 0 for a new one. Unless m names a part, it follows from the key.
-func (x *KeyIndex) Append(a *Appender, row schemas.Row, m Meta) (place uint64, err error) {
+func (x *KeyIndex) Append(a *engine.Appender, row schemas.Row, m engine.Meta) (place uint64, err error) {
 	key, _ := RowKey(x.keys, row)
 	if m.Part == "" {
-		m.Part = PartOfHash(a.Import.Shares, key.High)
+		m.Part = engine.PartOfHash(a.Import.Shares, key.High)
 	}
 	if m.FirstSeen == 0 {
 		if m.FirstSeen, err = x.FirstSeenOfNew(max(m.Arrived, a.Now)); err != nil {
@@ -209,4 +207,12 @@ func (tx *change) keyGaps() (gaps []keyindex.Gap, err error) {
 		return nil, err
 	}
 	return gaps, json.Unmarshal(b, &gaps)
+}
+
+// withRepairHint adds the hint to an error about a damaged index.
+func withRepairHint(err error) error {
+	if errors.Is(err, keyindex.ErrDamaged) {
+		return engine.AdviseRepair(err)
+	}
+	return err
 }

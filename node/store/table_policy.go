@@ -12,6 +12,7 @@ import (
 
 	"choir.example/internal/sealedfile"
 	"choir.example/internal/usererr"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/privacy/seal"
 )
@@ -26,9 +27,9 @@ const (
 
 // Policy is what the tables of a node know about rows that must go.
 type Policy struct {
-	dir        string
-	box        *seal.Box
-	ledger     Ledger // may be nil
+	dir string
+	box *seal.Box
+
 	tombstones atomic.Pointer[forget.Tombstones]
 	keep       atomic.Pointer[Keep]
 	expiry     atomic.Pointer[ExpiryState]
@@ -89,12 +90,12 @@ func (p *Policy) file(name string) sealedfile.Mirrored {
 }
 
 func (p *Policy) write(name string, plain []byte) error {
-	return DiskError(p.file(name).Write(plain))
+	return engine.DiskError(p.file(name).Write(plain))
 }
 
 func (p *Policy) Tombstones() forget.Tombstones { return *p.tombstones.Load() }
 
-// UpdateTombstones makes a change durable, and then visible.
+// UpdateTombstones makes a transaction durable, and then visible.
 func (p *Policy) UpdateTombstones(how func(forget.Tombstones) forget.Tombstones) error {
 	if p.lostTombstones != nil {
 		return p.lostTombstones
@@ -123,7 +124,7 @@ func (p *Policy) Arrival(now time.Time) time.Time {
 func tombstonesLost(err error, file sealedfile.Mirrored) error {
 	return usererr.WithKind(fmt.Errorf("%w, so the node does not know who was erased: it takes no rows and "+
 		"does not train; stop the node, remove %s, run choir data erase for each customer who was "+
-		"erased here, and start it", err, file.Paths()), ErrNotStored)
+		"erased here, and start it", err, file.Paths()), engine.ErrNotStored)
 }
 
 // SaveExpiry removes the file if no rows expire: its time would look like a jump later.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 )
 
 // ErrUnstableSplit says that an import was split by its file's digest, so that one row more would
@@ -15,12 +16,9 @@ var ErrUnstableSplit = errors.New("which of its rows are held back depends on al
 	"or give the schema a key")
 
 // CheckStableSplit returns ErrUnstableSplit if PrivateRows would.
-func (t *Store) CheckStableSplit() error { return CheckStableSplit(t.state.Load()) }
+func (t *Store) CheckStableSplit() error { return CheckStableSplit(t.State()) }
 
-// CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
-func (sn *Snapshot) CheckStableSplit() error { return CheckStableSplit(sn.state) }
-
-func CheckStableSplit(st *State) error {
+func CheckStableSplit(st *engine.State) error {
 	for _, r := range st.Imports {
 		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
 			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
@@ -29,25 +27,26 @@ func CheckStableSplit(st *State) error {
 	return nil
 }
 
-// TrainsPrivately reports whether a private job trains on block i. It leaves out held rows.
-func (sn *Snapshot) TrainsPrivately(i int) bool {
-	return sn.state.Import(sn.state.InOrder()[i].ImportID).Shares.Train > 0
+// TrainsPrivately reports whether a private job trains on a block. It leaves out held rows.
+func TrainsPrivately(st *engine.State, b *engine.Block) bool {
+	return st.Import(b.ImportID).Shares.Train > 0
 }
 
 // PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
 // by the digest of their file, so one row more would split all others anew. An import with training
 // rows therefore counts whole, with its validation rows. Only keys can hold some of its rows back.
 func (t *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
-	sn := t.snapshot(true)
+	sn := t.Pin()
 	defer sn.Close()
-	terms, err := sn.terms(schema)
+	terms, err := t.terms(sn, schema)
 	if err != nil {
 		return nil, err
 	}
-	if err := sn.CheckStableSplit(); err != nil {
+	if err := CheckStableSplit(sn.State()); err != nil {
 		return nil, err
 	}
-	rows, err := copyRows(sn, sn.TrainsPrivately, func(m *Meta) bool { return m.Part != Held })
+	rows, err := copyRows(sn, func(b *engine.Block) bool { return TrainsPrivately(sn.State(), b) },
+		func(m *engine.Meta) bool { return m.Part != engine.Held })
 	if terms != nil {
 		var invalid []int
 		convert(rows, terms, schema, func(i int) { invalid = append(invalid, i) })

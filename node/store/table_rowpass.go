@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -18,11 +19,11 @@ const (
 )
 
 // Predicate selects rows.
-type Predicate func(row schemas.Row, m *Meta) bool
+type Predicate func(row schemas.Row, m *engine.Meta) bool
 
-func everyRow(schemas.Row, *Meta) bool { return true }
+func everyRow(schemas.Row, *engine.Meta) bool { return true }
 
-// RowPass passes over the rows of a change, hidden ones too. It goes on behind a damaged block, so
+// RowPass passes over the rows of a transaction, hidden ones too. It goes on behind a damaged block, so
 // that damage keeps no other row from being forgotten.
 type RowPass struct {
 	*change
@@ -38,17 +39,17 @@ func (t *Store) Pass(ctx context.Context, f func(*RowPass) error) error {
 		return err
 	}
 	defer tx.Abort()
-	if tx.schema == nil {
+	if tx.Schema() == nil {
 		return nil
 	}
-	tx.erases = true
+	tx.SetErasure(true)
 	pass := &RowPass{change: tx, ctx: ctx}
 	return cmp.Or(f(pass), pass.unread)
 }
 
 // EachBlock calls f with each of some blocks and its rows.
-func (pass *RowPass) EachBlock(blocks []*Block, f func(b *Block, rows *Batch) error) error {
-	var rows Batch
+func (pass *RowPass) EachBlock(blocks []*engine.Block, f func(b *engine.Block, rows *engine.Rows) error) error {
+	var rows engine.Rows
 	for _, b := range blocks {
 		if err := pass.ctx.Err(); err != nil {
 			return err
@@ -63,8 +64,8 @@ func (pass *RowPass) EachBlock(blocks []*Block, f func(b *Block, rows *Batch) er
 }
 
 // Scan calls f for each row.
-func (pass *RowPass) Scan(f func(b *Block, row schemas.Row, m *Meta)) error {
-	return pass.EachBlock(pass.Blocks(), func(b *Block, rows *Batch) error {
+func (pass *RowPass) Scan(f func(b *engine.Block, row schemas.Row, m *engine.Meta)) error {
+	return pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			f(b, rows.Row(i), &rows.Meta[i])
 		}
@@ -74,11 +75,11 @@ func (pass *RowPass) Scan(f func(b *Block, row schemas.Row, m *Meta)) error {
 
 // historiesWith finds the histories that may hold some rows.
 func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
-	histories := forget.HistoriesOf(pass.schema)
-	if !pass.schema.Gathers() || pass.WholeOwners && !forget.SharesHistories(pass.schema) {
+	histories := forget.HistoriesOf(pass.Schema())
+	if !pass.Schema().Gathers() || pass.WholeOwners && !forget.SharesHistories(pass.Schema()) {
 		return histories, nil
 	}
-	return histories, pass.EachBlock(pass.Blocks(), func(_ *Block, rows *Batch) error {
+	return histories, pass.EachBlock(pass.Blocks(), func(_ *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			if gone(rows.Row(i), &rows.Meta[i]) {
 				histories.Note(rows.Row(i))
@@ -90,7 +91,7 @@ func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 
 // blankHistories empties the histories of rows, except those with a bit of Meta.Hidden, and reports whether
 // it changed one.
-func blankHistories(histories *forget.Histories, rows *Batch, except uint8) (changed bool) {
+func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8) (changed bool) {
 	for i := range rows.Len() {
 		changed = rows.Meta[i].Hidden&except == 0 && histories.Blank(rows.Row(i)) || changed
 	}
@@ -99,7 +100,7 @@ func blankHistories(histories *forget.Histories, rows *Batch, except uint8) (cha
 
 // setHidden sets a bit of Meta.Hidden in some rows, clears it in all others, and reports whether that
 // changed one.
-func setHidden(rows *Batch, bit uint8, hidden Predicate) (flipped bool) {
+func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	for i := range rows.Meta {
 		if m := &rows.Meta[i]; hidden(rows.Row(i), m) != (m.Hidden&bit != 0) {
 			m.Hidden, flipped = m.Hidden^bit, true
@@ -115,9 +116,9 @@ func (pass *RowPass) HideOnly(bit uint8, hidden Predicate) error {
 	if err != nil {
 		return err
 	}
-	changed, feedback := false, pass.base.state.Feedback()
-	pass.usesReserve = true // rows must go out of use on a full disk, too
-	err = pass.EachBlock(pass.Blocks(), func(b *Block, rows *Batch) error {
+	changed, feedback := false, pass.Base().Feedback()
+	pass.UseReserve() // rows must go out of use on a full disk, too
+	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		flipped := setHidden(rows, bit, hidden)
 		changed = changed || flipped
 		switch {
@@ -143,9 +144,9 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 		return 0, err
 	}
 	var touched []string
-	err = pass.EachBlock(pass.Blocks(), func(b *Block, rows *Batch) error {
+	err = pass.EachBlock(pass.Blocks(), func(b *engine.Block, rows *engine.Rows) error {
 		before := rows.Len()
-		rows.deleteFunc(func(i int) bool { return gone(rows.Row(i), &rows.Meta[i]) })
+		rows.DeleteFunc(func(i int) bool { return gone(rows.Row(i), &rows.Meta[i]) })
 		removed += before - rows.Len()
 		if !blankHistories(histories, rows, 0) && rows.Len() == before {
 			return nil
@@ -160,7 +161,7 @@ func (pass *RowPass) RemoveRows(gone Predicate) (removed int, err error) {
 	}
 	left := pass.Blocks()
 	for _, id := range touched {
-		hasRows := slices.ContainsFunc(left, func(b *Block) bool { return b.ImportID == id })
+		hasRows := slices.ContainsFunc(left, func(b *engine.Block) bool { return b.ImportID == id })
 		if !hasRows && pass.EditImport(id).Lost == 0 {
 			pass.DropImport(id)
 		}
@@ -181,7 +182,7 @@ func (pass *RowPass) DestroyRows(gone Predicate) (int, error) {
 	if err == nil {
 		err = pass.Commit()
 	}
-	if err != nil && !errors.Is(err, ErrKeyRemains) {
+	if err != nil && !errors.Is(err, engine.ErrKeyRemains) {
 		return 0, err
 	}
 	return removed, err

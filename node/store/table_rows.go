@@ -6,26 +6,27 @@ import (
 	"sync"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 )
 
 // Rows decrypts all rows of a part, in the order of import. Histories are gathered from the rows of
 // all parts and imports. Its errors name rows by number and contain no values.
-func (t *Store) Rows(part Part) ([]schemas.Row, error) {
-	sn := t.snapshot(true)
+func (t *Store) Rows(part engine.Part) ([]schemas.Row, error) {
+	sn := t.Pin()
 	defer sn.Close()
-	return sn.rowsIn(sn.Schema(), nil, part)
+	return t.rowsIn(sn, sn.State().Schema, nil, part)
 }
 
 // rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
 // before it gathers histories, so that these hold the newest known items, as in predictions.
-func (sn *Snapshot) rowsIn(schema *schemas.Schema, terms *schemas.Terms, part Part) ([]schemas.Row, error) {
+func (t *Store) rowsIn(sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part) ([]schemas.Row, error) {
 	gathers := schema != nil && schema.Gathers()
 	var mine []bool
-	err := CheckPart(part)
+	err := engine.CheckPart(part)
 	var rows []schemas.Row
 	if err == nil {
-		rows, err = copyRows(sn, func(i int) bool { return gathers || sn.CountIn(i, part) > 0 },
-			func(m *Meta) bool {
+		rows, err = copyRows(sn, func(b *engine.Block) bool { return gathers || b.CountIn(part) > 0 },
+			func(m *engine.Meta) bool {
 				if m.Part == part || gathers {
 					mine = append(mine, m.Part == part)
 				}
@@ -33,7 +34,7 @@ func (sn *Snapshot) rowsIn(schema *schemas.Schema, terms *schemas.Terms, part Pa
 			})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s rows of %s: %w", part, sn.db.path, err)
+		return nil, fmt.Errorf("read %s rows of %s: %w", part, t.Path(), err)
 	}
 	if terms != nil {
 		convert(rows, terms, schema, func(i int) { mine[i] = false })
@@ -62,21 +63,21 @@ func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, inval
 	}
 }
 
-// copyRows returns the wanted rows of the wanted blocks. A nil function wants all.
-func copyRows(sn *Snapshot, block func(i int) bool, row func(*Meta) bool) ([]schemas.Row, error) {
+// copyRows returns copies of the wanted visible rows of the wanted blocks.
+func copyRows(
+	sn *engine.Snapshot, wantBlock func(*engine.Block) bool, wantRow func(*engine.Meta) bool,
+) ([]schemas.Row, error) {
 	rows := []schemas.Row{}
-	var batch Batch
-	for i := range sn.Blocks() {
-		if block != nil && !block(i) {
+	var batch engine.Rows
+	for i, b := range sn.State().InOrder() {
+		if !wantBlock(b) {
 			continue
 		}
-		if err := sn.Read(i, &batch); err != nil {
+		if err := sn.Read(i, &batch.Batch); err != nil {
 			return nil, err
 		}
-		if row != nil {
-			batch.deleteFunc(func(k int) bool { return !row(&batch.Meta[k]) })
-		}
-		for values := range slices.Chunk(slices.Clone(batch.values), batch.width) {
+		batch.DeleteFunc(func(k int) bool { return !wantRow(&batch.Meta[k]) })
+		for values := range slices.Chunk(slices.Clone(batch.Values()), sn.State().Shape.Width()) {
 			rows = append(rows, values)
 		}
 	}
@@ -84,11 +85,11 @@ func copyRows(sn *Snapshot, block func(i int) bool, row func(*Meta) bool) ([]sch
 }
 
 // Count returns the number of rows in a part.
-func (t *Store) Count(part Part) (n int, err error) {
-	if err := CheckPart(part); err != nil {
-		return 0, fmt.Errorf("count %s rows of %s: %w", part, t.path, err)
+func (t *Store) Count(part engine.Part) (n int, err error) {
+	if err := engine.CheckPart(part); err != nil {
+		return 0, fmt.Errorf("count %s rows of %s: %w", part, t.Path(), err)
 	}
-	return t.state.Load().Count(part), nil
+	return t.State().Count(part), nil
 }
 
 // rowCounts caches how many rows fit an older schema.
@@ -99,16 +100,16 @@ type rowCounts struct {
 }
 
 // terms translates the store's rows to another schema. It returns nil for the store's own schema.
-func (sn *Snapshot) terms(schema *schemas.Schema) (*schemas.Terms, error) {
-	own := sn.Schema()
+func (t *Store) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Terms, error) {
+	own := sn.State().Schema
 	switch {
 	case own == nil:
-		return nil, ErrNoSchema
+		return nil, engine.ErrNoSchema
 	case own.Digest() == schema.Digest():
 		return nil, nil
 	}
 	if why := Misfit(own, schema); why != "" {
-		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", sn.db.path, schema.Name,
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", t.Path(), schema.Name,
 			why)
 	}
 	return schemas.NewTerms(own, schema), nil
@@ -117,22 +118,22 @@ func (sn *Snapshot) terms(schema *schemas.Schema) (*schemas.Terms, error) {
 // RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
 // Misfit and data.Terms. Values that the other schema does not know are missing. Rows that would
 // then lack the label or a required value are left out.
-func (t *Store) RowsAs(schema *schemas.Schema, part Part) ([]schemas.Row, error) {
-	sn := t.snapshot(true)
+func (t *Store) RowsAs(schema *schemas.Schema, part engine.Part) ([]schemas.Row, error) {
+	sn := t.Pin()
 	defer sn.Close()
-	terms, err := sn.terms(schema)
+	terms, err := t.terms(sn, schema)
 	if err != nil {
 		return nil, err
 	}
-	return sn.rowsIn(schema, terms, part)
+	return t.rowsIn(sn, schema, terms, part)
 }
 
 // CountAs returns the number of rows that RowsAs returns. It reads the rows only if some may be
 // left out, and then once until they change.
-func (t *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
-	sn := t.snapshot(true)
+func (t *Store) CountAs(schema *schemas.Schema, part engine.Part) (int, error) {
+	sn := t.Pin()
 	defer sn.Close()
-	terms, err := sn.terms(schema)
+	terms, err := t.terms(sn, schema)
 	if err != nil {
 		return 0, err
 	}
@@ -143,15 +144,15 @@ func (t *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 	key := string(part) + string(digest[:])
 	t.rowCounts.mu.Lock()
 	defer t.rowCounts.mu.Unlock()
-	if now := sn.Revision(); t.rowCounts.known == nil || t.rowCounts.revision != now {
+	if now := sn.State().Revision; t.rowCounts.known == nil || t.rowCounts.revision != now {
 		t.rowCounts.revision, t.rowCounts.known = now, map[string]int{}
 	}
 	if n, known := t.rowCounts.known[key]; known {
 		return n, nil
 	}
-	n, converted, err := 0, make(schemas.Row, schema.Values()), CheckPart(part)
+	n, converted, err := 0, make(schemas.Row, schema.Values()), engine.CheckPart(part)
 	if err == nil {
-		err = sn.Scan(func(row schemas.Row, m *Meta) error {
+		err = sn.Scan(func(row schemas.Row, m *engine.Meta) error {
 			if m.Part == part && terms.Into(converted, row) {
 				n++
 			}
@@ -159,7 +160,7 @@ func (t *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 		})
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read %s rows of %s: %w", part, t.path, err)
+		return 0, fmt.Errorf("read %s rows of %s: %w", part, t.Path(), err)
 	}
 	t.rowCounts.known[key] = n
 	return n, nil
@@ -174,9 +175,9 @@ func (t *Store) Holdings(schema *schemas.Schema) (*schemas.Holdings, error) {
 // NewestHoldings is Holdings by the rows that arrived last, at most so many; 0 means all. It holds
 // one block of rows at a time.
 func (t *Store) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
-	sn := t.snapshot(true)
+	sn := t.Pin()
 	defer sn.Close()
-	h, own := schemas.NewHoldings(schema, nil), sn.Schema()
+	h, own := schemas.NewHoldings(schema, nil), sn.State().Schema
 	if h == nil || own == nil {
 		return h, nil
 	}
@@ -186,16 +187,16 @@ func (t *Store) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	}
 	skip := 0
 	if limit > 0 {
-		skip = sn.Count(Train) + sn.Count(Validation) + sn.Count(Held) - limit
+		skip = sn.State().Count(engine.Train) + sn.State().Count(engine.Validation) + sn.State().Count(engine.Held) - limit
 	}
-	if err := sn.Scan(func(row schemas.Row, _ *Meta) error {
+	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {
 			terms.Into(converted, row) // a row that lacks other values still tells an item
 			h.Add(converted)
 		}
 		return nil
 	}); err != nil {
-		return nil, fmt.Errorf("read rows of %s: %w", t.path, err)
+		return nil, fmt.Errorf("read rows of %s: %w", t.Path(), err)
 	}
 	return h, nil
 }

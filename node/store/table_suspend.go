@@ -6,17 +6,18 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
 // hideOwners sets a bit of Meta.Hidden in the rows of some owners, and clears it in all others.
 func (t *Store) hideOwners(ctx context.Context, bit uint8, owners forget.Tombstones) error {
 	return t.Pass(ctx, func(pass *RowPass) error {
-		if len(owners) == 0 && !slices.ContainsFunc(pass.Blocks(), (*Block).HasHidden) {
+		if len(owners) == 0 && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
 			return nil
 		}
 		pass.WholeOwners = true
-		return pass.HideOnly(bit, t.orStillSuspended(bit, ErasedBy(pass.schema, owners)))
+		return pass.HideOnly(bit, t.orStillSuspended(bit, ErasedBy(pass.Schema(), owners)))
 	})
 }
 
@@ -25,7 +26,7 @@ func (t *Store) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden
 	}
-	return func(row schemas.Row, m *Meta) bool {
+	return func(row schemas.Row, m *engine.Meta) bool {
 		return m.Hidden&bit&HiddenSuspended != 0 || hidden(row, m)
 	}
 }
@@ -34,24 +35,24 @@ func (t *Store) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 func (t *Store) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
 	if owners := *t.policy.suspended.Load(); len(owners) > 0 {
 		suspended := ErasedBy(schema, owners)
-		return func(row schemas.Row) bool { return suspended(row, &Meta{}) }
+		return func(row schemas.Row) bool { return suspended(row, &engine.Meta{}) }
 	}
 	return func(schemas.Row) bool { return false }
 }
 
-// hideSuspended runs before a change commits, under the edit lock. It hides the new rows of
+// hideSuspended runs before a transaction commits, under the edit lock. It hides the new rows of
 // suspended owners, and shows those that were suspended only when their backup was made.
 func (tx *change) hideSuspended() error {
-	owners := *tx.db.policy.suspended.Load()
-	if len(owners) == 0 && !tx.restore || tx.schema == nil {
+	owners := *tx.s.policy.suspended.Load()
+	if len(owners) == 0 && !tx.restore || tx.Schema() == nil {
 		return nil
 	}
-	suspended := tx.db.orStillSuspended(HiddenSuspended, ErasedBy(tx.schema, owners))
-	own := slices.DeleteFunc(tx.Blocks(), func(b *Block) bool {
-		return !tx.ownBlobs[b.body.id] || len(owners) == 0 && !b.HasHidden()
+	suspended := tx.s.orStillSuspended(HiddenSuspended, ErasedBy(tx.Schema(), owners))
+	own := slices.DeleteFunc(tx.Blocks(), func(b *engine.Block) bool {
+		return !tx.Wrote(b) || len(owners) == 0 && !b.HasHidden()
 	})
 	pass := &RowPass{change: tx, ctx: context.Background()}
-	err := pass.EachBlock(own, func(_ *Block, rows *Batch) error {
+	err := pass.EachBlock(own, func(_ *engine.Block, rows *engine.Rows) error {
 		if !setHidden(rows, HiddenSuspended, suspended) {
 			return nil
 		}

@@ -5,12 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
+
+	"choir.example/internal/data/importlog"
+	"choir.example/node/store/internal/engine"
 )
 
+// Store is one table of a node.
+type Store struct {
+	*engine.DB
+	policy    *Policy
+	rowCounts rowCounts
+	refusal   atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
+
+	tables       *Tables
+	hashed       hashedCounts
+	batchHistory batchHistory
+}
+
 // List returns all imports, oldest first.
-func (t *Store) List() []Import {
-	all := []Import{}
-	for _, r := range t.state.Load().Imports {
+func (t *Store) List() []engine.Import {
+	all := []engine.Import{}
+	for _, r := range t.State().Imports {
 		all = append(all, r.Public())
 	}
 	return all
@@ -22,38 +38,38 @@ var ErrNoImport = errors.New("there is no such import")
 // Delete destroys an import: its rows, its record and their keys. Afterwards the remaining keys
 // cannot decrypt its rows in any copy of the store's file. Models that were trained on the rows do
 // not change.
-func (t *Store) Delete(id string) (Import, error) {
+func (t *Store) Delete(id string) (engine.Import, error) {
 	tx, err := t.Edit(context.Background())
 	if err != nil {
-		return Import{}, err
+		return engine.Import{}, err
 	}
 	defer tx.Abort()
-	r := findImport(tx.base.state, id)
+	r := findImport(tx.Base(), id)
 	if r == nil {
-		return Import{}, fmt.Errorf("delete import %q of %s: %w", id, t.path, ErrNoImport)
+		return engine.Import{}, fmt.Errorf("delete import %q of %s: %w", id, t.Path(), ErrNoImport)
 	}
 	tx.Destroy()
-	tx.erases = true
+	tx.SetErasure(true)
 	tx.DropImport(r.ID)
 	if err = tx.pruneVocabularyIfRoom(context.Background()); err == nil {
 		err = tx.Commit()
 	}
 	if err != nil {
-		return Import{}, fmt.Errorf("delete import %s of %s: %w", id, t.path, err)
+		return engine.Import{}, fmt.Errorf("delete import %s of %s: %w", id, t.Path(), err)
 	}
 	return r.Public(), nil
 }
 
 // findImport returns an import by its id or a unique prefix of at least 4 characters, nil if there is
 // none.
-func findImport(st *State, id string) *ImportRecord {
-	if id == FeedbackID {
+func findImport(st *engine.State, id string) *engine.ImportRecord {
+	if id == engine.FeedbackID {
 		return st.Feedback()
 	}
 	if r := st.Import(id); r != nil || len(id) < 4 {
 		return r
 	}
-	var found []*ImportRecord
+	var found []*engine.ImportRecord
 	for _, r := range st.Imports {
 		if strings.HasPrefix(r.ID, id) {
 			found = append(found, r)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -14,36 +15,36 @@ import (
 // tombstonesValue is the name under which each table of a backup has the node's tombstones.
 const tombstonesValue = "tombstones"
 
-// NewGate returns the gate for a change's new rows. Only the confirmed time makes a row too old.
+// NewGate returns the gate for a transaction's new rows. Only the confirmed time makes a row too old.
 func (tx *change) NewGate() *forget.Gate {
 	tx.gated = true
-	_, cutoff := tx.db.policy.Moment(0).Cutoffs(tx.schema.Name)
-	return forget.NewGate(tx.schema, *tx.tombstones, tx.db.now().Unix(), cutoff)
+	_, cutoff := tx.s.policy.Moment(0).Cutoffs(tx.Schema().Name)
+	return forget.NewGate(tx.Schema(), *tx.tombstones, tx.s.Now().Unix(), cutoff)
 }
 
 // ErasedBy selects the stored rows that some tombstones stand for.
 func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	matcher := forget.NewMatcher(schema, stones)
-	return func(row schemas.Row, m *Meta) bool { return matcher.Erased(row, m.Arrived) }
+	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
-// enforceTombstones runs before a change commits, under the edit lock. An erasure that is ordered later
-// waits for that lock. One that was ordered while the change ran without it may have missed rows.
+// enforceTombstones runs before a transaction commits, under the edit lock. An erasure that is ordered later
+// waits for that lock. One that was ordered while the transaction ran without it may have missed rows.
 func (tx *change) enforceTombstones() error {
-	now := tx.db.policy.tombstones.Load()
-	lost := tx.db.policy.lostTombstones
+	now := tx.s.policy.tombstones.Load()
+	lost := tx.s.policy.lostTombstones
 	switch {
 	case lost != nil && (tx.gated || tx.restore):
 		return lost
 	case tx.restore:
 		return tx.restoreTombstones(*now)
-	case !tx.staging || now == tx.tombstones || tx.schema == nil:
+	case !tx.staging || now == tx.tombstones || tx.Schema() == nil:
 		return nil
 	}
-	erased := ErasedBy(tx.schema, now.NotAppliedTo(*tx.tombstones))
-	own := slices.DeleteFunc(tx.Blocks(), func(b *Block) bool { return tx.written[b.Place] == nil })
+	erased := ErasedBy(tx.Schema(), now.NotAppliedTo(*tx.tombstones))
+	own := slices.DeleteFunc(tx.Blocks(), func(b *engine.Block) bool { return !tx.Changed(b.Place) })
 	pass := &RowPass{change: tx, ctx: context.Background()}
-	err := pass.EachBlock(own, func(_ *Block, rows *Batch) error {
+	err := pass.EachBlock(own, func(_ *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Meta {
 			if m := &rows.Meta[i]; m.Hidden&HiddenErased == 0 && erased(rows.Row(i), m) {
 				return errors.New("a customer of these rows was erased in the meantime; import them again")
@@ -68,7 +69,7 @@ func (tx *change) restoreTombstones(own forget.Tombstones) error {
 	tx.RemoveValue(tombstonesValue)
 	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
 		pass := &RowPass{change: tx, ctx: context.Background()}
-		n, err := pass.RemoveRows(ErasedBy(tx.schema, since))
+		n, err := pass.RemoveRows(ErasedBy(tx.Schema(), since))
 		if err == nil {
 			err = tx.PruneVocabulary(pass.ctx)
 		}
@@ -76,12 +77,12 @@ func (tx *change) restoreTombstones(own forget.Tombstones) error {
 			return err
 		}
 		if n > 0 {
-			tx.db.log.Info("rows of erased customers were not restored", "table", tx.schema.Name, "rows", n)
+			tx.s.Log().Info("rows of erased customers were not restored", "table", tx.Schema().Name, "rows", n)
 		}
 	}
 	if len(backup) == 0 {
 		return nil
 	}
-	return tx.db.policy.UpdateTombstones(
+	return tx.s.policy.UpdateTombstones(
 		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(backup) })
 }

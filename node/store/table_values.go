@@ -2,11 +2,12 @@ package store
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
 
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/keyindex"
 )
 
@@ -24,19 +25,20 @@ func DescribeValue(name string) string {
 	return fmt.Sprintf("its part %q", name)
 }
 
-// RepairValue puts back a value in which a bit has flipped, and removes any other damaged one.
-func (tx *change) RepairValue(v *value) error {
-	plain, err := tx.db.readFlipped(nil, v.body)
+// RepairValue restores a damaged value in which one bit has flipped, and removes any other.
+func (tx *change) RepairValue(name string) error {
+	sn := tx.s.Pin()
+	defer sn.Close()
+	plain, err := sn.RecoverValue(name)
 	switch {
 	case err == nil:
-		return tx.PutValue(v.name, plain)
-	case !isCorrupt(err):
+		return tx.PutValue(name, plain)
+	case !errors.Is(err, engine.ErrDamaged) || tx.s.Broken():
 		return err
-	case v.name == keyGapsName:
-		all, _ := json.Marshal([]keyindex.Gap{{To: math.MaxUint64}}) // numbers always encode
-		return tx.PutValue(v.name, all)
+	case name == keyGapsName:
+		return tx.PutJSON(name, []keyindex.Gap{{To: math.MaxUint64}})
 	}
-	tx.RemoveValue(v.name)
+	tx.RemoveValue(name)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectorcache"
+	"choir.example/node/store/internal/engine"
 )
 
 // A text's vector reveals the text, so cached vectors lie in the store, and go with their rows.
@@ -23,8 +24,8 @@ import (
 // it has, all and no others, or else 0. CUT counts the rows with a text that was cut. So the
 // directory alone tells what is left to do.
 const (
-	vectorsPrefix = LocalPrefix + "vectors/"
-	encodingsName = LocalPrefix + "encodings" // the list of those that have such values
+	vectorsPrefix = engine.LocalPrefix + "vectors/"
+	encodingsName = engine.LocalPrefix + "encodings" // the list of those that have such values
 )
 
 func encodingPrefix(e vectorcache.Encoding) string {
@@ -36,16 +37,17 @@ func placePrefix(encoding string, place uint64) string {
 	return encoding + strconv.FormatUint(place, 10) + "/"
 }
 
-// vectorsOf returns the value with a block's vectors, or nil. whole says that they are up to date.
-func vectorsOf(st *State, encoding string, b *Block) (v *value, whole bool, cut int) {
+// vectorsOf returns the name of the value with a block's vectors, or "". whole says that they are
+// up to date.
+func vectorsOf(st *engine.State, encoding string, b *engine.Block) (name string, whole bool, cut int) {
 	prefix := placePrefix(encoding, b.Place)
-	i, _ := slices.BinarySearchFunc(st.values, prefix, compareName)
-	if i == len(st.values) || !strings.HasPrefix(st.values[i].name, prefix) {
-		return nil, false, 0
+	names := st.ValueNames(prefix)
+	if len(names) == 0 {
+		return "", false, 0
 	}
-	version, count, _ := strings.Cut(st.values[i].name[len(prefix):], "/")
+	version, count, _ := strings.Cut(names[0][len(prefix):], "/")
 	cut, _ = strconv.Atoi(count)
-	return st.values[i], version == b.VersionTag(), cut
+	return names[0], version == b.VersionTag(), cut
 }
 
 // Encodings returns those for which the table caches vectors.
@@ -85,7 +87,7 @@ func (tx *change) keepVectors(of []vectorcache.Encoding) {
 	for _, e := range of {
 		prefixes = append(prefixes, encodingPrefix(e))
 	}
-	for _, name := range tx.base.state.ValueNames(vectorsPrefix) {
+	for _, name := range tx.Base().ValueNames(vectorsPrefix) {
 		if !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
 			tx.RemoveValue(name)
 		}
@@ -93,12 +95,12 @@ func (tx *change) keepVectors(of []vectorcache.Encoding) {
 }
 
 // Unencoded returns the blocks whose vectors are not up to date, and what that means in rows.
-func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
+func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
 	prefix := encodingPrefix(e)
-	for i, b := range sn.state.InOrder() {
-		rows := sn.CountIn(i, Train) + sn.CountIn(i, Validation)
+	for i, b := range st.InOrder() {
+		rows := b.CountIn(engine.Train) + b.CountIn(engine.Validation)
 		p.Rows += rows
-		if _, whole, cut := vectorsOf(sn.state, prefix, b); whole {
+		if _, whole, cut := vectorsOf(st, prefix, b); whole {
 			p.Cut += cut
 		} else if rows > 0 {
 			blocks, p.Left = append(blocks, i), p.Left+rows
@@ -107,57 +109,52 @@ func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcac
 	return blocks, p
 }
 
-// Vectors returns the vectors that the store has now for the place of block i, also those that were
-// saved after the snapshot. Damaged ones are missing. whole says that there is nothing to save.
-func (sn *Snapshot) Vectors(i int, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
-	now := sn.db.snapshot(true)
+// Vectors returns the current vectors at the place of a block. whole says that none are missing.
+func (t *Store) Vectors(of *engine.Block, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
+	now := t.Pin()
 	defer now.Close()
-	v, whole, _ := vectorsOf(now.state, encodingPrefix(e), sn.state.InOrder()[i])
-	b, err := v.read(nil, sn.db.readBlob)
+	name, whole, _ := vectorsOf(now.State(), encodingPrefix(e), of)
+	b, err := now.Value(name)
 	return vectorcache.Decode(b, e.Dim), whole && err == nil
 }
 
-// SaveVectors adds vectors to those of block i. It stores only those whose texts the block still
-// has, and none of an encoding that the table does not list.
-func (sn *Snapshot) SaveVectors(
-	ctx context.Context, i int, e vectorcache.Encoding, more vectorcache.Block,
+// SaveVectors adds vectors to those of the block at a place, if it still has their texts.
+func (t *Store) SaveVectors(
+	ctx context.Context, place uint64, e vectorcache.Encoding, more vectorcache.Block,
 ) error {
-	tx, err := sn.db.Edit(ctx)
+	tx, err := t.Edit(ctx)
 	if err != nil {
 		return err
 	}
 	defer tx.Abort()
-	b := tx.Block(sn.state.InOrder()[i].Place)
+	b := tx.Block(place)
 	if b == nil || !slices.ContainsFunc(parseEncodings(tx.Value(encodingsName)), e.Same) {
 		return nil
 	}
-	if err := tx.putVectors(e, b, more, &Batch{}); err != nil {
+	if err := tx.putVectors(e, b, more, &engine.Rows{}); err != nil {
 		return err
 	}
 	if err := tx.Commit(); err != nil {
 		return err
 	}
-	select {
-	case sn.db.changed <- struct{}{}: // a job may have waited for them
-	default:
-	}
+	t.NotifyChanged() // a job may have waited for them
 	return nil
 }
 
 // putVectors writes a block's vectors anew: of the stored ones and some more, those of its texts.
 // After an error the block has none.
 func (tx *change) putVectors(
-	e vectorcache.Encoding, b *Block, more vectorcache.Block, rows *Batch,
+	e vectorcache.Encoding, b *engine.Block, more vectorcache.Block, rows *engine.Rows,
 ) error {
 	prefix := encodingPrefix(e)
-	old, _, _ := vectorsOf(tx.base.state, prefix, b)
-	stored, _ := old.read(nil, tx.readBlob) // damaged vectors are made anew
+	old, _, _ := vectorsOf(tx.Base(), prefix, b)
+	stored, _ := tx.s.Value(old) // damaged vectors are computed again
 	known := vectorcache.Decode(stored, e.Dim)
 	maps.Copy(known, more)
-	if old != nil {
-		tx.RemoveValue(old.name)
+	if old != "" {
+		tx.RemoveValue(old)
 	}
-	at := tx.shape.Columns[e.Column]
+	at := tx.Shape().Columns[e.Column]
 	if at[1] == 0 {
 		return errors.New("the table has no column " + ShortName(e.Column))
 	}
@@ -167,7 +164,7 @@ func (tx *change) putVectors(
 	kept, version, cut := vectorcache.Block{}, b.VersionTag(), 0
 	for i, m := range rows.Meta {
 		text := textvalue.TextOf(rows.Row(i)[at[0]:][:at[1]])
-		key, used := vectorcache.KeyOf(text), text != "" && m.Part != Held && m.Hidden == 0
+		key, used := vectorcache.KeyOf(text), text != "" && m.Part != engine.Held && m.Hidden == 0
 		switch v, has := known[key]; {
 		case has:
 			kept[key] = v
@@ -181,46 +178,40 @@ func (tx *change) putVectors(
 	return tx.PutValue(fmt.Sprintf("%s%s/%d", placePrefix(prefix, b.Place), version, cut), kept.Encode())
 }
 
-// pruneVectors runs before a change commits. It removes the vectors of blocks that are gone. If the
-// change destroys rows, it removes every vector whose text is gone, whichever change took that.
+// pruneVectors runs before a transaction commits. It removes the vectors of blocks that are gone. If the
+// change destroys rows, it removes every vector whose text is gone, whichever transaction took that.
 // Vectors never keep rows from being destroyed: where it cannot sift them, it drops them.
 func (tx *change) pruneVectors() {
-	base := tx.base.state
-	if !KeepsTexts(base.Schema) || !tx.destroys && len(tx.written) == 0 {
+	base, dropped := tx.Base(), tx.Dropped()
+	if !engine.KeepsTexts(base.Schema) || !tx.Destroys() && len(dropped) == 0 {
 		return
 	}
 	encodings := parseEncodings(tx.Value(encodingsName))
 	for _, e := range encodings {
-		for place, b := range tx.written {
-			if b != nil {
-				continue
-			}
+		for _, place := range dropped {
 			for _, name := range base.ValueNames(placePrefix(encodingPrefix(e), place)) {
 				tx.RemoveValue(name)
 			}
 		}
 	}
-	if !tx.destroys {
+	if !tx.Destroys() {
 		return
 	}
-	sound, rows := map[string]bool{}, &Batch{}
+	sound, rows := map[string]bool{}, &engine.Rows{}
 	for _, e := range encodings {
 		prefix := encodingPrefix(e)
 		for _, b := range tx.Blocks() {
-			switch v, whole, _ := vectorsOf(base, prefix, b); {
+			switch name, whole, _ := vectorsOf(base, prefix, b); {
 			case whole:
-				sound[v.name] = true
-			case v != nil && tx.hasRoomForVectors():
+				sound[name] = true
+			case name != "" && tx.HasRoom():
 				_ = tx.putVectors(e, b, nil, rows) // see above
 			}
 		}
 	}
 	for _, name := range base.ValueNames(vectorsPrefix) {
-		if _, changed := tx.values[name]; !changed && !sound[name] {
+		if !tx.ValueChanged(name) && !sound[name] {
 			tx.RemoveValue(name)
 		}
 	}
 }
-
-// hasRoomForVectors reports whether the disk has room beyond the reserve, which is for the rows.
-func (tx *change) hasRoomForVectors() bool { return tx.db.CheckSpace(tx.bytes+FlushBytes) == nil }

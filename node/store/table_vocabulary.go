@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 )
 
@@ -18,20 +19,23 @@ var errAllUsed = errors.New("all words are in use")
 // files and jobs it takes.
 func (tx *change) PruneVocabulary(ctx context.Context) error {
 	var d Declared
-	if b, _ := tx.Value(declaredName); !tx.schema.Grow || json.Unmarshal(b, &d) != nil ||
+	if b, _ := tx.Value(declaredName); !tx.Schema().Grow || json.Unmarshal(b, &d) != nil ||
 		d.Schema == nil {
 		return nil
 	}
-	words := forget.WordsBeyond(tx.schema, d.wordsOf(tx.schema))
+	words := forget.WordsBeyond(tx.Schema(), d.wordsOf(tx.Schema()))
 	if words.AllUsed() {
 		return nil
 	}
 	pass := &RowPass{change: tx, ctx: ctx}
-	err := pass.EachBlock(tx.Blocks(), func(_ *Block, rows *Batch) error {
+	err := pass.EachBlock(tx.Blocks(), func(_ *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Len() {
 			words.Note(rows.Row(i))
 		}
-		return onlyIf(words.AllUsed(), errAllUsed)
+		if words.AllUsed() {
+			return errAllUsed
+		}
+		return nil
 	})
 	if errors.Is(err, errAllUsed) || pass.unread != nil {
 		return nil
@@ -42,10 +46,10 @@ func (tx *change) PruneVocabulary(ctx context.Context) error {
 	return nil
 }
 
-// pruneVocabularyIfRoom is PruneVocabulary for a change that must make room on a full disk. The words then
+// pruneVocabularyIfRoom is PruneVocabulary for a transaction that must make room on a full disk. The words then
 // wait for the next one.
 func (tx *change) pruneVocabularyIfRoom(ctx context.Context) error {
-	if tx.db.CheckSpace(FlushBytes) != nil {
+	if tx.s.CheckSpace(engine.FlushBytes) != nil {
 		return nil
 	}
 	return tx.PruneVocabulary(ctx)

@@ -17,11 +17,9 @@ import (
 
 	"choir.example/internal/platform/lockdir"
 	"choir.example/internal/platform/osfile"
-	"choir.example/internal/platform/shred"
 	"choir.example/internal/sealedfile"
+	"choir.example/node/store/internal/engine"
 	"choir.example/privacy/seal"
-
-	berrors "go.etcd.io/bbolt/errors"
 )
 
 // The first table has its files in the node's directory. Each other one has a directory
@@ -46,7 +44,7 @@ func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables, error) {
 	unlock, err := lockDir(dir)
 	if err != nil {
-		return nil, OpenError(filepath.Join(dir, FileName), err)
+		return nil, engine.OpenError(filepath.Join(dir, FileName), err)
 	}
 	t := &Tables{dir: dir, key: dataKey, log: log, unlock: unlock, changed: make(chan struct{}, 1)}
 	t.slots.Store(new([]*slot))
@@ -75,7 +73,7 @@ func lockDir(dir string) (unlock func() error, err error) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	return nil, berrors.ErrTimeout
+	return nil, engine.ErrLocked
 }
 
 func (t *Tables) openAll() error {
@@ -90,7 +88,7 @@ func (t *Tables) openAll() error {
 	first := t.openSlot(t.dir)
 	t.first.Store(first.store)
 	t.replace(nil, first)
-	if errors.Is(first.err, berrors.ErrTimeout) {
+	if errors.Is(first.err, engine.ErrLocked) {
 		return first.err
 	}
 	for _, e := range entries {
@@ -105,7 +103,7 @@ func (t *Tables) openAll() error {
 			_ = os.Remove(filepath.Join(t.dir, TablesDir, e.Name()))
 		}
 	}
-	usable := func(s *slot) bool { return s.store != nil || errors.Is(s.err, ErrDamaged) }
+	usable := func(s *slot) bool { return s.store != nil || errors.Is(s.err, engine.ErrDamaged) }
 	if !slices.ContainsFunc(*t.slots.Load(), usable) {
 		return first.err
 	}
@@ -148,15 +146,12 @@ func (t *Tables) take(s *slot) error {
 		}
 	}
 	return fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
-		twin.store.path, s.store.path, ShortName(s.name()))
+		twin.store.Path(), s.store.Path(), ShortName(s.name()))
 }
 
 func (t *Tables) openSlot(dir string) *slot {
-	s, err := openLogged(dir, t.key, t.log)
-	if err == nil {
-		s.changed, s.policy, s.now = t.changed, t.policy, t.policy.Now
-		s.tables = t
-	}
+	s, err := open(dir, engine.Config{Key: t.key.Sub("store"), Log: t.log, Now: t.policy.Now,
+		Changes: t.changed}, t.policy, t)
 	return &slot{dir, dir == t.dir, s, err}
 }
 
@@ -216,21 +211,16 @@ func (t *Tables) destroy(s *slot) error {
 // finishDrop overwrites the keys of a dropped table, and then removes its files.
 func finishDrop(dir string) error {
 	if isDropped(dir) {
-		keys := filepath.Join(dir, KeysFileName)
-		err := errors.Join(shred.Sweep(keys), shred.File(keys), shred.File(keys+".new"),
-			removeIfThere(filepath.Join(dir, FileName+".new")),
-			removeIfThere(filepath.Join(dir, FileName+journalSuffix)),
-			removeIfThere(filepath.Join(dir, FileName+rebuiltSuffix)))
-		if err != nil {
+		if err := engine.RemoveSideFiles(dir); err != nil {
 			return fmt.Errorf("destroy the keys of a dropped table: %w", err)
 		}
 	}
-	return removeIfThere(filepath.Join(dir, droppedFile))
+	return engine.RemoveIfExists(filepath.Join(dir, droppedFile))
 }
 
 func (t *Tables) setLatest(name string) error {
 	if err := t.latestFile().Write([]byte(name)); err != nil {
-		return DiskError(err)
+		return engine.DiskError(err)
 	}
 	t.latest.Store(&name)
 	return nil

@@ -38,6 +38,7 @@ type Tables struct {
 
 	policy *Policy                  // of all stores
 	served func() []*schemas.Schema // see SetServed; may be nil
+	ledger Ledger                   // see SetLedger; may be nil
 
 	mu sync.Mutex // held while tables are made, dropped or restored
 }
@@ -408,9 +409,9 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	}
 	defer tx.Abort()
 	if len(tx.Imports()) > 0 {
-		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", ShortName(tx.schema.Name)), ErrHoldsRows)
+		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", ShortName(tx.Schema().Name)), ErrHoldsRows)
 	}
-	return t.drop(t.named(tx.schema.Name))
+	return t.drop(t.named(tx.Schema().Name))
 }
 
 func (t *Tables) drop(s *slot) (Table, error) {

@@ -13,8 +13,6 @@ import (
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectorcache"
 	"choir.example/node/internal/nodetest"
-
-	"go.etcd.io/bbolt"
 )
 
 // Settings of the column n, for textSchema.
@@ -72,7 +70,7 @@ func TestTextsAreStoredCompactlyAndComeBack(t *testing.T) {
 	f.restart()
 	s, want := f.named("a"), "café  "+long+" sent"
 	wantTexts(t, s, want, 0)
-	if n := len(sealedBlock(t, s, s.state.Load().Blocks[0])); n > len(want)+150 {
+	if n := sealedSize(t, s, s.db().State().Blocks[0]); n > len(want)+150 {
 		t.Errorf("a block with %d bytes of text has %d", len(want), n)
 	}
 	if o := f.owner("5").Tables[0]; o.Rows[0].Values["n"] != "café" || len(o.Hashed) > 0 {
@@ -87,9 +85,11 @@ func TestTextsAreStoredCompactlyAndComeBack(t *testing.T) {
 	must(t, err)
 	wantTexts(t, restored, want, 0)
 	for _, s := range []*Store{s, restored} {
-		sealed, err := os.ReadFile(s.keys.path)
+		dir := filepath.Dir(s.db().Path())
+		sealed, err := os.ReadFile(filepath.Join(dir, KeysFileName))
 		must(t, err)
-		if plain, err := s.keys.box.Open([]byte("keys"), sealed); err != nil || plain[0] != keysOfTexts {
+		plain, err := dataKey(t, dir).Sub("store").Sub("import keys").Open([]byte("keys"), sealed)
+		if err != nil || plain[0] != 4 {
 			t.Errorf("older programs would open the store (%v)", err)
 		}
 	}
@@ -192,8 +192,8 @@ func cache(t *testing.T, s *Store, texts string) {
 func wantVectors(t *testing.T, s *Store, texts string, want vectorcache.Progress) {
 	t.Helper()
 	var got []string
-	for _, name := range s.names(vectorsPrefix) {
-		b, err := s.Value(name)
+	for _, name := range s.db().State().ValueNames(vectorsPrefix) {
+		b, err := s.db().Value(name)
 		must(t, err)
 		for _, v := range vectorcache.Decode(b, toyEncoding.Dim) {
 			text, _, _ := strings.Cut(string(v.Rounded), "\n")
@@ -240,7 +240,7 @@ func TestVectorsGoWithTheirRows(t *testing.T) {
 	_, err = restored.Restore(t.Context(), bytes.NewReader(backup(t, s, lock)), unlock, 0, nil)
 	must(t, err)
 	wantVectors(t, restored, "", vectorcache.Progress{Rows: 3, Left: 3})
-	for name, file := range filesBelow(t, filepath.Dir(s.path)) {
+	for name, file := range filesBelow(t, filepath.Dir(s.db().Path())) {
 		if bytes.Contains(file, []byte("stays")) {
 			t.Errorf("%s has a text or its vector in the clear", name)
 		}
@@ -259,10 +259,8 @@ func TestDamagedVectorsStopNothing(t *testing.T) {
 		s := f.textTable(withEncoder, numberedOwner)
 		f.add("a", "1@0=a 2@0=b 3@0=c")
 		cache(t, s, "a b c")
-		damaged := &Block{body: s.state.Load().value(s.names(vectorsPrefix)[0]).body}
-		must(t, s.update(func(btx *bbolt.Tx) error {
-			return blobOf(btx, damaged).Put(blobKey, make([]byte, 200))
-		}))
+		vectors := s.db().State().ValueNames(vectorsPrefix)[0]
+		must(t, s.db().CorruptValue(vectors, func(b []byte) { clear(b) }))
 		after(f, s)
 		rows, _ := s.Count(Train)
 		wantVectors(t, s, "", vectorcache.Progress{Rows: rows, Left: rows})

@@ -108,7 +108,7 @@ func ordersIn(t testing.TB, s *Store) map[int]storedOrder {
 // onDay sets the store's clock, and returns its time.
 func onDay(s *Store, day int) int64 {
 	now := time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
-	s.now = func() time.Time { return now }
+	s.db().SetNow(func() time.Time { return now })
 	return now.Unix()
 }
 
@@ -357,7 +357,7 @@ func TestFeedbackAndExportAreOneRow(t *testing.T) {
 	s := ordersStore(t, orderKey)
 	answer := func(id string, n int, paid, replace bool) (Taken, error) {
 		rows := []schemas.Row{orderRow(t, s, n, paid)}
-		return s.AddOutcomes([]Outcome{{ID: id, Rows: rows}}, replace, s.now())
+		return s.AddOutcomes([]Outcome{{ID: id, Rows: rows}}, replace, s.db().Now())
 	}
 	first := onDay(s, 0)
 	for n, paid := range []bool{true, true} { // the export knows better about order 1
@@ -453,7 +453,7 @@ func TestKeyedImportSurvivesCrashesAndAFullDisk(t *testing.T) {
 	importOrders(t, s, ordersFrom(0, 2000), Source{})
 	must(t, s.Close())
 	file := orderLines(numbersFrom(1000, 3000), func(int) int { return 999 })
-	atEachWrite(t, dir, s.box, func(s *Store) error {
+	atEachWrite(t, dir, func(s *Store) error {
 		_, err := s.Import(t.Context(), strings.NewReader(file), Source{})
 		return err
 	}, func(s *Store, done bool) {

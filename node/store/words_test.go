@@ -75,11 +75,11 @@ func TestBlankingRewritesNoRows(t *testing.T) {
 	f := newForgetful(t)
 	s, _ := f.shop(firstDraft(t, withOwner...), wordsHeader+"ann,1,Ann Lee,1\ncy,2,Cy Ng,1\n")
 	f.shop(firstDraft(t, withOwner...), wordsHeader+"bob,3,gift,1\n")
-	bobs := s.state.Load().Blocks[1].body.id
+	bobs := s.db().State().Blocks[1].Version()
 	f.erase("cy")
 	f.erase("ann")
 	wantWords(t, s, "[card cash - - gift] [3=gift]")
-	if s.state.Load().Blocks[0].body.id != bobs {
+	if s.db().State().Blocks[0].Version() != bobs {
 		t.Error("another customer's block was rewritten")
 	}
 	for _, edits := range [][]string{withOwner, slices.Concat(withOwner, strict)} {

@@ -1,0 +1,216 @@
+package engine
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/platform/diskspace"
+	"choir.example/privacy/seal"
+
+	"go.etcd.io/bbolt"
+	berrors "go.etcd.io/bbolt/errors"
+)
+
+// blob names some bytes that are sealed under a key of their own: the rows of a block, or a value.
+// Only the directory has that key. A blob is written once, and deleted when nobody needs it.
+//
+// Each blob has a bucket of its own. Values that share a bucket share pages, so bbolt would copy a
+// blob's neighbours whenever one is added or deleted.
+type blob struct {
+	id   uint64 // 0: none
+	key  [keyBytes]byte
+	born uint64 // version of the first state that has it; not stored
+}
+
+// blobKey is the only key in the bucket of a blob.
+var blobKey = []byte{0}
+
+func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+// blobPlace binds sealed bytes to their blob.
+func blobPlace(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte("blob|"), id) }
+
+func (b blob) encode(w *canon.Writer) {
+	w.Uint(b.id)
+	w.Fixed(b.key[:])
+}
+
+func decodeBlob(r *canon.Reader) blob {
+	b := blob{id: r.Uint()}
+	copy(b.key[:], r.Fixed(keyBytes))
+	return b
+}
+
+// sealBlob seals bytes under a new key.
+func (db *DB) sealBlob(plain []byte) (blob, []byte, error) {
+	b := blob{id: db.lastBlob.Add(1), key: [keyBytes]byte(db.box.NewKey())}
+	box, err := db.box.Under(b.key[:])
+	if err != nil {
+		return blob{}, nil, err
+	}
+	return b, box.Seal(blobPlace(b.id), plain), nil
+}
+
+// unsealBlob appends the plaintext of a blob to dst.
+func (db *DB) unsealBlob(dst []byte, b blob, sealed []byte) ([]byte, error) {
+	box, err := db.box.Under(b.key[:])
+	if err != nil {
+		return nil, err
+	}
+	return box.AppendOpen(dst, blobPlace(b.id), sealed)
+}
+
+// mappedBytes is how much of the file readers keep in resident memory.
+const mappedBytes = 4 << 20
+
+// readBlob appends the plaintext of a blob to dst. If the blob is damaged or missing, the error is
+// seal.ErrSealed.
+func (db *DB) readBlob(dst []byte, b blob) (plain []byte, err error) {
+	if sealed := db.unsavedBlob(b.id); sealed != nil {
+		return db.unsealBlob(dst, b, sealed)
+	}
+	err = db.view(func(btx *bbolt.Tx) error {
+		in := btx.Bucket(bucketBlobs).Bucket(numberKey(b.id))
+		if in == nil {
+			return seal.ErrSealed
+		}
+		plain, err = db.unsealBlob(dst, b, in.Get(blobKey))
+		return err
+	})
+	if err == nil && db.mapped.Add(int64(len(plain)-len(dst))) >= mappedBytes {
+		db.mapped.Store(0)
+		db.releasePages()
+	}
+	return plain, err
+}
+
+// releasePages is releaseMapping outside of a bbolt transaction.
+func (db *DB) releasePages() {
+	_ = db.view(func(btx *bbolt.Tx) error {
+		releaseMapping(btx)
+		return nil
+	})
+}
+
+func putBlob(btx *bbolt.Tx, id uint64, sealed []byte) error {
+	all := btx.Bucket(bucketBlobs)
+	all.FillPercent = 0.95 // blobs are written in the order of their ids
+	in, err := all.CreateBucket(numberKey(id))
+	if err != nil {
+		return err
+	}
+	return in.Put(blobKey, sealed)
+}
+
+// deleteBlobs deletes blobs from the file. It ignores missing ones.
+func deleteBlobs(btx *bbolt.Tx, ids []uint64) error {
+	const faultAround = 64 << 10 // bytes that Linux maps when bbolt reads a blob's first page
+	for i, id := range ids {
+		err := btx.Bucket(bucketBlobs).DeleteBucket(numberKey(id))
+		if err != nil && !errors.Is(err, berrors.ErrBucketNotFound) {
+			return err
+		}
+		if (i+1)%(mappedBytes/faultAround) == 0 {
+			releaseMapping(btx)
+		}
+	}
+	return nil
+}
+
+// retiredBlob is a blob that the states from version born up to, but without, version died have.
+type retiredBlob struct{ id, born, died uint64 }
+
+// retire lists blobs for deletion.
+func (db *DB) retire(blobs ...retiredBlob) {
+	db.pins.Lock()
+	defer db.pins.Unlock()
+	db.retired = append(db.retired, blobs...)
+}
+
+// takeGarbage takes at most n blobs off the list of retired ones that neither a snapshot nor the
+// file's own state needs. The caller deletes them, or calls retireUnused. It drops such blobs that
+// are only in memory.
+func (db *DB) takeGarbage(n int) (ids []uint64) {
+	db.pins.Lock()
+	defer db.pins.Unlock()
+	db.retired = slices.DeleteFunc(db.retired, func(r retiredBlob) bool {
+		unsaved := db.unsaved[r.id] != nil
+		if len(ids) == n && !unsaved || r.born <= db.saved && db.saved < r.died {
+			return false
+		}
+		for sn := range db.snapshots {
+			if r.born <= sn.state.version && sn.state.version < r.died {
+				return false
+			}
+		}
+		if unsaved {
+			delete(db.unsaved, r.id)
+		} else {
+			ids = append(ids, r.id)
+		}
+		return true
+	})
+	return ids
+}
+
+// retireUnused lists blobs for deletion that no snapshot has.
+func (db *DB) retireUnused(ids []uint64) {
+	for _, id := range ids {
+		db.retire(retiredBlob{id: id})
+	}
+}
+
+// Numbers of blobs that one bbolt transaction deletes.
+const (
+	fewBlobs  = 8 // along with other work, to save a bbolt transaction
+	manyBlobs = 1024
+)
+
+// collect deletes the blobs that nobody needs, if there are at least so many, and gives disk space
+// back. What does not fit on a full disk is left for later.
+func (db *DB) collect(minimum int) error {
+	ids := db.takeGarbage(manyBlobs)
+	if len(ids) < minimum {
+		db.retireUnused(ids)
+		return nil
+	}
+	for ; len(ids) > 0; ids = db.takeGarbage(manyBlobs) {
+		if err := db.update(func(btx *bbolt.Tx) error { return deleteBlobs(btx, ids) }); err != nil {
+			db.retireUnused(ids)
+			return onlyIf(!diskspace.IsFull(err), err)
+		}
+	}
+	return db.shrink()
+}
+
+// checkBlobs returns an error if a blob of a state is missing, and retires all other blobs: an
+// interruption left them.
+func (db *DB) checkBlobs(btx *bbolt.Tx, st *State) error {
+	var needed, unused []uint64
+	for e := range st.entries() {
+		if id := e.content().id; id != 0 {
+			needed = append(needed, id)
+		}
+	}
+	slices.Sort(needed)
+	err := btx.Bucket(bucketBlobs).ForEach(func(k, v []byte) error {
+		if len(k) != 8 || v != nil {
+			return damagef("a block has a malformed name")
+		}
+		id := binary.BigEndian.Uint64(k)
+		if len(needed) > 0 && needed[0] == id {
+			needed = needed[1:]
+		} else {
+			unused = append(unused, id)
+		}
+		db.lastBlob.Store(max(db.lastBlob.Load(), id))
+		return nil
+	})
+	if err == nil && len(needed) > 0 {
+		return damagef("block %d is missing", needed[0])
+	}
+	db.retireUnused(unused)
+	return err
+}

@@ -1,0 +1,143 @@
+package engine
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+
+	"choir.example/internal/encoding/canon"
+)
+
+// Block is the directory's entry for some rows of one import. It never changes: a change of the
+// rows makes another block with the same place.
+type Block struct {
+	// Names the block for as long as it has rows, also in a restored store. The blocks of an import
+	// are in the order of their places.
+	Place    uint64
+	ImportID string // id of the import
+	body     blob
+	ShapeID  uint64
+
+	size    int32    // rows
+	counts  [3]int32 // visible rows, by the code of their part
+	hidden  int32    // rows
+	marks   []byte   // Meta.Hidden of the rows, as pairs of a count and a mark; nil if all are 0
+	hintSum uint64   // sum of hintSum over the rows of feedback
+}
+
+// Len returns the number of rows, with hidden ones.
+func (b *Block) Len() int { return int(b.size) }
+
+// summarize fills in what the directory says about the rows.
+func (b *Block) summarize(meta []Meta) {
+	b.size, b.counts, b.hidden, b.hintSum = int32(len(meta)), [3]int32{}, 0, 0
+	b.marks = marksOf(meta)
+	for i := range meta {
+		m := &meta[i]
+		code := m.Part.code()
+		if m.Hidden != 0 {
+			b.hidden++
+		} else if code >= 0 && code < len(b.counts) {
+			b.counts[code]++
+		}
+		if m.feedbackKey != (FeedbackKey{}) {
+			b.hintSum += hintSum(m.feedbackKey, b.Place)
+		}
+	}
+}
+
+// Visible returns the number of rows that are in a part and not hidden.
+func (b *Block) Visible() int { return int(b.counts[0] + b.counts[1] + b.counts[2]) }
+
+// CountIn returns the number of visible rows in a part, 0 for an unknown part.
+func (b *Block) CountIn(part Part) int {
+	if CheckPart(part) != nil {
+		return 0
+	}
+	return int(b.counts[part.code()])
+}
+
+// AllAssigned reports whether all visible rows have a part. Commit requires that.
+func (b *Block) AllAssigned() bool { return b.Visible()+int(b.hidden) == b.Len() }
+
+// marksOf encodes which rows are hidden. Appending visible rows does not change the result.
+func marksOf(meta []Meta) (marks []byte) {
+	for start, end := 0, 0; start < len(meta); start = end {
+		for end < len(meta) && meta[end].Hidden == meta[start].Hidden {
+			end++
+		}
+		if end < len(meta) || meta[start].Hidden != 0 {
+			marks = append(binary.AppendUvarint(marks, uint64(end-start)), meta[start].Hidden)
+		}
+	}
+	return marks
+}
+
+// applyMarks reverses marksOf.
+func applyMarks(marks []byte, meta []Meta) error {
+	r := canon.NewReader(marks)
+	for r.More() {
+		n, mark := r.Uint(), r.Fixed(1)
+		if r.Err() != nil || n > uint64(len(meta)) {
+			r.Fail("marks for too many rows")
+			break
+		}
+		for i := range meta[:n] {
+			meta[i].Hidden = mark[0]
+		}
+		meta = meta[n:]
+	}
+	return r.Close()
+}
+
+func (b *Block) slot() string  { return numberedSlot(slotBlock, b.Place) }
+func (b *Block) content() blob { return b.body }
+
+func (b *Block) encode() []byte {
+	var w canon.Writer
+	w.String(b.ImportID)
+	b.body.encode(&w)
+	w.Uint(b.ShapeID)
+	for _, n := range []int32{b.size, b.counts[0], b.counts[1], b.counts[2], b.hidden} {
+		w.Uint(uint64(n))
+	}
+	w.Bytes(b.marks)
+	w.Uint(b.hintSum)
+	return w.Buf
+}
+
+func decodeBlock(place uint64, plain []byte) (*Block, error) {
+	r := canon.NewReader(plain)
+	b := &Block{Place: place, ImportID: r.String(), body: decodeBlob(r), ShapeID: r.Uint()}
+	for _, n := range []*int32{&b.size, &b.counts[0], &b.counts[1], &b.counts[2], &b.hidden} {
+		*n = int32(r.Uint())
+	}
+	b.marks = append(b.marks, r.Bytes()...)
+	b.hintSum = r.Uint()
+	return b, r.Close()
+}
+
+// HasHidden reports whether some rows are hidden.
+func (b *Block) HasHidden() bool { return b.hidden > 0 }
+
+// BlockVersion is equal for two blocks of an open store only if they show the same rows, as long as
+// none are erased.
+type BlockVersion struct {
+	Place uint64 // lasts when the block's rows change; later blocks have higher ones
+
+	blob   uint64
+	hidden int32
+}
+
+// Version returns the version of the block.
+func (b *Block) Version() BlockVersion { return BlockVersion{b.Place, b.body.id, b.hidden} }
+
+// VersionTag differs for two blocks with other rows, or other hidden ones.
+func (b *Block) VersionTag() string {
+	if b.hidden == 0 {
+		return strconv.FormatUint(b.body.id, 10)
+	}
+	sum := sha256.Sum256(b.marks)
+	return fmt.Sprintf("%d.%x", b.body.id, sum[:4])
+}

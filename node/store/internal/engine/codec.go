@@ -1,0 +1,327 @@
+package engine
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/imagefile"
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/encoding/canon"
+)
+
+// The plaintext of a block is the number of its rows and then its columns: part, arrival, first
+// seen, answers and one for each value of a row. A column of numbers starts with its form,
+// the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
+// row. Images and kept texts have forms of their own, formPixels and formTexts.
+const (
+	formConstant = 0 // one float64 for all rows
+	formByte     = 1 // whole numbers; the largest stands for a missing value
+	formShort    = 2 // the same
+	formFloat32  = 4
+	formFloat64  = 8
+)
+
+// Limits of a block. They keep a Batch in the processor's cache, and bound the cost of changing one
+// row. A row that is wider has a block of its own.
+const (
+	MaxBlockRows   = 1024
+	maxBlockValues = 16 << 10
+)
+
+// rowsInBlock returns how many rows of a width fill a block.
+func rowsInBlock(width int) int { return max(1, min(MaxBlockRows, maxBlockValues/width)) }
+
+// partCodes lists the parts by their codes. The last is for rows that await their file's digest.
+var partCodes = [...]Part{Train, Validation, Held, ""}
+
+// code returns the index of a part in partCodes, -1 for an unknown one.
+func (p Part) code() int { return slices.Index(partCodes[:], p) }
+
+// encode returns the plaintext of a block with the rows, which is valid until b is used again.
+func (b *Batch) encode(sh *Shape) []byte {
+	out := binary.AppendUvarint(b.plain[:0], uint64(b.Len()))
+	b.column = slices.Grow(b.column[:0], b.Len())[:b.Len()]
+	for _, of := range []func(*Meta) float64{
+		func(m *Meta) float64 { return float64(m.Part.code()) },
+		func(m *Meta) float64 { return float64(m.Arrived) },
+		func(m *Meta) float64 { return float64(m.FirstSeen) },
+	} {
+		for i := range b.Meta {
+			b.column[i] = of(&b.Meta[i])
+		}
+		out = appendColumn(out, b.column)
+	}
+	out = appendFeedbackKeys(out, b.Meta)
+	for k := 0; k < b.width; k++ {
+		if from, to := sh.image[0], sh.image[1]; k == from && to > from {
+			out, k = b.appendPixels(out, from, to), to-1
+			continue
+		}
+		if to, is := sh.texts[k]; is {
+			out, k = b.appendTexts(out, k, to), to-1
+			continue
+		}
+		for i := range b.column {
+			if b.column[i] = b.values[i*b.width+k]; math.IsNaN(b.column[i]) {
+				b.column[i] = math.NaN() // one bit pattern for all
+			}
+		}
+		out = appendColumn(out, b.column)
+	}
+	b.plain = out
+	return out
+}
+
+// appendFeedbackKeys appends whether any row answers a prediction, and if so the digests of all rows.
+func appendFeedbackKeys(out []byte, meta []Meta) []byte {
+	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
+		return append(out, 0)
+	}
+	out = append(out, 1)
+	for i := range meta {
+		out = append(out, meta[i].feedbackKey[:]...)
+	}
+	return out
+}
+
+// formOf returns the narrowest form for a column, which is not empty.
+func formOf(column []float64) byte {
+	first := math.Float64bits(column[0])
+	if !slices.ContainsFunc(column, func(x float64) bool { return math.Float64bits(x) != first }) {
+		return formConstant
+	}
+	form := byte(formByte)
+	for _, x := range column {
+		switch {
+		case math.IsNaN(x):
+		case !math.Signbit(x) && x < math.MaxUint16 && x == float64(int32(x)):
+			if x >= math.MaxUint8 {
+				form = max(form, formShort)
+			}
+		case math.Abs(x) <= math.MaxFloat32 && float64(float32(x)) == x:
+			form = formFloat32
+		default:
+			return formFloat64
+		}
+	}
+	return form
+}
+
+func appendColumn(out []byte, column []float64) []byte {
+	form := formOf(column)
+	out = append(out, form)
+	if form == formConstant {
+		return binary.LittleEndian.AppendUint64(out, math.Float64bits(column[0]))
+	}
+	for _, x := range column {
+		if form <= formShort && math.IsNaN(x) {
+			x = math.MaxUint16
+		}
+		switch form {
+		case formByte:
+			out = append(out, byte(uint16(x)))
+		case formShort:
+			out = binary.LittleEndian.AppendUint16(out, uint16(x))
+		case formFloat32:
+			out = binary.LittleEndian.AppendUint32(out, math.Float32bits(float32(x)))
+		default:
+			out = binary.LittleEndian.AppendUint64(out, math.Float64bits(x))
+		}
+	}
+	return out
+}
+
+// decode reads the plaintext of a block into rows of a width. Its errors contain no values.
+func (b *Batch) decode(plain []byte, width int, w *widening) error {
+	r := canon.NewReader(plain)
+	rows := r.Uint()
+	if rows == 0 || rows > MaxBlockRows {
+		r.Fail("a block of %d rows", rows)
+		return r.Err()
+	}
+	b.resize(int(rows), width)
+	b.decodeMeta(r)
+	if w == nil {
+		for k := 0; k < width; {
+			k += b.readValues(r, k, width-k)
+		}
+		return r.Close()
+	}
+	for i := range b.Meta {
+		copy(b.Row(i), w.blank)
+	}
+	for k := 0; k < len(w.places); {
+		k += b.readValues(r, w.places[k], len(w.places)-k)
+	}
+	return r.Close()
+}
+
+// readValues reads the next column or image into the rows at a place. It returns the number of
+// values that each row got, 1 to most.
+func (b *Batch) readValues(r *canon.Reader, place, limit int) int {
+	form := r.Uint()
+	switch form {
+	case formPixels:
+		return b.readPixels(r, place, limit)
+	case formTexts:
+		return b.readTexts(r, place, limit)
+	}
+	readColumn(r, form, b.values[place:], b.Len(), b.width)
+	return 1
+}
+
+func (b *Batch) decodeMeta(r *canon.Reader) {
+	n := b.Len()
+	b.column = slices.Grow(b.column[:0], 3*n)[:3*n]
+	for k := range 3 {
+		readColumn(r, r.Uint(), b.column[k*n:], n, 1)
+	}
+	for i := range b.Meta {
+		code := b.column[i]
+		if !(code >= 0 && code < float64(len(partCodes))) {
+			r.Fail("an unknown part")
+			return
+		}
+		b.Meta[i] = Meta{Part: partCodes[int(code)], Arrived: int64(b.column[n+i]),
+			FirstSeen: int64(b.column[2*n+i])}
+	}
+	if r.Bool() {
+		for i := range b.Meta {
+			copy(b.Meta[i].feedbackKey[:], r.Fixed(len(FeedbackKey{})))
+		}
+	}
+}
+
+// readColumn reads n numbers of a form into every step-th place of into.
+func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
+	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64}, form) {
+		r.Fail("an unknown form of a column")
+	}
+	size := n * int(form&0xf)
+	if form == formConstant {
+		size = 8
+	}
+	in := r.Fixed(size)
+	if r.Err() != nil {
+		return
+	}
+	switch form {
+	case formConstant:
+		x := orMissing(math.Float64frombits(binary.LittleEndian.Uint64(in)))
+		for i := range n {
+			into[i*step] = x
+		}
+	case formByte:
+		for i, x := range in {
+			into[i*step] = whole(uint16(x), math.MaxUint8)
+		}
+	case formShort:
+		for i := range n {
+			into[i*step] = whole(binary.LittleEndian.Uint16(in[2*i:]), math.MaxUint16)
+		}
+	case formFloat32:
+		for i := range n {
+			into[i*step] = orMissing(float64(math.Float32frombits(binary.LittleEndian.Uint32(in[4*i:]))))
+		}
+	default:
+		for i := range n {
+			into[i*step] = orMissing(math.Float64frombits(binary.LittleEndian.Uint64(in[8*i:])))
+		}
+	}
+}
+
+func whole(x, missing uint16) float64 {
+	if x == missing {
+		return math.NaN()
+	}
+	return float64(x)
+}
+
+// orMissing gives every missing value the same bits.
+func orMissing(x float64) float64 {
+	if math.IsNaN(x) {
+		return math.NaN()
+	}
+	return x
+}
+
+// formPixels stands for all columns of an image at once. Their number follows, and then the pixels
+// of each row, a byte for each.
+const formPixels = imagefile.Packed
+
+// appendPixels appends the values from:to of all rows, which are packed pixels.
+func (b *Batch) appendPixels(out []byte, from, to int) []byte {
+	out = binary.AppendUvarint(append(out, formPixels), uint64(to-from))
+	for i := range b.Meta {
+		for _, x := range b.Row(i)[from:to] {
+			out = binary.LittleEndian.AppendUint64(out, uint64(x))[:len(out)+imagefile.Packed]
+		}
+	}
+	return out
+}
+
+// readPixels reads what follows formPixels into the rows, from a value on. It returns the number of
+// values in each, which must be 1 to most.
+func (b *Batch) readPixels(r *canon.Reader, from, limit int) int {
+	n := int(min(r.Uint(), math.MaxInt32))
+	if n < 1 || n > limit || n > b.width-from {
+		r.Fail("an image does not fit its rows")
+		return limit
+	}
+	for i := 0; i < b.Len() && r.Err() == nil; i++ {
+		pixels := r.Fixed(n * imagefile.Packed)
+		if r.Err() == nil {
+			imagefile.Pack(pixels, b.Row(i)[from:from+n])
+		}
+	}
+	return n
+}
+
+// formTexts stands for all values of a column that keeps its texts. Their number follows. Each row
+// then has twice the number of its hashed n-grams, or one more than twice the bytes of its text.
+const formTexts = 7
+
+// appendTexts appends the values from:to of all rows.
+func (b *Batch) appendTexts(out []byte, from, to int) []byte {
+	out = binary.AppendUvarint(append(out, formTexts), uint64(to-from))
+	for i := range b.Meta {
+		values := b.Row(i)[from:to]
+		if text := textvalue.TextOf(values); text != "" {
+			out = append(binary.AppendUvarint(out, uint64(len(text))<<1|1), text...)
+			continue
+		}
+		if end := slices.Index(values, 0); end >= 0 {
+			values = values[:end]
+		}
+		out = binary.AppendUvarint(out, uint64(len(values))<<1)
+		for _, id := range values {
+			out = binary.AppendUvarint(out, uint64(id))
+		}
+	}
+	return out
+}
+
+// readTexts is readPixels for what follows formTexts.
+func (b *Batch) readTexts(r *canon.Reader, from, limit int) int {
+	n := int(min(r.Uint(), math.MaxInt32))
+	if n < textvalue.Values || n > limit || n > b.width-from {
+		r.Fail("a text does not fit its rows")
+		return limit
+	}
+	for i := 0; i < b.Len() && r.Err() == nil; i++ {
+		values, head := b.Row(i)[from:from+n], r.Uint()
+		switch count, isText := head>>1, head&1 == 1; {
+		case isText && count <= textvalue.MaxBytes:
+			textvalue.PutText(values, string(r.Fixed(int(count))))
+		case !isText && count <= uint64(n):
+			clear(values)
+			for k := range count {
+				values[k] = float64(r.Uint())
+			}
+		default:
+			r.Fail("a text is too long")
+		}
+	}
+	return n
+}

@@ -1,0 +1,314 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/privacy/seal"
+
+	"go.etcd.io/bbolt"
+)
+
+// ErrKeyRemains matches the error of a commit that is durable, but could not destroy the old key.
+var ErrKeyRemains = errors.New("the rows are removed; their key still exists, and the next start " +
+	"destroys it")
+
+// Commit makes the transaction visible and durable, and ends it. After an error other than ErrKeyRemains
+// nothing has changed.
+func (tx *Tx) Commit() error {
+	defer tx.Abort()
+	if err := tx.Lock(context.Background()); err != nil || tx.dry != nil {
+		return err
+	}
+	next, err := tx.nextState()
+	if err != nil {
+		return err
+	}
+	wrap, err := tx.wrappingKey(next)
+	if err != nil {
+		return err
+	}
+	added, removed := tx.diff()
+	if err := tx.persist(next, wrap, added, removed); err != nil {
+		return err
+	}
+	tx.publish(next, added, removed)
+	if tx.replayed { // Open goes on
+		tx.end()
+		return nil
+	}
+	if err = tx.db.finishDestruction(); err != nil {
+		err = onlyIf(tx.destroys, fmt.Errorf("%w: %w", ErrKeyRemains, err))
+	}
+	if tx.withCommit != nil { // a step of a conversion; Open tidies up after the last
+		tx.end()
+		return err
+	}
+	_ = tx.db.repairFeedbackIndex() // the next feedback tries again, and reports the error
+	tx.end()
+	if tx.destroys {
+		tx.db.collectQuietly(1)
+	} else {
+		tx.db.collectQuietly(fewBlobs + 1)
+	}
+	return err
+}
+
+// wrappingKey returns the box for the directory of the next state, and names its key there.
+func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
+	if KeepsTexts(next.Schema) && !tx.db.keys.texts {
+		if err := tx.db.exclusively(tx.db.keys.markTexts); err != nil {
+			return nil, err
+		}
+	}
+	if tx.destroys {
+		next.key = next.key.next()
+		if err := tx.db.exclusively(func() error { return tx.db.keys.renew(next.key) }); err != nil {
+			return nil, err
+		}
+	}
+	return tx.db.keys.open(next.key.String())
+}
+
+// finishDestruction destroys the previous wrapping key, if it still exists.
+func (db *DB) finishDestruction() error {
+	return db.exclusively(func() error { return db.keys.finish(db.state.Load().key) })
+}
+
+// nextState returns the state after the transaction. The root's sum is still the old one.
+func (tx *Tx) nextState() (*State, error) {
+	for _, a := range tx.appenders {
+		a.flush()
+		if a.err != nil {
+			return nil, a.err
+		}
+	}
+	if err := tx.recount(); err != nil {
+		return nil, err
+	}
+	base := tx.base.state
+	if len(tx.written) > 0 && tx.findValue(shapeName(tx.shape.ID)) == nil {
+		if err := tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded); err != nil {
+			return nil, err
+		}
+	}
+	next := &State{root: base.root, version: base.version + 1, Revision: base.Revision,
+		restores: base.restores, Schema: tx.schema, Shape: tx.shape, Imports: tx.Imports(),
+		Blocks: merge(base.Blocks, tx.written, comparePlace),
+		values: merge(base.values, tx.values, compareName)}
+	next.lastBlob, next.lastPlace = tx.db.lastBlob.Load(), tx.db.lastPlace.Load()
+	if len(tx.written)+len(tx.imports) > 0 || tx.newSchema {
+		next.Revision++
+	}
+	if tx.restore {
+		next.restores++
+	}
+	for _, b := range tx.written {
+		if b != nil && tx.ownBlobs[b.body.id] {
+			b.body.born = next.version
+		}
+	}
+	for _, v := range tx.values {
+		if v != nil {
+			v.body.born = next.version
+		}
+	}
+	return next, nil
+}
+
+// recount brings the records of imports up to date with their blocks, and numbers new imports.
+func (tx *Tx) recount() error {
+	base := tx.base.state
+	for place, b := range tx.written {
+		if old := base.Block(place); old != nil {
+			if r := tx.EditImport(old.ImportID); r != nil {
+				r.addRows(old, -1)
+			}
+		}
+		if b == nil {
+			continue
+		}
+		r := tx.EditImport(b.ImportID)
+		if r == nil || !b.AllAssigned() {
+			return errors.New("some rows have no import or no part")
+		}
+		r.addRows(b, 1)
+		if old := base.Block(place); old != nil && b.hidden > 0 && !bytes.Equal(b.marks, old.marks) {
+			tx.hides = true
+		}
+	}
+	var order uint64
+	if n := len(base.Imports); n > 0 {
+		order = base.Imports[n-1].Order
+	}
+	for _, r := range tx.added {
+		order++
+		r.Order = order
+	}
+	return nil
+}
+
+// merge returns a sorted list with changes, of which nil removes. It shares no memory with the list
+// unless there are none.
+func merge[K cmp.Ordered, E any](list []*E, changes map[K]*E, compare func(*E, K) int) []*E {
+	if len(changes) == 0 {
+		return list
+	}
+	merged := make([]*E, 0, len(list)+len(changes))
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		i, found := slices.BinarySearchFunc(list, key, compare)
+		merged = append(merged, list[:i]...)
+		list = list[i:]
+		if found {
+			list = list[1:]
+		}
+		if e := changes[key]; e != nil {
+			merged = append(merged, e)
+		}
+	}
+	return append(merged, list...)
+}
+
+// diff returns the entries that the transaction adds to the directory, and those that it removes.
+// An entry that is replaced is in both.
+func (tx *Tx) diff() (added, removed []entry) {
+	base := tx.base.state
+	added, removed = differ(added, removed, tx.written, base.Block)
+	added, removed = differ(added, removed, tx.imports, base.Import)
+	return differ(added, removed, tx.values, base.value)
+}
+
+func differ[K cmp.Ordered, E interface {
+	comparable
+	entry
+}](added, removed []entry, changes map[K]E, before func(K) E) (_, _ []entry) {
+	var none E
+	for _, key := range slices.Sorted(maps.Keys(changes)) { // bbolt inserts fastest in order
+		if old := before(key); old != none {
+			removed = append(removed, old)
+		}
+		if e := changes[key]; e != none {
+			added = append(added, e)
+		}
+	}
+	return added, removed
+}
+
+// persist makes the next state durable: in the journal, or else in the store's file.
+func (tx *Tx) persist(next *State, wrap *seal.Box, added, removed []entry) error {
+	drift, err := tx.hintDrift()
+	if err != nil {
+		return err
+	}
+	for _, e := range removed {
+		next.sum -= entrySum(e)
+		drift += hintSumOf(e)
+	}
+	for _, e := range added {
+		next.sum += entrySum(e)
+		drift -= hintSumOf(e)
+	}
+	if tx.replayed || tx.writeJournal() {
+		tx.keepInMemory(added, removed)
+	} else if err := tx.checkpoint(next, wrap, added, removed); err != nil {
+		return err
+	}
+	tx.db.hintDrift += drift
+	return nil
+}
+
+// checkpoint writes what the journal has, the last blobs and the directory of the next state in one
+// bbolt transaction.
+func (tx *Tx) checkpoint(next *State, wrap *seal.Box, added, removed []entry) error {
+	toSeal, root, keep := slices.Values(added), tx.db.sealRoot(next.root), tx.keepsJournal()
+	if tx.destroys {
+		toSeal = next.entries()
+	}
+	err := tx.flush(func(btx *bbolt.Tx) error {
+		if err := tx.db.saveJournal(btx, wrap, keep); err != nil {
+			return err
+		}
+		for _, e := range removed {
+			if err := btx.Bucket(bucketDirectory).Delete([]byte(e.slot())); err != nil {
+				return err
+			}
+		}
+		for e := range toSeal {
+			if err := putEntry(btx, wrap, e); err != nil {
+				return err
+			}
+		}
+		return errors.Join(putHints(btx, tx.hints), tx.putMeta(btx, root))
+	})
+	if err != nil {
+		tx.db.breakIfStored(root)
+		return err
+	}
+	var box *seal.Box
+	if keep {
+		box = journalBox(wrap, root)
+	}
+	tx.db.restartJournal(next.version, box)
+	return nil
+}
+
+func putEntry(btx *bbolt.Tx, wrap *seal.Box, e entry) error {
+	slot := e.slot()
+	return btx.Bucket(bucketDirectory).Put([]byte(slot), wrap.Seal(entryPlace(slot), e.encode()))
+}
+
+func (tx *Tx) putMeta(btx *bbolt.Tx, root []byte) error {
+	meta := btx.Bucket(bucketMeta)
+	err := meta.Put(metaRoot, root)
+	if err == nil && (tx.newSchema || tx.db.journal.grown) {
+		err = meta.Put(metaSchema, tx.db.box.Seal(metaPlace(metaSchema), tx.schema.Encode()))
+	}
+	if err == nil && tx.withCommit != nil {
+		err = tx.withCommit(btx)
+	}
+	return err
+}
+
+// breakIfStored stops all use of the file if it has the root of a commit that reported an error, as
+// after a failed sync. The state in memory is then wrong, and abort would delete rows.
+func (db *DB) breakIfStored(root []byte) {
+	_ = db.view(func(btx *bbolt.Tx) error {
+		if bytes.Equal(btx.Bucket(bucketMeta).Get(metaRoot), root) {
+			db.broken.Store(true)
+		}
+		return nil
+	})
+}
+
+// publish shows the next state to readers, and retires the blobs that it lacks.
+func (tx *Tx) publish(next *State, added, removed []entry) {
+	db, kept := tx.db, map[uint64]bool{}
+	for _, e := range added {
+		if id := e.content().id; !tx.ownBlobs[id] {
+			kept[id] = true // only its marks have changed
+		}
+	}
+	db.pins.Lock()
+	db.state.Store(next)
+	for _, e := range removed {
+		if b := e.content(); b.id != 0 && !kept[b.id] {
+			db.retired = append(db.retired, retiredBlob{b.id, b.born, next.version})
+		}
+	}
+	if tx.destroys || tx.hides || tx.repairs {
+		db.endEpoch(ErrErased)
+		db.epoch = newEpoch()
+		if tx.erases {
+			db.erasures.Add(1)
+		}
+	}
+	db.pins.Unlock()
+	if next.Revision != tx.base.state.Revision {
+		db.NotifyChanged()
+	}
+}

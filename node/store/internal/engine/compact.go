@@ -1,0 +1,204 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/platform/osfile"
+
+	"go.etcd.io/bbolt"
+)
+
+// A bbolt file never shrinks: it keeps the space of deleted rows for later ones. An import of
+// gigabytes that fails at its last row would cost gigabytes forever. shrink copies the remaining
+// data to a new file if that is worth it, and replaces the old file. Readers continue meanwhile;
+// the caller and writers wait. If there is no room for the copy, the space stays in the file
+// for later rows.
+func (db *DB) shrink() error {
+	if !osfile.ReplacesMapped {
+		return nil // see shrinkClosed
+	}
+	var old *bbolt.DB
+	err := db.exclusively(func() (err error) {
+		old, err = db.replaceByCompacted()
+		return err
+	})
+	switch {
+	case diskspace.IsFull(err) || isTooLarge(err):
+		return nil
+	case err != nil:
+		return fmt.Errorf("free disk space of %s: %w", db.path, err)
+	case old == nil:
+		return nil
+	}
+	return old.Close() // waits for its readers
+}
+
+// shrinkClosed is shrink for Windows, which cannot replace a mapped file. It closes the file for a
+// moment, so it runs when the store is opened and has no readers yet. If the copy cannot be made
+// or renamed, the old file stays in use.
+func (db *DB) shrinkClosed() error {
+	old := db.bolt.Load()
+	if db.damage.writable() != nil {
+		return nil
+	}
+	if worth, err := db.worthShrinking(old); err != nil || !worth {
+		return nil
+	}
+	next, err := db.compact(old)
+	if err != nil {
+		return nil
+	}
+	if errors.Join(next.Close(), old.Close()) != nil || osfile.Rename(db.newPath(), db.path) != nil {
+		_ = os.Remove(db.newPath())
+	}
+	return db.open(false)
+}
+
+// Copying costs time in proportion to the remaining data, so it must free a good part of the file.
+const (
+	shrinkBytes = 8 << 20
+	shrinkPart  = 4 // at least a quarter of the file
+)
+
+// replaceByCompacted returns the old file, nil if it did not replace it.
+func (db *DB) replaceByCompacted() (*bbolt.DB, error) {
+	if db.damage.writable() != nil {
+		return nil, nil
+	}
+	old := db.bolt.Load()
+	if worth, err := db.worthShrinking(old); err != nil || !worth {
+		return nil, err
+	}
+	next, err := db.compact(old)
+	if err != nil {
+		return nil, err
+	}
+	if err := osfile.Rename(db.newPath(), db.path); err != nil {
+		return nil, errors.Join(err, next.Close(), os.Remove(db.newPath()))
+	}
+	db.bolt.Store(next)
+	if err := osfile.SyncDir(filepath.Dir(db.path)); err != nil {
+		db.broken.Store(true) // a power cut might bring the old file back, without later rows
+		return nil, errors.Join(err, old.Close())
+	}
+	return old, nil
+}
+
+// worthShrinking reports whether much of a file is unused. Nobody may write meanwhile. If there is
+// no room for the copy, it returns the error for a full disk.
+func (db *DB) worthShrinking(bolt *bbolt.DB) (bool, error) {
+	btx, err := bolt.Begin(true) // its end updates the statistics
+	if err != nil {
+		return false, err
+	}
+	size := btx.Size()
+	if err := btx.Rollback(); err != nil {
+		return false, err
+	}
+	stats := bolt.Stats()
+	free := int64(stats.FreePageN+stats.PendingPageN) * int64(bolt.Info().PageSize)
+	if free < shrinkBytes || free < size/shrinkPart {
+		return false, nil
+	}
+	return true, db.CheckSpace(int(size-free) / 2) // CheckSpace doubles what it is given
+}
+
+// newPath is the path of the smaller file while it is written. Open removes one that a crash left.
+func (db *DB) newPath() string { return db.path + ".new" }
+
+// compact copies the data of a file to a new one and syncs it.
+func (db *DB) compact(old *bbolt.DB) (*bbolt.DB, error) {
+	if err := RemoveIfExists(db.newPath()); err != nil {
+		return nil, err
+	}
+	next, err := bbolt.Open(db.newPath(), 0o600, &bbolt.Options{Timeout: time.Second, NoSync: true})
+	if err != nil {
+		return nil, err
+	}
+	err = copyStore(next, old)
+	if err == nil {
+		err = errors.Join(next.Sync(), db.beforeWrite())
+	}
+	if err != nil {
+		return nil, errors.Join(DiskError(err), next.Close(), os.Remove(db.newPath()))
+	}
+	next.NoSync = false
+	return next, nil
+}
+
+// copyStore copies everything, in many bbolt transactions.
+func copyStore(next, old *bbolt.DB) error {
+	return old.View(func(from *bbolt.Tx) (err error) {
+		c := &copier{bolt: next}
+		if c.btx, err = next.Begin(true); err != nil {
+			return err
+		}
+		err = from.ForEach(func(name []byte,
+			b *bbolt.Bucket) error {
+			return c.bucket([][]byte{name}, b)
+		})
+		if err != nil {
+			return errors.Join(err, c.btx.Rollback())
+		}
+		return c.btx.Commit()
+	})
+}
+
+type copier struct {
+	bolt  *bbolt.DB
+	btx   *bbolt.Tx
+	bytes int // in tx
+}
+
+// bucket copies a bucket and the buckets in it.
+func (c *copier) bucket(path [][]byte, from *bbolt.Bucket) error {
+	if _, err := c.at(path); err != nil {
+		return err
+	}
+	return from.ForEach(func(k, v []byte) error {
+		if v == nil {
+			return c.bucket(append(slices.Clip(path), k), from.Bucket(k))
+		}
+		to, err := c.at(path)
+		if err == nil {
+			err = to.Put(k, v)
+		}
+		if c.bytes += len(k) + len(v); err != nil || c.bytes < FlushBytes {
+			return err
+		}
+		return c.next()
+	})
+}
+
+// at returns the bucket with a path in the new file.
+func (c *copier) at(path [][]byte) (b *bbolt.Bucket, err error) {
+	b, err = c.btx.CreateBucketIfNotExists(path[0])
+	for _, name := range path[1:] {
+		if err == nil {
+			b, err = b.CreateBucketIfNotExists(name)
+		}
+	}
+	if err == nil {
+		b.FillPercent = 0.95 // keys are written in order
+	}
+	return b, err
+}
+
+// next starts another bbolt transaction.
+func (c *copier) next() error {
+	if err := c.btx.Commit(); err != nil {
+		return err
+	}
+	c.bytes = 0
+	btx, err := c.bolt.Begin(true)
+	if err == nil {
+		c.btx = btx
+	}
+	return err
+}

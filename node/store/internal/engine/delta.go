@@ -1,0 +1,292 @@
+package engine
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"math"
+	"reflect"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/encoding/canon"
+)
+
+// delta is a small transaction as the journal has it: whole records and values, and of each block only
+// the rows that differ.
+type delta struct {
+	imports []*ImportRecord // as they are afterwards
+	blocks  []blockDelta
+	values  map[string][]byte // nil for a removed one
+	hints   map[FeedbackKey]uint64
+	growth  []byte // JSON of columnDeltas; nil if the schema stays
+}
+
+// blockDelta leads from one version of a block to the next.
+type blockDelta struct {
+	*Block       // afterwards
+	at     []int // indexes of the rows that differ
+	plain  []byte
+}
+
+// delta describes a transaction whose state is counted. ok is false if it removes a block or an import,
+// changes only marks, or changes the schema by more than growth.
+func (tx *Tx) delta() (d *delta, ok bool) {
+	d = &delta{values: map[string][]byte{}, hints: tx.hints}
+	if tx.newSchema {
+		grown, ok := schemaDelta(tx.base.state.Schema, tx.schema)
+		if !ok {
+			return nil, false
+		}
+		d.growth, _ = json.Marshal(grown) // the numbers of a valid schema always encode
+	}
+	for _, r := range tx.Imports() {
+		if tx.imports[r.ID] != nil {
+			d.imports = append(d.imports, r)
+		}
+	}
+	if len(d.imports) < len(tx.imports) {
+		return nil, false
+	}
+	for _, b := range tx.written {
+		one, err := tx.blockDelta(b)
+		if err != nil || len(one.at) == 0 {
+			return nil, false
+		}
+		d.blocks = append(d.blocks, one)
+	}
+	for name := range tx.values {
+		b, err := tx.Value(name)
+		if err != nil {
+			return nil, false
+		}
+		d.values[name] = b
+	}
+	return d, true
+}
+
+func (tx *Tx) blockDelta(b *Block) (d blockDelta, err error) {
+	if b == nil {
+		return d, nil
+	}
+	var before, after Rows
+	if old := tx.base.state.Block(b.Place); old != nil {
+		err = tx.base.ReadBlock(old, &before)
+	}
+	if err := errors.Join(err, tx.Read(b.Place, &after)); err != nil {
+		return d, err
+	}
+	differ := Batch{width: after.width}
+	for i, m := range after.Meta {
+		if i >= before.Len() || before.Meta[i] != m || !sameBits(before.Row(i), after.Row(i)) {
+			differ.add(after.Row(i), m)
+			d.at = append(d.at, i)
+		}
+	}
+	if differ.Len() > 0 {
+		d.Block, d.plain = b, differ.encode(tx.shape)
+	}
+	return d, nil
+}
+
+func sameBits(a, b schemas.Row) bool {
+	return slices.EqualFunc(a, b,
+		func(x, y float64) bool { return math.Float64bits(x) == math.Float64bits(y) })
+}
+
+func (d *delta) encode() []byte {
+	var w canon.Writer
+	w.Uint(uint64(len(d.imports)))
+	for _, r := range d.imports {
+		w.Bytes(r.encode())
+	}
+	w.Uint(uint64(len(d.blocks)))
+	for _, b := range d.blocks {
+		w.Uint(b.Place)
+		w.Bytes(b.Block.encode())
+		w.Uint(uint64(len(b.at)))
+		for _, i := range b.at {
+			w.Uint(uint64(i))
+		}
+		w.Bytes(b.plain)
+	}
+	w.Uint(uint64(len(d.values)))
+	for name, b := range d.values {
+		w.String(name)
+		w.Bool(b != nil)
+		w.Bytes(b)
+	}
+	w.Uint(uint64(len(d.hints)))
+	for answer, place := range d.hints {
+		w.Fixed(answer[:])
+		w.Uint(place)
+	}
+	if d.growth != nil {
+		w.Bytes(d.growth)
+	}
+	return w.Buf
+}
+
+func decodeDelta(encoded []byte) (d *delta, err error) {
+	r := canon.NewReader(encoded)
+	d = &delta{values: map[string][]byte{}, hints: map[FeedbackKey]uint64{}}
+	for range r.Len(1) {
+		one := &ImportRecord{}
+		d.imports, err = append(d.imports, one), errors.Join(err, json.Unmarshal(r.Bytes(), one))
+	}
+	for range r.Len(1) {
+		b, malformed := decodeBlock(r.Uint(), r.Bytes())
+		one := blockDelta{Block: b}
+		for range r.Len(1) {
+			one.at = append(one.at, int(r.Uint()))
+		}
+		one.plain = r.Bytes()
+		d.blocks, err = append(d.blocks, one), errors.Join(err, malformed)
+	}
+	for range r.Len(1) {
+		name, present, b := r.String(), r.Bool(), r.Bytes()
+		d.values[name] = nil
+		if present {
+			d.values[name] = append([]byte{}, b...)
+		}
+	}
+	for range r.Len(1) {
+		var answer FeedbackKey
+		copy(answer[:], r.Fixed(len(answer)))
+		d.hints[answer] = r.Uint()
+	}
+	if r.More() {
+		d.growth = r.Bytes()
+	}
+	return d, errors.Join(err, r.Close())
+}
+
+// apply makes a delta a part of a transaction.
+func (tx *Tx) apply(d *delta) error {
+	if d.growth != nil {
+		if err := tx.applyGrowth(d.growth); err != nil {
+			return err
+		}
+	}
+	for _, r := range d.imports {
+		if own := tx.EditImport(r.ID); own == nil {
+			tx.AddImport(*r)
+		} else { // the commit counts the rows
+			counted := *own
+			*own = *r
+			own.Rows, own.Hidden = counted.Rows, counted.Hidden
+			own.Train, own.Validation, own.Held = counted.Train, counted.Validation, counted.Held
+		}
+	}
+	for _, b := range d.blocks {
+		if err := tx.applyBlock(b); err != nil {
+			return err
+		}
+	}
+	for name, b := range d.values {
+		if b == nil {
+			tx.RemoveValue(name)
+		} else if err := tx.PutValue(name, b); err != nil {
+			return err
+		}
+	}
+	for answer, place := range d.hints {
+		tx.hints[answer] = place
+	}
+	return nil
+}
+
+// applyBlock changes the rows of a block. A damaged block stays one, and counts the new rows.
+func (tx *Tx) applyBlock(d blockDelta) error {
+	tx.db.lastPlace.Store(max(tx.db.lastPlace.Load(), d.Place))
+	var before, differ Rows
+	err := tx.Read(d.Place, &before)
+	if IsBlockError(err) {
+		damaged := *d.Block
+		damaged.body, damaged.marks = tx.Block(d.Place).body, bytes.Clone(d.marks)
+		tx.written[d.Place] = &damaged
+		return nil
+	}
+	if err != nil && !errors.Is(err, ErrNoBlock) {
+		return err
+	}
+	if err := differ.decode(d.plain, tx.shape.Width(), nil); err != nil {
+		return err
+	}
+	after, next := Batch{width: differ.width, place: d.Place}, 0
+	for i := range d.Len() {
+		switch {
+		case next < len(d.at) && d.at[next] == i:
+			after.add(differ.Row(next), differ.Meta[next])
+			next++
+		case i < before.Len():
+			after.add(before.Row(i), before.Meta[i])
+		default:
+			return tx.loseBlock(d)
+		}
+		after.Meta[i].Hidden = 0
+	}
+	if err := applyMarks(d.marks, after.Meta); err != nil {
+		return err
+	}
+	return tx.write(d.ImportID, &after)
+}
+
+// loseBlock makes a damaged block in place of one whose earlier rows the directory has lost.
+func (tx *Tx) loseBlock(d blockDelta) (err error) {
+	damaged := *d.Block
+	damaged.body, err = tx.stage(nil)
+	tx.setBlock(d.Place, &damaged)
+	return err
+}
+
+// columnDelta is how a column has grown, for the journal. A single row may bring a new item, and a
+// whole catalogue fills hundreds of pages.
+type columnDelta struct {
+	At       int      // index of the column
+	Words    []string // appended to its categories
+	Min, Max float64
+	LongTail bool
+}
+
+// schemaDelta returns what leads from one schema to the next. ok is false if that is more than
+// growth.
+func schemaDelta(before, after *schemas.Schema) (grown []columnDelta, ok bool) {
+	if before == nil || len(before.Columns) != len(after.Columns) {
+		return nil, false
+	}
+	for k := range after.Columns {
+		was, c := &before.Columns[k], &after.Columns[k]
+		n := min(len(was.Categories), len(c.Categories))
+		if n < len(c.Categories) || c.Min != was.Min || c.Max != was.Max {
+			grown = append(grown, columnDelta{k, c.Categories[n:], c.Min, c.Max, c.LongTail})
+		}
+	}
+	return grown, reflect.DeepEqual(grownBy(before, grown), after)
+}
+
+// grownBy returns a copy of a schema with the growth of some of its columns.
+func grownBy(before *schemas.Schema, grown []columnDelta) *schemas.Schema {
+	after := *before
+	after.Columns = slices.Clone(before.Columns)
+	for _, d := range grown {
+		c := &after.Columns[d.At]
+		c.Categories = append(slices.Clip(c.Categories), d.Words...)
+		c.Min, c.Max, c.LongTail = d.Min, d.Max, d.LongTail
+	}
+	return &after
+}
+
+// applyGrowth makes the encoded growth of a delta a part of a transaction.
+func (tx *Tx) applyGrowth(encoded []byte) error {
+	var grown []columnDelta
+	if err := json.Unmarshal(encoded, &grown); err != nil {
+		return err
+	}
+	if tx.schema == nil || slices.ContainsFunc(grown,
+		func(d columnDelta) bool { return d.At < 0 || d.At >= len(tx.schema.Columns) }) {
+		return errors.New("it grows a column that the schema does not have")
+	}
+	tx.SetSchema(grownBy(tx.schema, grown))
+	return nil
+}

@@ -1,0 +1,328 @@
+package engine
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/privacy/seal"
+
+	"go.etcd.io/bbolt"
+)
+
+// Layout 2 gave each import a key, and sealed its record and each of its rows under it.
+//
+//	buckets  meta     "layout"; "schema" and "index", sealed under the data key
+//	         imports  id → record
+//	         rows     id → bucket of row number → row
+//	         answers  digest of a prediction's id → number of its row
+//	         erased   ids whose keys must not exist any more
+//
+// Open converts such a store in place, so it needs no room for a second copy:
+//
+//  1. The file of keys gains a wrapping key and a new version, at which older programs stop.
+//  2. One bbolt transaction adds the buckets of layout 3.
+//  3. Each further one moves some rows into blocks. Later blocks use the pages that it frees.
+//  4. The last one removes the old buckets, and destroys the old keys as a deletion does.
+//
+// After every bbolt transaction each row is in exactly one of the layouts, and the next start goes on.
+const oldLayout = "2"
+
+var (
+	oldImports = []byte("imports")
+	oldRows    = []byte("rows")
+	oldAnswers = []byte("answers")
+	oldErased  = []byte("erased")
+	oldIndex   = []byte("index")
+
+	oldBuckets = [][]byte{oldImports, oldRows, oldAnswers, oldErased}
+)
+
+// oldImport is an import of layout 2.
+type oldImport struct {
+	ImportRecord
+	box *seal.Box
+}
+
+func oldRecordPlace(id string) []byte { return []byte("import|" + id) }
+
+func oldRowPlace(id string, n int) []byte {
+	return binary.BigEndian.AppendUint64([]byte("row|"+id+"|"), uint64(n))
+}
+
+// checkOld refuses a store that the programs of layout 2 would refuse, before anything is written.
+// missing is the error of a missing file of keys.
+func (db *DB) checkOld(btx *bbolt.Tx, missing error) error {
+	if err := checkBuckets(btx, oldBuckets); err != nil {
+		return err
+	}
+	if first, _ := btx.Bucket(oldImports).Cursor().First(); first != nil && missing != nil {
+		return missing
+	}
+	st := &State{}
+	if err := db.loadSchema(btx, st); err != nil {
+		return err
+	}
+	imports, err := db.oldImportsIn(btx)
+	if err == nil && st.Schema == nil && len(imports) > 0 {
+		return damagef("its schema is missing")
+	}
+	for _, h := range imports {
+		err = cmp.Or(err, h.checkRows(btx))
+	}
+	return err
+}
+
+// oldImportsIn returns the imports of layout 2, oldest first.
+func (db *DB) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
+	var index []byte
+	if sealed := btx.Bucket(bucketMeta).Get(oldIndex); sealed != nil {
+		if index, err = db.box.Open(metaPlace(oldIndex), sealed); err != nil {
+			return nil, damagef("list of imports: %v", err)
+		}
+	}
+	var ids canon.Writer
+	err = btx.Bucket(oldImports).ForEach(func(id, sealed []byte) error {
+		h, err := db.openOld(string(id), sealed)
+		ids.Bytes(id)
+		imports = append(imports, h)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(index, ids.Buf) {
+		return nil, damagef("an import is missing, or there is an extra one")
+	}
+	slices.SortFunc(imports, func(a, b *oldImport) int { return cmp.Compare(a.Order, b.Order) })
+	return imports, nil
+}
+
+func (db *DB) openOld(id string, sealed []byte) (*oldImport, error) {
+	box, err := db.keys.open(id)
+	if box == nil {
+		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file still "+
+			"has the import: it is an older copy; %s", id, olderCopyHint))
+	}
+	plain, err := box.Open(oldRecordPlace(id), sealed)
+	if err != nil {
+		return nil, damagef("import %s: %v", id, err)
+	}
+	h := &oldImport{box: box}
+	if err := json.Unmarshal(plain, &h.ImportRecord); err != nil {
+		return nil, damagef("import %s: its record is malformed", id)
+	}
+	return h, nil
+}
+
+// checkRows checks that the rows have the keys 1, 2, 3 and so on, up to the number of rows.
+func (h *oldImport) checkRows(btx *bbolt.Tx) error {
+	b := btx.Bucket(oldRows).Bucket([]byte(h.ID))
+	if b == nil {
+		return damagef("the rows of import %s are missing", h.ID)
+	}
+	n := 0
+	err := b.ForEach(func(k, _ []byte) error {
+		if n++; placeOf(k) != uint64(n) {
+			return damagef("row %d of import %s is missing", n, h.ID)
+		}
+		return nil
+	})
+	if err == nil && n != h.Rows {
+		return damagef("import %s has %d rows, want %d", h.ID, n, h.Rows)
+	}
+	return err
+}
+
+func migrationError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("convert it to the layout of this version, which the next start resumes: %w",
+		err)
+}
+
+// migrationReports is the time between two reports of progress.
+const migrationReports = 5 * time.Second
+
+// migrate does steps 3 and 4, if they are still to do.
+func (db *DB) migrate() error {
+	var imports []*oldImport
+	pending := false
+	err := db.view(func(btx *bbolt.Tx) (err error) {
+		if pending = btx.Bucket(oldImports) != nil; !pending {
+			return nil
+		}
+		if err = checkBuckets(btx, oldBuckets); err == nil {
+			imports, err = db.oldImportsIn(btx)
+		}
+		return err
+	})
+	if err != nil || !pending {
+		return err
+	}
+	all, reported := 0, db.now()
+	for _, h := range imports {
+		all += h.Rows
+	}
+	db.log.Info("converting the store; older versions cannot open it afterwards", "file", db.path,
+		"rows", all)
+	done := 0
+	for _, h := range imports {
+		m := &importMigration{oldImport: h, db: db}
+		for m.done = db.movedRows(h); m.done < h.Rows || db.state.Load().Import(h.ID) == nil; {
+			if err := m.step(); err != nil {
+				return migrationError(err)
+			}
+			if db.now().Sub(reported) >= migrationReports {
+				db.log.Info("converting the store", "done", done+m.done, "rows", all)
+				reported = db.now()
+			}
+		}
+		done += h.Rows
+	}
+	if err := db.dropOld(); err != nil {
+		return migrationError(err)
+	}
+	db.log.Info("store converted", "rows", all)
+	return nil
+}
+
+// movedRows returns how many rows of an import are in blocks already.
+func (db *DB) movedRows(h *oldImport) int {
+	if r := db.state.Load().Import(h.ID); r != nil {
+		return r.Rows
+	}
+	return 0
+}
+
+// importMigration moves the rows of one import into blocks.
+type importMigration struct {
+	*oldImport
+	db   *DB
+	done int // rows
+
+	keys      []FeedbackKey // of some rows of feedback
+	keysStart int           // rows before those
+}
+
+// moveBytes is how much of the old rows one bbolt transaction moves. It bounds the free disk space that a
+// conversion needs.
+const moveBytes = 1 << 20
+
+// step moves the next rows in one bbolt transaction. They keep their order, their part and their import's
+// id. Their arrival is the import's time, which for feedback is that of the newest row.
+func (m *importMigration) step() error {
+	tx, err := m.db.Edit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	tx.usesReserve = true
+	if tx.base.state.Import(m.ID) == nil {
+		tx.AddImport(m.ImportRecord)
+	}
+	to := tx.AppendTo(m.ID)
+	to.Now = m.Time.Unix()
+	last := min(m.Rows, m.done+max(1, moveBytes/(8*tx.shape.Width()+64)))
+	sealed, err := m.read(last)
+	if err != nil {
+		return err
+	}
+	for i, b := range sealed {
+		if err := m.add(to, m.done+i+1, b); err != nil {
+			return err
+		}
+	}
+	tx.withCommit = func(btx *bbolt.Tx) (err error) {
+		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
+		for n := last; n > m.done && err == nil; n-- {
+			err = rows.Delete(numberKey(uint64(n)))
+		}
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return err
+	}
+	m.done = last
+	m.db.releasePages()
+	return nil
+}
+
+// read returns the sealed rows up to a number, and loads their answers.
+func (m *importMigration) read(last int) (sealed [][]byte, err error) {
+	err = m.db.view(func(btx *bbolt.Tx) error {
+		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
+		if rows == nil {
+			return damagef("the rows of import %s are missing", m.ID)
+		}
+		cursor := rows.Cursor()
+		k, v := cursor.Seek(numberKey(uint64(m.done + 1)))
+		for n := m.done + 1; n <= last; n++ {
+			if placeOf(k) != uint64(n) {
+				return damagef("row %d of import %s is missing", n, m.ID)
+			}
+			sealed = append(sealed, bytes.Clone(v))
+			k, v = cursor.Next()
+		}
+		if !m.Feedback || last <= m.keysStart+len(m.keys) {
+			return nil
+		}
+		m.keysStart, m.keys = m.done, make([]FeedbackKey, min(m.Rows-m.done, hintsPerPass))
+		return btx.Bucket(oldAnswers).ForEach(func(k, v []byte) error {
+			if i := placeOf(v) - uint64(m.done) - 1; i < uint64(len(m.keys)) {
+				copy(m.keys[i][:], k)
+			}
+			return nil
+		})
+	})
+	return sealed, err
+}
+
+// add adds row n. A damaged row stays one: the owner is told of it as before.
+func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
+	meta := Meta{Part: m.PartOf(n)}
+	plain, err := m.box.OpenInPlace(oldRowPlace(m.ID, n), sealed)
+	if err != nil {
+		return to.addDamaged(meta)
+	}
+	row, err := to.tx.schema.DecodeRow(plain)
+	if err != nil {
+		return to.addDamaged(meta)
+	}
+	if m.Feedback {
+		if meta.feedbackKey = m.keys[n-1-m.keysStart]; meta.feedbackKey == (FeedbackKey{}) {
+			meta.feedbackKey = FeedbackKey(m.db.box.NewKey()) // it is lost; no prediction has this one
+		}
+	}
+	_, err = to.AddUnchecked(row, meta)
+	return err
+}
+
+// dropOld removes what is left of layout 2, and destroys its keys.
+func (db *DB) dropOld() error {
+	tx, err := db.Edit(context.Background())
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	tx.Destroy()
+	tx.withCommit = func(btx *bbolt.Tx) error {
+		err := btx.Bucket(bucketMeta).Delete(oldIndex)
+		for _, name := range oldBuckets {
+			err = errors.Join(err, btx.DeleteBucket(name))
+		}
+		return err
+	}
+	if err := tx.Commit(); !errors.Is(err, ErrKeyRemains) { // prepare tries that again
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,366 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"choir.example/internal/usererr"
+
+	"go.etcd.io/bbolt"
+)
+
+// A file with damaged pages or a damaged directory is not written to. What can be read of it is
+// copied to a new file, where lost rows are damaged blocks. That file is repaired like any other,
+// and then takes the place of the old one in one step.
+
+// rebuiltSuffix names the new file until then. Open removes one that a crash left.
+const rebuiltSuffix = ".rebuilt"
+
+var errNewer = errors.New(newerVersionHint)
+
+// ErrUnsalvageable matches the errors of Salvage about a table of which too little is left.
+var ErrUnsalvageable = errors.New("the table cannot be salvaged")
+
+// Salvaged is a new file with what could be read of a damaged one. The caller repairs DB, calls
+// Finish, and renames the file at DB.Path to FileName. It calls Discard in any case.
+type Salvaged struct {
+	DB *DB
+
+	Table          string     // name of the schema that was found; empty if the table was open
+	Incomplete     bool       // a part of the directory is lost, so Lost may be too low
+	JournalDamaged bool       // the newest small transactions are lost
+	Recreated      []string   // ids of the imports whose record was lost
+	Lost           []LostRows // rows without a block; damaged blocks are still in DB
+
+	path   string // of the damaged file
+	live   *DB    // nil if the table could not be opened; otherwise its memory has the directory
+	keys   *keyFile
+	file   *damagedFile
+	state  *State
+	root   []byte // sealed, if the journal must be replayed
+	isOpen bool   // whether DB is
+}
+
+// LostRows is a number of rows that an import has lost.
+type LostRows struct {
+	Import *ImportRecord
+	Rows   int
+}
+
+// Salvage copies what can be read of the table in a directory to a new file. If the table is open,
+// live is its DB, and the caller holds its edit lock until Discard.
+func Salvage(ctx context.Context, dir string, cfg Config, live *DB) (*Salvaged, error) {
+	s := &Salvaged{path: filepath.Join(dir, FileName), live: live}
+	if live != nil {
+		cfg.BeforeWrite = live.beforeWrite
+	}
+	s.DB = newDB(s.path+rebuiltSuffix, cfg)
+	if err := s.build(ctx); err != nil {
+		return nil, errors.Join(err, s.Discard())
+	}
+	return s, nil
+}
+
+// Finish syncs and closes the new file, and rewrites the key file if that is damaged.
+func (s *Salvaged) Finish() error {
+	s.isOpen = false
+	if err := errors.Join(s.DB.bolt.Load().Sync(), s.DB.Close()); err != nil {
+		return err
+	}
+	if s.keys.check() != nil {
+		if err := s.keys.write(s.keys.keys); err != nil {
+			return err
+		}
+	}
+	return s.DB.beforeWrite()
+}
+
+// Discard closes and removes the new file, unless it was renamed.
+func (s *Salvaged) Discard() (err error) {
+	if s.isOpen {
+		s.isOpen, err = false, s.DB.Close()
+	}
+	return errors.Join(err, RemoveIfExists(s.DB.path))
+}
+
+// build writes the new file, and opens it.
+func (s *Salvaged) build(ctx context.Context) (err error) {
+	next := s.DB
+	if err := s.openKeys(); err != nil {
+		return err
+	}
+	if s.file, err = openDamagedFile(s.path, next.box, s.keys); err != nil {
+		return err
+	}
+	defer s.file.f.Close()
+	if err := s.findState(); errors.Is(err, errNewer) {
+		return fmt.Errorf("%s: %w", s.path, err)
+	} else if err != nil {
+		return usererr.WithKind(err, ErrUnsalvageable)
+	}
+	if err := RemoveIfExists(next.path); err != nil {
+		return err
+	}
+	bolt, err := bbolt.Open(next.path, 0o600, &bbolt.Options{Timeout: time.Second, NoSync: true})
+	if err != nil {
+		return err
+	}
+	next.bolt.Store(bolt)
+	next.keys, s.isOpen = s.keys, true
+	if err := s.copyTo(ctx, next); err != nil {
+		return err
+	}
+	if err := next.view(func(btx *bbolt.Tx) error { return next.loadState(btx, nil) }); err != nil {
+		return err
+	}
+	return s.replay()
+}
+
+func (s *Salvaged) openKeys() (err error) {
+	if s.live != nil {
+		s.keys = s.live.keys
+		return nil
+	}
+	s.keys, err = openKeyFile(filepath.Join(filepath.Dir(s.path), KeysFileName), s.DB.box)
+	switch {
+	case errors.Is(err, ErrDamaged) && s.keys.openFlipped():
+		return nil
+	case errors.Is(err, ErrDamaged), errors.Is(err, os.ErrNotExist):
+		return usererr.WithKind(fmt.Errorf("%s is damaged or missing, and only a copy of it "+
+			"opens the rows", s.keys.path), ErrUnsalvageable)
+	}
+	return err
+}
+
+var errEarlierSchema = errors.New("only an earlier schema is left")
+
+// findState finds the directory, and where the blobs are.
+func (s *Salvaged) findState() error {
+	found, st, whole := s.file.salvage()
+	if s.live != nil {
+		now := s.live.state.Load()
+		s.state = &State{root: now.root, Schema: now.Schema, Shape: now.Shape, Imports: now.Imports,
+			Blocks: now.Blocks, values: now.values}
+		return nil
+	}
+	switch {
+	case found.old:
+		return errors.New("an earlier version wrote it, and it was damaged before its conversion")
+	case isLayout(found.layout) && found.layout != layout && found.layout != journalLayout &&
+		!isFlippedLayout(found.layout):
+		return errNewer
+	case st == nil || st.Schema == nil && (!whole || len(st.Imports) > 0):
+		return errors.New("its schema or the root of its directory is lost")
+	case s.keys.keys[st.key.String()] == nil:
+		return errors.New("its key no longer exists")
+	case !st.fitsItsSchema():
+		return errEarlierSchema
+	}
+	if st.Schema != nil {
+		s.Table = st.Schema.Name
+	}
+	s.state, s.Incomplete = st, !whole
+	_, missing := os.Lstat(s.path + journalSuffix)
+	if missing == nil || found.layout == journalLayout && whole {
+		s.root = found.sealed
+	}
+	s.recount()
+	return nil
+}
+
+// fitsItsSchema reports whether the schema has the columns of all blocks whose shape is known.
+func (st *State) fitsItsSchema() bool {
+	return !slices.ContainsFunc(st.Blocks, func(b *Block) bool {
+		older := st.value(shapeName(b.ShapeID))
+		if older == nil {
+			return false
+		}
+		_, err := st.Shape.widen(b.ShapeID, older.inline)
+		return err != nil
+	})
+}
+
+// recount makes the records agree with the blocks that were found. Blocks without a record get one.
+func (s *Salvaged) recount() {
+	st, had := s.state, map[string]int{}
+	for _, r := range st.Imports {
+		had[r.ID] = r.Rows + r.Hidden
+		r.clearCounts()
+	}
+	for _, one := range st.Blocks {
+		if st.Import(one.ImportID) == nil {
+			r := &ImportRecord{Import: Import{ID: one.ImportID, File: RecoveredFile}, Order: 1,
+				Feedback: one.hintSum != 0 && st.Feedback() == nil}
+			if n := len(st.Imports); n > 0 {
+				r.Order = st.Imports[n-1].Order + 1
+			}
+			st.Imports = append(st.Imports, r)
+			s.Recreated = append(s.Recreated, r.ID)
+		}
+		st.Import(one.ImportID).addRows(one, 1)
+	}
+	for _, r := range st.Imports {
+		before, known := had[r.ID]
+		if !known { // private jobs ask only which parts an import has
+			r.Shares = Shares{min(r.Train, 1), 0, min(r.Held, 1)}
+			r.Shares.Validation, r.ByKey = 100-r.Shares.Train-r.Shares.Held, r.Feedback
+		}
+		if lost := before - r.Rows - r.Hidden; lost > 0 {
+			r.Lost += lost
+			s.Lost = append(s.Lost, LostRows{r, lost})
+		}
+	}
+}
+
+// copyTo writes the state and its blobs to the empty file of a store.
+func (s *Salvaged) copyTo(ctx context.Context, next *DB) error {
+	st := s.state
+	if err := next.makeBuckets(st.key); err != nil {
+		return err
+	}
+	tx := &Tx{db: next, pending: map[uint64][]byte{}}
+	add := func(id uint64, sealed []byte) error {
+		tx.pending[id], tx.bytes = sealed, tx.bytes+len(sealed)
+		if tx.bytes < FlushBytes {
+			return ctx.Err()
+		}
+		return tx.flush(nil)
+	}
+	var misplaced []blob
+	taken := map[uint64]bool{}
+	for e := range st.entries() {
+		body := e.content()
+		st.lastBlob = max(st.lastBlob, body.id)
+		if body.id == 0 {
+			continue
+		}
+		sealed := s.sealed(body)
+		if _, err := next.unsealBlob(nil, body, sealed); err != nil {
+			misplaced = append(misplaced, body)
+			continue
+		}
+		taken[body.id] = true
+		if err := add(body.id, sealed); err != nil {
+			return err
+		}
+	}
+	var orphans []span
+	if len(misplaced) > 0 {
+		orphans = s.file.orphans(taken)
+	}
+	for _, body := range misplaced {
+		sealed := s.file.findBlob(body, orphans)
+		if sealed == nil {
+			sealed = append([]byte{}, s.sealed(body)...)
+		}
+		if err := add(body.id, sealed); err != nil {
+			return err
+		}
+	}
+	return tx.flush(func(btx *bbolt.Tx) error { return s.putDirectory(btx, next) })
+}
+
+func (s *Salvaged) sealed(body blob) []byte {
+	if s.live != nil {
+		if sealed := s.live.unsavedBlob(body.id); sealed != nil {
+			return sealed
+		}
+	}
+	return s.file.blob(body)
+}
+
+func (s *Salvaged) putDirectory(btx *bbolt.Tx, next *DB) error {
+	st := s.state
+	wrap, err := s.keys.open(st.key.String())
+	if err != nil {
+		return err
+	}
+	for _, v := range st.values {
+		st.lastBlob = max(st.lastBlob, v.id)
+	}
+	for _, one := range st.Blocks {
+		st.lastPlace = max(st.lastPlace, one.Place)
+	}
+	st.sum = st.entriesSum()
+	for e := range st.entries() {
+		if err := putEntry(btx, wrap, e); err != nil {
+			return err
+		}
+	}
+	tx := &Tx{db: next, schema: st.Schema, newSchema: st.Schema != nil}
+	return tx.putMeta(btx, next.sealRoot(st.root))
+}
+
+// replay adds the sound part of the journal, and counts the rows of the rest.
+func (s *Salvaged) replay() error {
+	if s.root == nil {
+		return nil
+	}
+	found, err := s.DB.readJournal(s.path+journalSuffix, s.root)
+	if err == nil {
+		err = s.DB.replay(found.sound)
+	}
+	if err == nil && found.damaged {
+		s.JournalDamaged = true
+		s.countLost(s.DB.State(), found.later)
+	}
+	return err
+}
+
+// CheckSchema returns an error if the salvaged schema is older than the rows. Otherwise it stores
+// the schema's shape, whose entry may be lost. tx is a transaction of s.DB.
+func (s *Salvaged) CheckSchema(tx *Tx) error {
+	if s.live == nil && tx.outgrowsSchema() {
+		return errEarlierSchema
+	}
+	if tx.shape == nil || len(tx.Blocks()) == 0 {
+		return nil
+	}
+	return tx.PutValue(shapeName(tx.shape.ID), tx.shape.encoded)
+}
+
+// countLost counts the rows of the deltas behind the damage in a journal.
+func (s *Salvaged) countLost(st *State, later []*delta) {
+	var counted []string
+	for _, d := range slices.Backward(later) {
+		for _, r := range d.imports {
+			lost := r.Rows + r.Hidden
+			if kept := st.Import(r.ID); kept != nil {
+				lost -= kept.Rows + kept.Hidden
+			}
+			if lost > 0 && !slices.Contains(counted, r.ID) {
+				s.Lost = append(s.Lost, LostRows{r, lost})
+			}
+			counted = append(counted, r.ID)
+		}
+	}
+}
+
+// outgrowsSchema reports whether a sound block has a value that the schema does not know. A rebuild
+// may have found only a schema from before the table grew.
+func (tx *Tx) outgrowsSchema() bool {
+	if tx.schema == nil || !tx.schema.Grow {
+		return false
+	}
+	lenient := grownBy(tx.schema, nil)
+	for k := range lenient.Columns {
+		lenient.Columns[k].Required = false // rows may be older than a column
+	}
+	var rows Rows
+	for _, b := range tx.Blocks() {
+		if tx.Read(b.Place, &rows) != nil {
+			continue
+		}
+		for i := range rows.Len() {
+			if lenient.Check(rows.Row(i)) != nil {
+				return true
+			}
+		}
+	}
+	return false
+}
