@@ -11,6 +11,9 @@ import (
 
 	"choir.example/internal/usererr"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/ingest"
+	"choir.example/node/store/internal/recovery"
+	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
 
@@ -20,7 +23,7 @@ import (
 func (s *Store) Backup(
 	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
 ) error {
-	b := NewBackup(s, s.ledger())
+	b := recovery.NewBackup(s.table, s.ledger())
 	defer b.Close()
 	return b.Write(ctx, w, lock, progress)
 }
@@ -31,9 +34,9 @@ func (s *Store) Backup(
 func (s *Store) Restore(
 	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64, progress func(done, size int64),
 ) ([]Import, error) {
-	in := NewInput(ctx, r, &Source{Size: size, Progress: progress}, 0)
-	if err := RestoreTable(s, in, unlock, s.ledger()); err != nil {
-		return nil, fmt.Errorf("restore %s: %w; nothing was restored", s.Path(), err)
+	in := ingest.NewInput(ctx, r, &Source{Size: size, Progress: progress})
+	if err := recovery.RestoreTable(s.table, in, unlock, s.ledger()); err != nil {
+		return nil, fmt.Errorf("restore %s: %w; nothing was restored", s.table.Path(), err)
 	}
 	return s.List(), nil
 }
@@ -52,7 +55,7 @@ func (t *Tables) SetLedger(l Ledger) { t.ledger = l }
 // Backup writes all tables as one age file, or only the named one. It refuses to leave out a table
 // that cannot be opened. See Store.Backup.
 func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal.Lock) error {
-	return t.backup(ctx, name, w, lock, func(*Backup) error { return nil })
+	return t.backup(ctx, name, w, lock, func(*recovery.Backup) error { return nil })
 }
 
 // BackupSound is Backup without the damaged blocks. It first reads all rows, and calls lacks for
@@ -60,7 +63,7 @@ func (t *Tables) Backup(ctx context.Context, name string, w io.Writer, lock seal
 func (t *Tables) BackupSound(
 	ctx context.Context, name string, w io.Writer, lock seal.Lock, lacks func(Loss),
 ) error {
-	return t.backup(ctx, name, w, lock, func(b *Backup) error {
+	return t.backup(ctx, name, w, lock, func(b *recovery.Backup) error {
 		lost, err := b.SkipDamaged(ctx)
 		for _, l := range lost {
 			lacks(l)
@@ -71,7 +74,7 @@ func (t *Tables) BackupSound(
 
 // backup calls prepare with the backup of each table before it writes.
 func (t *Tables) backup(
-	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*Backup) error,
+	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*recovery.Backup) error,
 ) error {
 	all, err := t.All()
 	alone := name != "" || len(t.tables()) < 2
@@ -84,19 +87,19 @@ func (t *Tables) backup(
 	if err != nil {
 		return fmt.Errorf("back up %s: %w", t.dir, err)
 	}
-	var backups []*Backup
+	var backups []*recovery.Backup
 	for _, s := range all {
-		b := NewBackup(s, t.ledger)
+		b := recovery.NewBackup(s.table, t.ledger)
 		defer b.Close()
 		if err := prepare(b); err != nil {
-			return fmt.Errorf("back up %s: %w", s.Path(), err)
+			return fmt.Errorf("back up %s: %w", s.table.Path(), err)
 		}
 		backups = append(backups, b)
 	}
 	if alone {
 		return backups[0].Write(ctx, w, lock, nil)
 	}
-	if err := WriteArchive(ctx, w, lock, backups, *t.latest.Load()); err != nil {
+	if err := recovery.WriteArchive(ctx, w, lock, backups, *t.latest.Load()); err != nil {
 		return fmt.Errorf("back up %s: %w", t.dir, engine.DiskError(err))
 	}
 	return nil
@@ -111,7 +114,7 @@ func (t *Tables) Restore(
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	empty := !slices.ContainsFunc(t.tables(), (*slot).hasRows)
-	b, err := OpenArchive(NewInput(ctx, r, &Source{}, 0), unlock)
+	b, err := recovery.OpenArchive(ingest.NewInput(ctx, r, &Source{}), unlock)
 	var wanted []string
 	if err == nil {
 		wanted, err = wantedTables(b, name)
@@ -136,19 +139,19 @@ func (t *Tables) Restore(
 }
 
 // wantedTables returns the names of all tables of a backup, or only one if that is not empty.
-func wantedTables(b *Archive, only string) ([]string, error) {
+func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 	switch {
 	case only == "":
 		return b.Names, nil
 	case slices.Contains(b.Names, only):
 		return []string{only}, nil
 	}
-	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", ShortName(only),
+	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", table.ShortName(only),
 		strings.Join(b.Names, ", ")), ErrNoTable)
 }
 
 // restore restores the wanted tables. The caller holds mu.
-func (t *Tables) restore(b *Archive, wanted []string) error {
+func (t *Tables) restore(b *recovery.Archive, wanted []string) error {
 	var empty []*slot // tables here with the wanted names
 	for _, name := range wanted {
 		switch s := cmp.Or(t.named(name), t.nameless()); {
@@ -156,7 +159,7 @@ func (t *Tables) restore(b *Archive, wanted []string) error {
 		case s.store == nil:
 			return fmt.Errorf("repair or drop the damaged table %s first: %w", s.name(), s.err)
 		case s.hasRows():
-			return fmt.Errorf("table %s: %w", ShortName(name), ErrHoldsRows)
+			return fmt.Errorf("table %s: %w", table.ShortName(name), ErrHoldsRows)
 		default:
 			empty = append(empty, s)
 		}
@@ -168,8 +171,8 @@ func (t *Tables) restore(b *Archive, wanted []string) error {
 }
 
 // restoreInPlace restores one table into a store that is in use.
-func (t *Tables) restoreInPlace(b *Archive, wanted []string, s *Store) error {
-	r, err := BeginRestore(s)
+func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) error {
+	r, err := recovery.BeginRestore(s.table)
 	if err != nil {
 		return err
 	}
@@ -180,32 +183,32 @@ func (t *Tables) restoreInPlace(b *Archive, wanted []string, s *Store) error {
 	if err := r.PassLedger(t.ledger); err != nil {
 		return err
 	}
-	return r.Commit(s)
+	return r.Commit(s.table)
 }
 
 // restoreIntoNew restores tables into new stores, which then take the place of empty ones all at once.
-func (t *Tables) restoreIntoNew(b *Archive, wanted []string, empty []*slot) (err error) {
+func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, fresh.abort()) }()
-	var last *Restore // it has the latest ledger
+	var last *recovery.Restore // it has the latest ledger
 	err = b.Each(wanted, func(name string, plain io.Reader) error {
 		s, err := fresh.add(name)
 		if err != nil {
 			return err
 		}
-		if last, err = BeginRestore(s); err != nil {
+		if last, err = recovery.BeginRestore(s.table); err != nil {
 			return err
 		}
 		defer last.Abort()
 		if err := last.Read(name, plain); err != nil {
 			return err
 		}
-		var emptied *Store
+		var emptied *table.Table
 		if old := t.named(name); old != nil {
-			emptied = old.store
+			emptied = old.table()
 		}
 		return last.Commit(emptied)
 	})
@@ -213,13 +216,13 @@ func (t *Tables) restoreIntoNew(b *Archive, wanted []string, empty []*slot) (err
 		return err
 	}
 	for _, s := range empty { // no row may arrive there from now on
-		r, err := BeginRestore(s.store)
+		r, err := recovery.BeginRestore(s.table())
 		if err == nil {
 			defer r.Abort()
 			err = r.Lock()
 		}
 		if err != nil {
-			return fmt.Errorf("table %s: %w", ShortName(s.name()), err)
+			return fmt.Errorf("table %s: %w", table.ShortName(s.name()), err)
 		}
 	}
 	if err := last.PassLedger(t.ledger); err != nil {

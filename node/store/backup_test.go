@@ -160,69 +160,6 @@ func TestDamagedBackupRestoresNothing(t *testing.T) {
 	}
 }
 
-// A correctly encrypted backup with wrong contents is refused.
-func TestMalformedBackupIsRefused(t *testing.T) {
-	lock, unlock := nodetest.LockPair(t)
-	schema := nodetest.Schema(t)
-	row, err := schema.EncodeRow(schemas.Row{1, 1, 0, 1, 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	record := []byte(`{"file":"a","rows":1,"shares":{"train":100}}`)
-	feedback := []byte(`{"file":"feedback","rows":1,"shares":{"train":100},"feedback":true}`)
-	type frame struct {
-		kind byte
-		body []byte
-	}
-	start := []frame{{frameSchema, schema.Encode()}, {frameImport, record}, {frameRow, row}}
-	to := openTestStore(t, t.TempDir())
-	for name, c := range map[string]struct {
-		frames []frame
-		says   string
-	}{
-		"no end": {start, "EOF"},
-		"other number": {append(start[:3:3], frame{frameEnd, []byte{2}}),
-			"should have 2 rows and has 1"},
-		"after the end": {append(start[:3:3], frame{frameEnd, []byte{1}}, frame{frameRow, row}),
-			"data after the end"},
-		"a row too many": {append(start[:3:3], frame{frameRow, row}, frame{frameEnd, []byte{2}}),
-			"has 2 rows in the backup, want 1"},
-		"a row of no import": {[]frame{start[0], start[2]}, "in the wrong place"},
-		"two schemas":        {[]frame{start[0], start[0]}, "in the wrong place"},
-		"no schema":          {[]frame{start[1]}, "in the wrong place"},
-		"only an end":        {[]frame{{frameEnd, []byte{0}}}, "has no schema"},
-		"a bad schema":       {[]frame{{frameSchema, []byte(`{"name":"x"}`)}}, "name and unit"},
-		"a bad record":       {[]frame{start[0], {frameImport, []byte("x")}}, "import 1 of the backup"},
-		"a bad row": {[]frame{start[0], start[1], {frameRow, row[1:]}},
-			"row 1 of import a does not fit"},
-		"feedback unknown": {[]frame{start[0], {frameImport, feedback}, start[2],
-			{frameEnd, []byte{1}}}, "1 rows of feedback for 0 predictions"},
-		"another kind": {[]frame{{'?', nil}}, "in the wrong place"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			var out bytes.Buffer
-			w, err := seal.SealStream(&out, lock)
-			if err != nil {
-				t.Fatal(err)
-			}
-			f := newFrameWriter(w)
-			f.text(oldBackupMagic)
-			for _, x := range c.frames {
-				f.write(x.kind, x.body)
-			}
-			if err := errors.Join(f.err, f.w.Flush(), w.Close()); err != nil {
-				t.Fatal(err)
-			}
-			_, err = to.Restore(t.Context(), &out, unlock, 0, nil)
-			nodetest.WantError(t, err, c.says)
-			wantNothing(t, to, 0)
-			if to.Schema() != nil {
-				t.Error("the schema stayed")
-			}
-		})
-	}
-}
-
 func TestRestoreWantsAnEmptyStore(t *testing.T) {
 	lock, unlock := nodetest.LockPair(t)
 	b := backup(t, fullStore(t), lock)

@@ -13,12 +13,13 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
 )
 
 // commitEdit runs f in a change, and commits it.
-func commitEdit(t testing.TB, s *Store, f func(tx *change) error) error {
+func commitEdit(t testing.TB, s *Store, f func(tx *table.Tx) error) error {
 	t.Helper()
-	tx, err := s.Edit(t.Context())
+	tx, err := s.table.Edit(t.Context())
 	must(t, err)
 	defer tx.Abort()
 	if err := f(tx); err != nil {
@@ -28,7 +29,7 @@ func commitEdit(t testing.TB, s *Store, f func(tx *change) error) error {
 }
 
 // editBlocks reads each block and stores it by store after edit.
-func editBlocks(tx *change, edit func(*engine.Rows), store func(*engine.Rows) error) error {
+func editBlocks(tx *table.Tx, edit func(*engine.Rows), store func(*engine.Rows) error) error {
 	var rows engine.Rows
 	for _, b := range tx.Blocks() {
 		if err := tx.Read(b.Place, &rows); err != nil {
@@ -43,14 +44,14 @@ func editBlocks(tx *change, edit func(*engine.Rows), store func(*engine.Rows) er
 }
 
 // dropRows drops the rows that match.
-func dropRows(tx *change, match func(schemas.Row, *Meta) bool) error {
+func dropRows(tx *table.Tx, match func(schemas.Row, *Meta) bool) error {
 	return editBlocks(tx, func(b *engine.Rows) {
 		b.DeleteFunc(func(i int) bool { return match(b.Row(i), &b.Meta[i]) })
 	}, tx.Rewrite)
 }
 
 // appendRows adds n rows of the toy schema to an open import. Their incomes count from first.
-func appendRows(tx *change, name string, first, n int) error {
+func appendRows(tx *table.Tx, name string, first, n int) error {
 	to, err := tx.OpenImport(name, DefaultShares())
 	for i := first; i < first+n && err == nil; i++ {
 		_, err = to.Add(schemas.Row{1, float64(i), 0, 1, 1},
@@ -111,7 +112,7 @@ func (m *listModel) each(f func(*listed)) {
 }
 
 // step does one random thing to a change and to the model.
-func (m *listModel) step(tx *change, rng *rand.Rand) error {
+func (m *listModel) step(tx *table.Tx, rng *rand.Rand) error {
 	from, every := rng.IntN(m.next+1), 1+rng.IntN(3)
 	hit := func(income float64) bool {
 		n := int(income) - from
@@ -170,13 +171,13 @@ func TestChangesAgainstAList(t *testing.T) {
 	const seed = 3
 	s, rng := toyStore(t, t.TempDir(), 0), rand.New(rand.NewPCG(seed, 0))
 	lock, unlock := nodetest.LockPair(t)
-	must(t, commitEdit(t, s, func(tx *change) error {
+	must(t, commitEdit(t, s, func(tx *table.Tx) error {
 		return errors.Join(appendRows(tx, "0", 0, 0), appendRows(tx, "1", 0, 0))
 	}))
 	m, errAborted, survived := &listModel{values: map[string][]byte{}}, errors.New("aborted"), 0
 	for step := range 60 {
 		before, next := s.Snapshot(), m.clone()
-		err := commitEdit(t, s, func(tx *change) error {
+		err := commitEdit(t, s, func(tx *table.Tx) error {
 			for range 1 + rng.IntN(3) {
 				must(t, next.step(tx, rng))
 			}
@@ -242,7 +243,7 @@ func TestOlderBlocksAreWidened(t *testing.T) {
 	check(restored)
 	s = reopen(t, s)
 	check(s)
-	must(t, commitEdit(t, s, func(tx *change) error {
+	must(t, commitEdit(t, s, func(tx *table.Tx) error {
 		return editBlocks(tx, func(*engine.Rows) {}, tx.Rewrite)
 	}))
 	check(s)

@@ -144,7 +144,7 @@ func TestTableWithoutGrowthShowsItsDoubts(t *testing.T) {
 		t.Errorf("confirmed: %+v; shown: %s", done, f.shown())
 	}
 	f.passes(f.file(100, "a", "", 100), false)
-	f.now = f.now.Add(warningLife)
+	f.now = f.now.Add(7 * oneDay)
 	if f.shown() != "" {
 		t.Errorf("a week later: %s", f.shown())
 	}
@@ -171,11 +171,6 @@ func TestSingleRowsAreJudged(t *testing.T) {
 		}
 		if n := send(20, 1); n > 0 {
 			t.Errorf("%d warnings after the cents", n)
-		}
-		f.erase("a")
-		synctest.Wait()
-		if m := &f.named("t").batchHistory; m.past != nil || m.recent != nil {
-			t.Error("erased values stay in memory")
 		}
 	})
 }

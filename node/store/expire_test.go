@@ -10,6 +10,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/table"
 )
 
 // keeping restarts the node with another keep, and sweeps.
@@ -184,7 +185,7 @@ func TestReplacedRowAgesAnew(t *testing.T) {
 func TestLostExpiryConfirmsNoJump(t *testing.T) {
 	f := aging(t)
 	for _, dir := range []string{f.dir, filepath.Join(f.dir, "spare")} {
-		f.ok(os.Truncate(filepath.Join(dir, ExpiryFileName), 9))
+		f.ok(os.Truncate(filepath.Join(dir, table.ExpiryFileName), 9))
 	}
 	f.now = f.now.Add(35 * oneDay)
 	f.wantStored(f.keeping(90), "3 4 5", 2, "choir data expire --yes")

@@ -85,7 +85,7 @@ func TestFeedbackHasTheUsualShares(t *testing.T) {
 // part, through corrections, other shares, a restart and a restore.
 func TestFeedbackKeepsItsPart(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
-	tx, err := s.Edit(t.Context())
+	tx, err := s.table.Edit(t.Context())
 	must(t, err)
 	old := tx.NewImport(FeedbackID, Shares{Train: 100})
 	old.Import.Feedback = true

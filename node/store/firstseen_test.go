@@ -3,12 +3,19 @@ package store
 import (
 	"bytes"
 	"testing"
+
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/table"
 )
 
-func plainBackup(t *testing.T, s *Store) []byte {
-	var plain bytes.Buffer
-	writePlainBackup(t, s, &plain)
-	return plain.Bytes()
+// backupOf backs a store up, and returns a function that restores the backup into another.
+func backupOf(t *testing.T, s *Store) (restore func(*Store) error) {
+	lock, unlock := nodetest.LockPair(t)
+	b := backup(t, s, lock)
+	return func(to *Store) error {
+		_, err := to.Restore(t.Context(), bytes.NewReader(b), unlock, 0, nil)
+		return err
+	}
 }
 
 // wantFirst checks when the orders from one number up to another were first seen.
@@ -33,12 +40,12 @@ func TestRestoreKeepsTheDaysOfAnEmptiedTable(t *testing.T) {
 	s := ordersStore(t, orderKey)
 	first := onDay(s, 0)
 	importOrders(t, s, ordersFrom(0, 800), Source{})
-	backup := plainBackup(t, s)
+	backup := backupOf(t, s)
 	second := onDay(s, 5)
 	importOrders(t, s, ordersFrom(800, 4000), Source{})
 	deleteAll(t, s)
 	onDay(s, 9)
-	must(t, restoreStream(s, "", backup))
+	must(t, backup(s))
 	wantImported(t, importOrders(t, s, ordersFrom(700, 4000), Source{}), 3200, 0, 100, 0)
 	wantFirst(t, s, 0, 800, first)
 	wantFirst(t, s, 800, 4000, second)
@@ -52,7 +59,7 @@ func TestRowsAfterARestoreGetNoSecondDay(t *testing.T) {
 	onDay(s, 3)
 	importOrders(t, s, ordersFrom(90, 100), Source{}) // before the owner has found the backup
 	deleteAll(t, s)
-	must(t, restoreStream(s, "", plainBackup(t, lost)))
+	must(t, backupOf(t, lost)(s))
 	onDay(s, 9)
 	importOrders(t, s, ordersFrom(50, 150), Source{})
 	importOrders(t, s, ordersFrom(150, 200), Source{})
@@ -60,7 +67,7 @@ func TestRowsAfterARestoreGetNoSecondDay(t *testing.T) {
 	importOrders(t, s, ordersFrom(0, 300), Source{})
 	for range 2 {
 		wantFirst(t, s, 0, 90, first)
-		wantFirst(t, s, 90, 200, UnknownFirstSeen)
+		wantFirst(t, s, 90, 200, table.UnknownFirstSeen)
 		wantFirst(t, s, 200, 300, next)
 		deleteAll(t, s) // the index says the same
 		onDay(s, 20)

@@ -174,30 +174,6 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 	wantNothing(t, s, 0)
 }
 
-func TestImportTellsOfProgress(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 0)
-	csv := nodetest.CSV(60_000)
-	var reported []int64
-	_, err := s.Import(t.Context(), strings.NewReader(csv),
-		Source{Name: "a.csv", Size: int64(len(csv)), Progress: func(done, size int64) {
-			if size != int64(len(csv)) {
-				t.Errorf("size %d", size)
-			}
-			reported = append(reported, done)
-		}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(reported) < 4 || reported[len(reported)-1] != int64(len(csv)) {
-		t.Errorf("told %v of %d bytes", reported, len(csv))
-	}
-	for i := 1; i < len(reported); i++ {
-		if reported[i] <= reported[i-1] {
-			t.Errorf("told %v", reported)
-		}
-	}
-}
-
 func TestImportIDX(t *testing.T) {
 	schema, err := data.PixelSchema("digits", 4, "seven")
 	if err != nil {

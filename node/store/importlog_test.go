@@ -94,9 +94,9 @@ func TestTheImportLogOutlivesImports(t *testing.T) {
 		f.now = f.start.AddDate(0, 0, 2*day)
 		f.add("t", fmt.Sprintf("7@0=%d", day))
 	}
-	tx, err := s.Edit(t.Context())
+	tx, err := s.table.Edit(t.Context())
 	must(t, err)
-	tx.RemoveValue(importLogName)
+	tx.RemoveValue("~imports")
 	must(t, tx.Commit())
 	f.wantImportLog("after an upgrade", "file 144, rows 144, gap 48")
 	for _, i := range s.List() {

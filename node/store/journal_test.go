@@ -150,7 +150,7 @@ func TestJournalIsForgottenLikeOtherRows(t *testing.T) {
 		must(t, err)
 	}
 	restored := openTestStore(t, t.TempDir())
-	must(t, restoreStream(restored, "", plainBackup(t, s)))
+	must(t, backupOf(t, s)(restored))
 	wantCount(t, restored, Train, 4)
 	before, key := killed(t, s), s.db().Stats().Key
 	wantCount(t, before, Train, 4)

@@ -7,7 +7,22 @@ import (
 
 	"choir.example/internal/platform/osfile"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/recovery"
 )
+
+// Scrub reads every row and page slowly, and remembers which are damaged. Other users of the store
+// wait for a few rows at most.
+func (s *Store) Scrub(ctx context.Context) error { return recovery.Scrub(ctx, s.table) }
+
+// FileDamaged reports whether the file is known to be damaged. The store then takes no more rows.
+func (s *Store) FileDamaged() bool { return s.table.FileDamaged() }
+
+// DamagedRows returns the number of rows known to be damaged, without deleted ones. Damage affects
+// all rows of a block.
+func (s *Store) DamagedRows() (n int) { return s.table.DamagedRows() }
+
+// Damage describes the known damage and its cure. It returns an empty string if there is none.
+func (s *Store) Damage() string { return s.table.Damage() }
 
 // Repair reads all tables, or only the named one. It drops the blocks of rows that are damaged, and
 // writes the other damaged parts anew. Sound rows stay as they are. Each table is repaired whole or
@@ -46,10 +61,10 @@ func (t *Tables) repair(ctx context.Context, name string, dryRun bool) ([]Repair
 	for _, s := range slots {
 		r := Repair{Table: s.name()}
 		var err error
-		if s.store == nil || s.store.VerifyFile(ctx) != nil {
+		if s.store == nil || s.store.table.VerifyFile(ctx) != nil {
 			err = t.rebuild(ctx, s, &r, dryRun)
 		} else {
-			err = repairTable(ctx, s.store, &r, dryRun)
+			err = recovery.RepairTable(ctx, s.store.table, &r, dryRun)
 		}
 		if err != nil && ctx.Err() != nil {
 			return nil, ctx.Err()
@@ -67,7 +82,7 @@ func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) e
 	if s.store == nil && !errors.Is(s.err, engine.ErrDamaged) {
 		return s.err
 	}
-	return Rebuild(ctx, s.dir, engine.Config{Key: t.key.Sub("store"), Log: t.log}, t.policy, s.store, r, dryRun,
+	return recovery.Rebuild(ctx, s.dir, engine.Config{Key: t.key.Sub("store"), Log: t.log}, t.policy, s.table(), r, dryRun,
 		func(path string) error { return t.swap(ctx, s, path) })
 }
 
@@ -82,7 +97,7 @@ func (t *Tables) swap(ctx context.Context, s *slot, path string) error {
 	}
 	fresh := t.openSlot(s.dir)
 	if fresh.store != nil {
-		err = errors.Join(err, fresh.store.HideErasedAndSuspended(context.WithoutCancel(ctx)))
+		err = errors.Join(err, fresh.store.table.HideErasedAndSuspended(context.WithoutCancel(ctx)))
 	}
 	if fresh.first {
 		t.first.Store(fresh.store)

@@ -22,6 +22,7 @@ import (
 	"choir.example/internal/testutil/tier"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
 
@@ -196,7 +197,7 @@ func TestRepairKeepsTheDaysOfKeys(t *testing.T) {
 			unknown := 0
 			for n, order := range ordersIn(t, f.Main()) {
 				want := map[bool]int64{true: first, false: f.now.Unix()}[n < 2000]
-				if order.first == UnknownFirstSeen && n/1000 != 1 {
+				if order.first == table.UnknownFirstSeen && n/1000 != 1 {
 					unknown++
 				} else if order.first != want {
 					t.Fatalf("order %d was first seen at %d, want %d", n, order.first, want)

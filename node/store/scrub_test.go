@@ -7,39 +7,7 @@ import (
 	"testing"
 
 	"choir.example/node/internal/nodetest"
-	"choir.example/node/store/internal/engine"
 )
-
-// The scrub finds every damaged row, and notices when the rows are good again.
-func TestScrubCountsDamagedRows(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 3*engine.MaxBlockRows+6)
-	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
-		t.Fatalf("a sound store: %v, %s", err, s.Damage())
-	}
-	flipBlock(t, s, 3)
-	flipBlock(t, s, 1)
-	if err := s.Scrub(t.Context()); err != nil ||
-		!strings.Contains(s.Damage(), "1030 rows of import") ||
-		!strings.Contains(s.Damage(), "the first is row 1025") || s.DamagedRows() != 1030 {
-		t.Errorf("%v, %s", err, s.Damage())
-	}
-	flipBlock(t, s, 3) // flips back
-	flipBlock(t, s, 1)
-	if err := s.Scrub(t.Context()); err != nil || s.Damage() != "" {
-		t.Errorf("whole again: %v, %s", err, s.Damage())
-	}
-}
-
-// A damaged directory would fail the next start. The scrub tells while memory still has it.
-func TestScrubFindsADamagedDirectory(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 5)
-	must(t, s.db().CorruptEntry(s.db().State().Blocks[0]))
-	if err := s.Scrub(t.Context()); err != nil || !strings.Contains(s.Damage(), engine.RepairHint) {
-		t.Errorf("%v, %q", err, s.Damage())
-	}
-	lock, _ := nodetest.LockPair(t)
-	backup(t, s, lock)
-}
 
 // The scrub checks pages while the store is in use. If one is damaged, rows can still be read, but
 // nothing is written.

@@ -108,7 +108,7 @@ func (s *sheetTable) stored() int {
 
 // forgetSheets makes the imports those of a release that noted neither sheet nor settings.
 func (s *sheetTable) forgetSheets() {
-	tx, err := s.Edit(s.t.Context())
+	tx, err := s.table.Edit(s.t.Context())
 	must(s.t, err)
 	defer tx.Abort()
 	for _, r := range s.List() {
@@ -408,3 +408,27 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	s.want("all", 5, "2 rows added, 3 recognised from before the owner column")
 	s.want("all", 5, "already")
 }
+
+// visitTable returns a table that grows, with a time and these keys.
+func visitTable(t *testing.T, keys ...string) *Store {
+	t.Helper()
+	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true, Columns: []schemas.Column{
+		{Name: "id", Kind: schemas.Numeric, Max: 99}, {Name: "at", Kind: schemas.Time},
+		{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "y", Kind: schemas.Boolean}}}
+	for _, key := range keys {
+		if key == "id" {
+			schema.Columns[0] = schemas.Column{Name: "id", Key: true}
+		} else {
+			schema.Columns[1].Key = true
+		}
+	}
+	schema.Complete()
+	s := openTestStore(t, t.TempDir())
+	must(t, s.SetSchema(schema))
+	return s
+}
+
+var (
+	dayFirst   = data.CSV{Dates: schemas.DatesDayFirst}
+	monthFirst = data.CSV{Dates: schemas.DatesMonthFirst}
+)

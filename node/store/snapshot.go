@@ -7,6 +7,7 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/textencoder/vectorcache"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
 
@@ -17,12 +18,12 @@ import (
 // Its rows are in terms of Schema, and their histories are not gathered.
 type Snapshot struct {
 	base  *engine.Snapshot
-	table *Store
+	table *table.Table
 }
 
 // Snapshot returns the store's present rows. It reads nothing. The caller must close it: until
 // then, replaced rows keep their disk space.
-func (s *Store) Snapshot() *Snapshot { return &Snapshot{s.DB.Snapshot(), s} }
+func (s *Store) Snapshot() *Snapshot { return &Snapshot{s.table.Snapshot(), s.table} }
 
 // Close ends the snapshot. Further calls do nothing.
 func (sn *Snapshot) Close() { sn.base.Close() }
@@ -75,14 +76,16 @@ func (sn *Snapshot) Read(i int, into *Batch) error { return sn.base.Read(i, into
 func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error { return sn.base.Scan(each) }
 
 // CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
-func (sn *Snapshot) CheckStableSplit() error { return CheckStableSplit(sn.base.State()) }
+func (sn *Snapshot) CheckStableSplit() error { return table.CheckStableSplit(sn.base.State()) }
 
 // TrainsPrivately reports whether a private job trains on block i. It leaves out held rows.
-func (sn *Snapshot) TrainsPrivately(i int) bool { return TrainsPrivately(sn.base.State(), sn.block(i)) }
+func (sn *Snapshot) TrainsPrivately(i int) bool {
+	return table.TrainsPrivately(sn.base.State(), sn.block(i))
+}
 
 // Unencoded returns the blocks whose vectors are not up to date, and what that means in rows.
 func (sn *Snapshot) Unencoded(e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
-	return Unencoded(sn.base.State(), e)
+	return table.Unencoded(sn.base.State(), e)
 }
 
 // Vectors returns the vectors that the store has now for the place of block i, also those that were

@@ -8,6 +8,7 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
+	"choir.example/node/store/internal/table"
 )
 
 // sessionStore returns a store with 100,000 web-shop sessions.
@@ -63,7 +64,7 @@ func BenchmarkSmallCommits(b *testing.B) {
 	must(b, sn.Read(0, &rows))
 	sn.Close()
 	for b.Loop() {
-		must(b, commitEdit(b, s, func(tx *change) error {
+		must(b, commitEdit(b, s, func(tx *table.Tx) error {
 			to, err := tx.OpenImport("http", DefaultShares())
 			for i := 0; i < 100 && err == nil; i++ {
 				_, err = to.Add(rows.Row(i), Meta{Part: Train})

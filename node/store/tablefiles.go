@@ -19,6 +19,7 @@ import (
 	"choir.example/internal/platform/osfile"
 	"choir.example/internal/sealedfile"
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
 
@@ -49,14 +50,14 @@ func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables,
 	t := &Tables{dir: dir, key: dataKey, log: log, unlock: unlock, changed: make(chan struct{}, 1)}
 	t.slots.Store(new([]*slot))
 	t.latest.Store(new(string))
-	t.policy = newPolicy(dir, dataKey.Sub("store"))
-	if err = t.policy.load(); err == nil {
+	t.policy = table.NewPolicy(dir, dataKey.Sub("store"))
+	if err = t.policy.Load(); err == nil {
 		err = t.openAll()
 	}
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
-	t.RecoverClock()
+	t.node().RecoverClock()
 	_ = t.FinishErasures(context.Background()) // Erasing tells of a failure
 	return t, nil
 }
@@ -146,7 +147,7 @@ func (t *Tables) take(s *slot) error {
 		}
 	}
 	return fmt.Errorf("open tables: %s and %s both have table %s; move one of them away",
-		twin.store.Path(), s.store.Path(), ShortName(s.name()))
+		twin.store.table.Path(), s.store.table.Path(), table.ShortName(s.name()))
 }
 
 func (t *Tables) openSlot(dir string) *slot {

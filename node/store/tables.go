@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"maps"
 	"slices"
@@ -16,6 +15,8 @@ import (
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
 	"choir.example/model/data"
+	"choir.example/node/store/internal/retention"
+	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
 
@@ -36,11 +37,14 @@ type Tables struct {
 	first   atomic.Pointer[Store]   // in dir itself; nil if it could not be opened
 	latest  atomic.Pointer[string]  // see Find
 
-	policy *Policy                  // of all stores
+	policy *table.Policy            // of all stores
 	served func() []*schemas.Schema // see SetServed; may be nil
 	ledger Ledger                   // see SetLedger; may be nil
 
-	mu sync.Mutex // held while tables are made, dropped or restored
+	mu sync.Mutex // held while tables are made, dropped or restored, and while owners are erased
+
+	sweeping sync.Mutex               // held by Expire
+	swept    atomic.Pointer[[]Expiry] // result of the last sweep; nil before the first
 }
 
 // slot is a directory with the files of one table.
@@ -69,6 +73,14 @@ func (s *slot) is(name string) bool {
 }
 
 func (s *slot) hasRows() bool { return s.store == nil || len(s.store.List()) > 0 }
+
+// table returns nil if the table could not be opened.
+func (s *slot) table() *table.Table {
+	if s.store == nil {
+		return nil
+	}
+	return s.store.table
+}
 
 // open returns the store, or why there is none.
 func (s *slot) open() (*Store, error) {
@@ -116,7 +128,7 @@ func (t *Tables) named(name string) *slot {
 func namesOf(slots []*slot) string {
 	var names []string
 	for _, s := range slots {
-		names = append(names, ShortName(s.name()))
+		names = append(names, table.ShortName(s.name()))
 	}
 	return cmp.Or(strings.Join(names, ", "), "none")
 }
@@ -139,7 +151,7 @@ func (t *Tables) find(name string) (*slot, error) {
 	all := t.tables()
 	switch latest := t.named(*t.latest.Load()); {
 	case name != "":
-		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s", ShortName(name),
+		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s", table.ShortName(name),
 			namesOf(all)), ErrNoTable)
 	case len(all) == 0:
 		return nil, ErrNoSchema
@@ -214,7 +226,7 @@ func (s *slot) describe() Table {
 	if schema := s.store.Schema(); schema != nil {
 		table.Zone = schema.Zone()
 	}
-	table.Damaged, table.Doubts = s.store.Damage(), s.store.Warnings()
+	table.Damaged, table.Doubts = s.store.Damage(), s.store.importer.Warnings()
 	return table
 }
 
@@ -289,13 +301,17 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 		return nil, nil, err
 	}
 	all, known := t.tables(), t.named(renamed.Name)
-	if err := CheckOwners(&renamed, known); err != nil {
+	var held *schemas.Schema
+	if known != nil && known.store != nil {
+		held = known.store.Schema()
+	}
+	if err := retention.CheckOwners(&renamed, held); err != nil {
 		return nil, nil, err
 	}
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
 		return nil, nil, usererr.WithKind(fmt.Errorf(
-			"schema %s would start a new table with the columns of table %s", ShortName(schema.Name),
+			"schema %s would start a new table with the columns of table %s", table.ShortName(schema.Name),
 			namesOf(twins)), ErrWhichTable)
 	}
 	return known, &renamed, nil
@@ -305,7 +321,7 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	if s := t.nameless(); known == nil && s != nil {
 		return nil, fmt.Errorf("make table %s: %s may have this name; repair or drop it first: %w",
-			ShortName(schema.Name), s.name(), s.err)
+			table.ShortName(schema.Name), s.name(), s.err)
 	}
 	if known = cmp.Or(known, t.unused()); known != nil {
 		s, err := known.open()
@@ -316,7 +332,7 @@ func (t *Tables) set(known *slot, schema *schemas.Schema) (*Store, error) {
 	}
 	s, err := t.make(schema)
 	if err != nil {
-		return nil, fmt.Errorf("make table %s: %w", ShortName(schema.Name), err)
+		return nil, fmt.Errorf("make table %s: %w", table.ShortName(schema.Name), err)
 	}
 	return s, nil
 }
@@ -403,13 +419,13 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
-	tx, err := s.Edit(ctx) // no row may arrive from now on
+	tx, err := s.table.Edit(ctx) // no row may arrive from now on
 	if err != nil {
 		return Table{}, err
 	}
 	defer tx.Abort()
 	if len(tx.Imports()) > 0 {
-		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", ShortName(tx.Schema().Name)), ErrHoldsRows)
+		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", table.ShortName(tx.Schema().Name)), ErrHoldsRows)
 	}
 	return t.drop(t.named(tx.Schema().Name))
 }
@@ -441,65 +457,4 @@ func (t *Tables) Close() (err error) {
 func (t Table) ReadAs(how data.CSV) data.CSV {
 	how.Earlier = &t.Dialect
 	return how
-}
-
-// SetServed tells the tables where to find the schemas of the releases that the node serves. They
-// ask only until a table has its first file. Call it before the tables are used.
-func (t *Tables) SetServed(schemas func() []*schemas.Schema) { t.served = schemas }
-
-// DryRun returns what SetSchema and then an import would do, or why they would fail, and changes
-// nothing. With a nil schema the table keeps its own. With labels the file is that of ImportIDX.
-func (t *Tables) DryRun(
-	ctx context.Context, name string, schema *schemas.Schema, file, labels io.Reader, src Source,
-) (done Imported, err error) {
-	load := func(s *Store, schema *schemas.Schema) (err error) {
-		src.dry = &dryRun{schema: schema}
-		if labels != nil {
-			done, err = s.ImportIDX(ctx, file, labels, src)
-		} else {
-			done, err = s.Import(ctx, file, src)
-		}
-		if !done.Already {
-			done.Import = Import{}
-		}
-		return err
-	}
-	var table *Store
-	if schema == nil {
-		table, err = t.Find(name)
-	} else {
-		table, schema, err = t.wouldSet(name, schema, load)
-	}
-	if err == nil && table != nil {
-		err = load(table, schema)
-	}
-	return done, err
-}
-
-// wouldSet returns the table that SetSchema would give a schema, and that schema. If there is none
-// yet, it calls load with a table that nobody else sees, and removes that again.
-func (t *Tables) wouldSet(
-	name string, schema *schemas.Schema, load func(*Store, *schemas.Schema) error,
-) (_ *Store, _ *schemas.Schema, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	known, schema, err := t.target(name, schema)
-	if err != nil {
-		return nil, nil, err
-	}
-	if known = cmp.Or(known, t.unused()); known != nil {
-		table, err := known.open()
-		return table, schema, err
-	}
-	fresh, err := t.beginTables()
-	if err != nil {
-		return nil, nil, err
-	}
-	table, err := fresh.add(schema.Name)
-	if err == nil {
-		t.mu.Unlock() // a pipe may be slow, and this table is never committed
-		err = load(table, schema)
-		t.mu.Lock()
-	}
-	return nil, nil, errors.Join(err, fresh.abort())
 }

@@ -13,6 +13,7 @@ import (
 	"choir.example/internal/data/textvalue"
 	"choir.example/internal/textencoder/vectorcache"
 	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/table"
 )
 
 // Settings of the column n, for textSchema.
@@ -192,7 +193,7 @@ func cache(t *testing.T, s *Store, texts string) {
 func wantVectors(t *testing.T, s *Store, texts string, want vectorcache.Progress) {
 	t.Helper()
 	var got []string
-	for _, name := range s.db().State().ValueNames(vectorsPrefix) {
+	for _, name := range s.db().State().ValueNames(table.VectorsPrefix) {
 		b, err := s.db().Value(name)
 		must(t, err)
 		for _, v := range vectorcache.Decode(b, toyEncoding.Dim) {
@@ -259,7 +260,7 @@ func TestDamagedVectorsStopNothing(t *testing.T) {
 		s := f.textTable(withEncoder, numberedOwner)
 		f.add("a", "1@0=a 2@0=b 3@0=c")
 		cache(t, s, "a b c")
-		vectors := s.db().State().ValueNames(vectorsPrefix)[0]
+		vectors := s.db().State().ValueNames(table.VectorsPrefix)[0]
 		must(t, s.db().CorruptValue(vectors, func(b []byte) { clear(b) }))
 		after(f, s)
 		rows, _ := s.Count(Train)

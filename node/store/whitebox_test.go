@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
 )
 
@@ -16,7 +17,7 @@ const (
 	pageBytes   = 4096 // of the journal
 )
 
-func (s *Store) db() *engine.DB { return s.DB }
+func (s *Store) db() *engine.DB { return s.table.DB }
 
 // dataKey returns the data key in a directory, which it creates if there is none.
 func dataKey(t testing.TB, dir string) *seal.Box {
@@ -29,7 +30,7 @@ func dataKey(t testing.TB, dir string) *seal.Box {
 // openFaulty is Open with a function that can make each durable write fail.
 func openFaulty(dir string, key *seal.Box, beforeWrite func() error) (*Store, error) {
 	key = key.Sub("store")
-	return open(dir, engine.Config{Key: key, BeforeWrite: beforeWrite}, newPolicy(dir, key), nil)
+	return open(dir, engine.Config{Key: key, BeforeWrite: beforeWrite}, table.NewPolicy(dir, key), nil)
 }
 
 // flipBlock flips a bit of a block's rows. The file's pages stay valid.

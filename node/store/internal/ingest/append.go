@@ -1,0 +1,304 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/table"
+)
+
+// Appended is the result of Append.
+type Appended struct {
+	Added     int          `json:"added"`     // rows
+	Replaced  int          `json:"replaced"`  // stored rows with the same key and other values
+	Unchanged int          `json:"unchanged"` // rows that the table has already
+	Already   bool         `json:"already"`   // the batch was stored before; nothing was done
+	Skipped   data.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
+
+	Expired int `json:"expired,omitempty"` // rows left out: older than Keep allows
+	Blocked int `json:"blocked,omitempty"` // rows left out: their owner was erased
+
+	Grown data.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
+
+	// the replaced rows as they were, and the replaced and added rows as they are
+	Before, After []schemas.Row `json:"-"`
+	// the store's Revision before and after the batch
+	From, To uint64          `json:"-"`
+	Schema   *schemas.Schema `json:"-"` // of Before and After
+}
+
+// ErrTokenReused says that Append had a token before, with other rows.
+var ErrTokenReused = errors.New("this idempotency key was used for other rows; " +
+	"give each batch a key of its own")
+
+// ErrTooManyRows says that a batch for Append would take too much memory.
+var ErrTooManyRows = errors.New("the batch has too many rows")
+
+// A batch has at most so many rows, and so many values in all.
+const (
+	maxBatchRows   = 10_000
+	maxBatchValues = 1 << 20
+)
+
+// Append adds a batch of rows as they happen: all of them, or none. See store.Store.Append.
+func (im *Importer) Append(
+	ctx context.Context, r io.Reader, src Source, token string,
+) (Appended, error) {
+	src.Name, src.batch = cmp.Or(src.Name, "rows"), true
+	b := &batchWriter{history: &im.batchHistory, src: &src, token: token}
+	err := b.read(ctx, r, im)
+	if err == nil {
+		if err = b.store(ctx, im); err != nil && !errors.Is(err, ErrRepeatedKey) &&
+			!errors.Is(err, ErrTokenReused) {
+			err = usererr.WithKind(err, engine.ErrNotStored) // the rows are not to blame
+		}
+	}
+	if err != nil {
+		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err), ErrNotImported)
+	}
+	return b.Appended, nil
+}
+
+// batchWriter is a batch for Append.
+type batchWriter struct {
+	Appended
+	history *batchHistory
+	src     *Source
+	token   string
+	shares  engine.Shares
+	growth  *data.Growth // the rows fit its schema until they are admitted
+	digest  string
+	rows    []schemas.Row
+	lines   []int
+	absent  [][]int // the columns that each row does not have
+
+	timings     []forget.Timing // of the rows as they were read
+	numbers     []int           // of the admitted rows among those, from 1
+	firstStored int64           // when the batch was stored, if Already
+	arrived     int64           // no row of it is stored with an earlier time
+
+	corrects bool // whether it has replaced doubted numbers
+}
+
+// read reads the rows before the transaction starts, so that a slow sender holds up nobody.
+func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err error) {
+	schema := im.table.Schema()
+	if schema == nil {
+		return fmt.Errorf("%w; set one first", engine.ErrNoSchema)
+	}
+	if b.shares, err = b.src.shares(); err != nil {
+		return err
+	}
+	im.watchZones(b.src)
+	b.src.CSV.Review, b.src.CSV.Batch = im.batchValidator(), true
+	in, limit := NewInput(ctx, r, b.src), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
+	b.growth = data.NewGrowth(schema)
+	b.Skipped, err = im.readRows(in, b.growth,
+		func(line int, row schemas.Row) error {
+			if len(b.rows) == limit {
+				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, limit)
+			}
+			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
+			b.timings, b.absent = append(b.timings, b.src.timing()), append(b.absent, b.growth.Absent())
+			return nil
+		})
+	if err == nil {
+		_, err = io.Copy(io.Discard, in)
+	}
+	b.digest = in.digest()
+	if err == nil && len(b.rows) == 0 {
+		return noRows(schema, b.src.Name, b.Skipped)
+	}
+	return err
+}
+
+// importName returns the name of the batch's import.
+func (b *batchWriter) importName() string {
+	if b.shares == engine.DefaultShares() {
+		return b.src.Name
+	}
+	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation, b.shares.Held)
+}
+
+func (b *batchWriter) store(ctx context.Context, im *Importer) error {
+	tx, err := im.table.Edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	if _, _, err := b.growth.Rebase(tx.Schema()); err != nil {
+		return fmt.Errorf("%w; send the rows again", err)
+	}
+	b.arrived = im.table.Now().Unix()
+	b.From, b.To = tx.Base().Revision, tx.Base().Revision
+	seen, err := b.openTokens(tx)
+	if err != nil {
+		return err
+	}
+	if b.Already && b.confirms(tx) {
+		return b.confirm(tx)
+	}
+	if b.Already {
+		return b.restoreLostRows(ctx, tx)
+	}
+	if err := b.admit(tx); err != nil || len(b.rows) == 0 {
+		return err
+	}
+	if tx.Schema().Keyed() {
+		err = b.merge(ctx, tx)
+	} else {
+		err = b.addAll(tx)
+	}
+	if err == nil && seen != nil {
+		err = seen.Add(1, func(add func(keyindex.Entry) error) error { return add(b.entry(tx)) })
+	}
+	if err == nil && len(b.After) == 0 && b.confirms(tx) {
+		return b.confirm(tx)
+	}
+	if err != nil || len(b.After) == 0 && seen == nil {
+		return err
+	}
+	if len(b.After) > 0 {
+		b.To++
+		tx.LogRows()
+	}
+	b.saveWarnings(tx)
+	tx.AllowJournal(len(b.rows))
+	return tx.Commit()
+}
+
+// tokenLife is how long the idempotency token of a batch is remembered. Its entry in the token
+// index has a part of the batch's digest as its place.
+const tokenLife = 7 * 24 * time.Hour
+
+// openTokens returns the index of tokens, nil if the batch needs none. It sets Already.
+func (b *batchWriter) openTokens(tx *table.Tx) (*keyindex.Index, error) {
+	if b.token == "" && tx.Schema().Keyed() {
+		return nil, nil
+	}
+	seen, err := tx.OpenTokenIndex()
+	if err != nil {
+		return nil, err
+	}
+	seen.Since = tx.Now().Add(-tokenLife).Unix()
+	own := b.entry(tx)
+	old, found, err := seen.Find(own.Key)
+	b.Already, b.firstStored = found && old.First >= seen.Since, old.First
+	if b.Already && old.Place != own.Place {
+		return nil, ErrTokenReused
+	}
+	return seen, err
+}
+
+// entry returns the batch's entry in the index of tokens. It names the import, so that the batches
+// of a deleted one can be sent again.
+func (b *batchWriter) entry(tx *table.Tx) keyindex.Entry {
+	id := ""
+	if r := b.findImport(tx); r != nil {
+		id = r.ID
+	}
+	key := sha256.Sum256([]byte(id + "|" + cmp.Or(b.token, b.digest)))
+	digest, _ := hex.DecodeString(b.digest)
+	return keyindex.Entry{Key: keyindex.KeyOf(key[:]), Place: binary.BigEndian.Uint64(digest) >> 16,
+		First: tx.Now().Unix()}
+}
+
+// findImport returns the import of the batch, nil if there is none yet.
+func (b *batchWriter) findImport(tx *table.Tx) *engine.ImportRecord {
+	for _, r := range slices.Backward(tx.Imports()) {
+		if r.Open && r.File == b.importName() {
+			return r
+		}
+	}
+	return nil
+}
+
+// addAll adds rows without a key. Their parts are dealt like those of a file.
+func (b *batchWriter) addAll(tx *table.Tx) error {
+	a, err := tx.OpenImport(b.importName(), b.shares)
+	if err != nil {
+		return err
+	}
+	a.Import.ByKey = false
+	for n, row := range b.rows {
+		if _, err := a.Add(row, engine.Meta{Part: b.part(n)}); err != nil {
+			return err
+		}
+	}
+	b.Added, b.After = len(b.rows), b.rows
+	return nil
+}
+
+// part returns the part of an admitted row without a key.
+func (b *batchWriter) part(n int) engine.Part {
+	return engine.PartOfRow(b.shares, b.digest+b.token, b.numbers[n])
+}
+
+// merge adds and replaces rows by their keys.
+func (b *batchWriter) merge(ctx context.Context, tx *table.Tx) error {
+	u := newUpsert(tx, b.src)
+	defer u.close()
+	u.onlyAdds = b.Already // later batches may have replaced its rows
+	u.row = func(n int) (schemas.Row, error) { return b.rows[n], nil }
+	u.replaced = func(before, after schemas.Row, wasHidden bool) {
+		b.After = append(b.After, after)
+		if !wasHidden {
+			b.Before = append(b.Before, before)
+		}
+	}
+	for n, row := range b.rows {
+		if _, err := u.add(b.lines[n], row, b.absent[n]); err != nil {
+			return err
+		}
+	}
+	if err := u.match(ctx); err != nil {
+		return err
+	}
+	b.corrects = u.corrections.found
+	b.Added, b.Replaced, b.Unchanged = u.newRows(), u.counts.replaced, u.counts.unchanged
+	if b.Added == 0 {
+		return nil
+	}
+	a, err := tx.OpenImport(b.importName(), b.shares)
+	if err != nil {
+		return err
+	}
+	a.Import.ByKey = a.Import.ByKey || a.Import.Rows+a.Import.Hidden == 0
+	for n, row := range b.rows {
+		if !u.isMatched(n) {
+			b.After = append(b.After, row)
+		}
+	}
+	return u.appendNewRows(ctx, a)
+}
+
+// admit removes the rows from a batch that the gate refuses, and grows the schema for the others.
+func (b *batchWriter) admit(tx *table.Tx) (err error) {
+	tx.UseSchema(b.growth.Schema())
+	gate, kept := tx.NewGate(), 0
+	for i, row := range b.rows {
+		if gate.Admit(row, b.timings[i]) {
+			b.rows[kept], b.lines[kept], b.absent[kept] = row, b.lines[i], b.absent[i]
+			kept++
+			b.numbers = append(b.numbers, i+1)
+		}
+	}
+	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
+	b.Grown, err = growSchema(tx, b.growth, b.rows)
+	b.Schema = tx.Schema()
+	return err
+}

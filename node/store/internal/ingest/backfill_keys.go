@@ -1,0 +1,136 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/overlap"
+	"choir.example/node/store/internal/sorter"
+	"choir.example/node/store/internal/table"
+)
+
+// backfillKeys gives their keys to stored rows without one that equal arriving rows. It returns the
+// number of further such rows, which were stored twice and stay without a key. The file lacks the
+// absent columns.
+func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int, err error) {
+	var blocks []*engine.Block
+	feedback := u.tx.Base().Feedback()
+	for _, b := range u.tx.Base().InOrder() {
+		if b.Place <= u.index.Keyless || feedback != nil && b.ImportID == feedback.ID {
+			blocks = append(blocks, b)
+		}
+	}
+	if len(blocks) == 0 || u.newRows() == 0 {
+		return 0, nil
+	}
+	lacks, kinds := missingIdentifiers(u.tx.Schema()), map[string]bool{}
+	err = u.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
+		if names, keyless := lacks(rows.Row(i)); keyless && !kinds[string(names)] {
+			kinds[string(names)] = true
+		}
+		return nil
+	})
+	for _, names := range slices.SortedFunc(maps.Keys(kinds), fewerNames) {
+		if err != nil {
+			break
+		}
+		var n int
+		n, err = u.backfillKeysOf(ctx, blocks, names, absent, func(row schemas.Row, _ *engine.Meta) bool {
+			own, keyless := lacks(row)
+			return keyless && string(own) == names
+		})
+		copies += n
+	}
+	return copies, err
+}
+
+// fewerNames orders the results of lacking, so that rows that say whose they are choose first.
+func fewerNames(a, b string) int {
+	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
+}
+
+// missingIdentifiers returns a function that names the keys and owners that a row without a whole key lacks,
+// each between line ends. Its result is valid until the next call.
+func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
+	var columns []*schemas.Column
+	var places []int
+	for i := range schema.Columns {
+		if c := &schema.Columns[i]; c.Key || c.Owner {
+			at, _ := schema.Place(c.Name)
+			columns, places = append(columns, c), append(places, at)
+		}
+	}
+	var names []byte
+	return func(row schemas.Row) (_ []byte, keyless bool) {
+		names = append(names[:0], '\n')
+		for i, c := range columns {
+			if math.IsNaN(row[places[i]]) {
+				names, keyless = append(append(names, c.Name...), '\n'), keyless || c.Key
+			}
+		}
+		return names, keyless
+	}
+}
+
+// namedIn returns a test for the columns in a result of lacking.
+func namedIn(names string) func(*schemas.Column) bool {
+	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
+}
+
+// backfillKeysOf is recognise for the stored rows that lack the named columns. It leaves imports alone whose
+// rows may equal the arriving ones by chance.
+func (u *upsert) backfillKeysOf(
+	ctx context.Context, blocks []*engine.Block, names string, absent []string, counts table.Predicate,
+) (copies int, err error) {
+	m := &rowMatcher{tx: u.tx, file: u.eachNewRow, absent: absent, blocks: blocks, includes: counts,
+		skips:  namedIn(names),
+		trusts: func(v overlap.Verdict) bool { return v.Overlaps || v.Distinct }}
+	pairs := u.tx.NewSorter()
+	defer pairs.Close()
+	err = m.run(ctx, func(n, stored uint64) error { return pairs.Add(sorter.Record{stored, n}) })
+	if err != nil {
+		return 0, err
+	}
+	every := make([]int, len(u.tx.Schema().Columns))
+	for k := range every {
+		every[k] = k
+	}
+	keep := u.absent.number(every) // it is the same row, so it loses no value
+	err = pairs.Each(func(r *sorter.Record) error {
+		u.setMatched(int(r[1]))
+		u.counts.recognised++
+		u.pending = append(u.pending,
+			replacement{place: r[0] >> 16, i: int(r[0] & 0xffff), n: int(r[1]), absent: keep})
+		if !u.full() {
+			return nil
+		}
+		return cmp.Or(ctx.Err(), u.replace(true))
+	})
+	if err != nil {
+		return 0, err
+	}
+	return m.copies, u.replace(true)
+}
+
+// eachNewRow yields the arriving rows that the table does not have.
+func (u *upsert) eachNewRow(each func(n int, row schemas.Row) error) error {
+	for n := range u.byKey.Len() {
+		if u.isMatched(n) {
+			continue
+		}
+		row, err := u.row(n)
+		if err == nil {
+			err = each(n, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

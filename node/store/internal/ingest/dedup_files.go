@@ -1,0 +1,151 @@
+package ingest
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math"
+
+	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/usererr"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/overlap"
+)
+
+// The same bytes are the same rows only if they are read in the same way. So a known file that
+// comes with other settings is read again, and compared with what its import has stored.
+
+func (src *Source) readSettings() (w engine.ReadSettings) {
+	short := func(v any) string {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%q", v))
+		return fmt.Sprintf("%x", sum[:6])
+	}
+	how := &src.CSV
+	if src.Unrelated { // its settings are not the owner's
+		return w
+	}
+	all := [...]string{how.Numbers, "", "", how.Dates, how.Zone, how.Missing, how.Positive,
+		how.Encoding}
+	if how.DecimalComma {
+		all[0] = data.NumbersComma
+	}
+	if how.Separator != 0 {
+		all[1] = string(how.Separator)
+	}
+	if src.Positive != 0 {
+		all[2] = fmt.Sprint(src.Positive)
+	}
+	if all != [len(all)]string{} {
+		w.Settings = short(all)
+	}
+	if read := how.Review; read != nil && read.Sheet != "" && !read.OnlySheet {
+		w.Sheet = short(read.Sheet)
+	}
+	return w
+}
+
+// hasNewSettings reports whether the source has settings that an import of the same bytes did not have.
+func (src *Source) hasNewSettings(old *engine.ImportRecord) bool {
+	settings := src.readSettings().Settings
+	return settings != "" && settings != old.Settings
+}
+
+// importOfFile returns the import of a file, or nil. Of a workbook it is that of the same sheet.
+func importOfFile(st *engine.State, digest string, src *Source) *engine.ImportRecord {
+	sheet := src.readSettings().Sheet
+	return st.FindImport(func(r *engine.ImportRecord) bool {
+		return r.Digest == digest && (sheet == "" || r.Sheet == sheet)
+	})
+}
+
+// isComplete reports whether an import has got all rows of its file, and damage has taken none.
+func isComplete(r *engine.ImportRecord) bool { return r != nil && r.Lost == 0 && !r.Partial }
+
+// repeatedImport returns the import to which reading the source again would add nothing, or nil.
+func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import {
+	if r := importOfFile(st, digest, src); isComplete(r) && !src.hasNewSettings(r) {
+		return &r.Import
+	}
+	return nil
+}
+
+// missesRowsOf reports whether an import has more rows than the file has found again or has left out.
+func (f *fileWriter) missesRowsOf(old *engine.ImportRecord, found int) bool {
+	return found+f.gate.Expired+f.gate.Blocked < old.Rows
+}
+
+// equalRows pairs the rows of a file without keys with equal rows of an import. It returns the
+// numbers of the former.
+func (f *fileWriter) equalRows(
+	ctx context.Context, file rowSource, old *engine.ImportRecord, absent []string,
+) (pairs bitset, v overlap.Verdict, err error) {
+	tx := f.tx
+	blocks := tx.Base().BlocksOf(old.ID)
+	filled := make([]bool, tx.Shape().Width()) // the table may have gained columns since
+	err = tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
+		for at, x := range rows.Row(i) {
+			filled[at] = filled[at] || !math.IsNaN(x)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, v, err
+	}
+	m := &rowMatcher{tx: tx, file: file, absent: absent, blocks: blocks, includes: everyRow,
+		skips:  func(column *schemas.Column) bool { return !filled[tx.Shape().Columns[column.Name][0]] },
+		trusts: func(overlap.Verdict) bool { return true }}
+	pairs, found := bitset{}, 0
+	err = m.run(ctx, func(n, _ uint64) error {
+		pairs.add(n)
+		found++
+		return nil
+	})
+	if err != nil {
+		return nil, v, err
+	}
+	v = m.verdicts[m.importNumbers()[old.ID]]
+	v.Equal = found
+	return pairs, v, nil
+}
+
+// checkReimportedRows returns an error if the settings give a known file without keys other rows, which
+// cannot replace the stored ones. old may be nil.
+func (f *fileWriter) checkReimportedRows(ctx context.Context, old *engine.ImportRecord, read data.Skipped) error {
+	if old == nil || !f.src.hasNewSettings(old) {
+		return nil
+	}
+	_, v, err := f.equalRows(ctx, f.file.each, old, nil)
+	if err == nil && (f.missesRowsOf(old, v.Equal) || read.Rows < old.Skipped && v.Equal < f.file.rows) {
+		return f.reimportError(old, noKeyToReplace)
+	}
+	return err
+}
+
+const noKeyToReplace = "other rows, and the table has no key by which to replace them"
+
+// checkReimportedKeys returns an error if the settings, or what the table remembers, give a known file
+// other keys, so that its rows would stand beside those that they are to correct.
+func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Imported) error {
+	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
+		return nil
+	}
+	if done.Added > 0 && f.missesRowsOf(old, f.file.rows-done.Added) {
+		return f.reimportError(old, "other keys, so its rows would count twice")
+	}
+	if f.src.hasNewSettings(old) {
+		f.tx.EditImport(old.ID).ReadSettings = f.src.readSettings()
+	}
+	return nil
+}
+
+func (f *fileWriter) reimportError(old *engine.ImportRecord, how string) error {
+	why, again := "with these flags", " with these flags"
+	if !f.src.hasNewSettings(old) {
+		why, again = "as the table reads files now,", ""
+	}
+	err := fmt.Errorf("%s was imported before as %s; %s it has %s; run choir data delete %s, then "+
+		"import it again%s", f.src.Name, old.File, why, how, old.ID, again)
+	return usererr.WithKind(err, importlog.ImportedBefore)
+}

@@ -1,0 +1,255 @@
+package ingest
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/maphash"
+	"maps"
+	"math"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/overlap"
+	"choir.example/node/store/internal/table"
+)
+
+// rowSource yields the rows of a file that are to be compared, with their numbers.
+type rowSource func(each func(n int, row schemas.Row) error) error
+
+// rowMatcher pairs the rows of a file with stored rows that have the same values. A stored row may
+// have come without a gained column, so a missing value there equals any. Exact pairs come first.
+type rowMatcher struct {
+	tx       *table.Tx
+	file     rowSource
+	absent   []string // the columns that the file lacks
+	blocks   []*engine.Block
+	includes table.Predicate            // the stored rows that take part
+	skips    func(*schemas.Column) bool // further columns that do not count; may be nil
+	trusts   func(overlap.Verdict) bool // whether the equal rows of an import are the same rows
+
+	verdicts []overlap.Verdict // after run, for each import
+	copies   int               // after run: stored rows that equal a row of the file, but are left
+
+	paired [2]bitset // rows of the file, and stored rows; only if a further comparison follows
+}
+
+// bitset is a set of numbers that lie close together.
+type bitset map[uint64]uint64
+
+func (m bitset) add(n uint64)      { m[n/64] |= 1 << (n % 64) }
+func (m bitset) has(n uint64) bool { return m[n/64]>>(n%64)&1 != 0 }
+
+func (m bitset) count() (n int) {
+	for _, word := range m {
+		n += bits.OnesCount64(word)
+	}
+	return n
+}
+
+func (m bitset) addAll(other bitset) {
+	for k, word := range other {
+		m[k] |= word
+	}
+}
+
+// run calls do for each pair: the number of a row in the file, and place<<16|index of a stored one.
+func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (err error) {
+	gained := m.addedColumns()
+	chosen := make([]bool, len(m.tx.Base().Imports))
+	var loose []overlap.Verdict
+	if len(gained) > 0 {
+		loose, m.copies, err = m.compare(ctx, gained, m.includes, chosen, m.trusts,
+			func(_, _ uint64) error { return nil })
+	}
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(chosen, true) {
+		var copies int
+		m.verdicts, copies, err = m.compare(ctx, nil, m.includes, chosen, m.trusts, do)
+		m.copies = max(m.copies, copies)
+		return err
+	}
+	pairs, err := m.pairByKind(ctx, gained, chosen, do)
+	for i, n := range pairs {
+		v := &m.verdicts[i]
+		v.Equal, v.Overlaps = max(v.Equal, n), v.Overlaps || loose[i].Overlaps && 2*n >= loose[i].Equal
+	}
+	return err
+}
+
+// addedColumns returns the gained columns that count.
+func (m *rowMatcher) addedColumns() (names []string) {
+	all := addedColumns(m.tx)
+	for i := range m.tx.Schema().Columns {
+		if c := &m.tx.Schema().Columns[i]; isAmong(all, c) && m.compares(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+func (m *rowMatcher) compares(c *schemas.Column) bool {
+	return !isAmong(m.absent, c) && (m.skips == nil || !m.skips(c))
+}
+
+// isAmong reports whether a column has one of some names, or is a part of such a time.
+func isAmong(names []string, c *schemas.Column) bool {
+	return slices.Contains(names, c.Name) || c.Part != "" && slices.Contains(names, c.Of)
+}
+
+// pairByKind pairs equal rows, and then each kind of stored row without the columns that it lacks.
+// It returns the number of pairs for each import.
+func (m *rowMatcher) pairByKind(
+	ctx context.Context, gained []string, chosen []bool, do func(n, stored uint64) error,
+) (pairs []int, err error) {
+	m.paired, pairs = [2]bitset{{}, {}}, make([]int, len(chosen))
+	numbers, imports := m.importNumbers(), map[uint64]int{}
+	for _, b := range m.blocks {
+		imports[b.Place] = numbers[b.ImportID]
+	}
+	pair := func(n, stored uint64) error {
+		m.paired[0].add(n)
+		m.paired[1].add(stored)
+		pairs[imports[stored>>16]]++
+		return do(n, stored)
+	}
+	kinds := &rowKinds{shape: m.tx.Shape(), columns: gained, seen: map[string]bool{}}
+	m.verdicts, _, err = m.compare(ctx, nil, func(row schemas.Row, meta *engine.Meta) bool {
+		counts := m.includes(row, meta)
+		if counts {
+			kinds.of(row)
+		}
+		return counts
+	}, chosen, m.trusts, pair)
+	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
+		if err == nil {
+			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
+				func(row schemas.Row, meta *engine.Meta) bool { return m.includes(row, meta) && kinds.of(row) == kind },
+				chosen, func(overlap.Verdict) bool { return false }, pair)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return pairs, nil
+}
+
+// compare compares the rows that have no pair yet, without some columns. It adds the imports that
+// it trusts to chosen, and pairs the rows of all chosen ones.
+func (m *rowMatcher) compare(
+	ctx context.Context, without []string, counts table.Predicate, chosen []bool,
+	trusts func(overlap.Verdict) bool, do func(n, stored uint64) error,
+) (verdicts []overlap.Verdict, copies int, err error) {
+	h := newRowHasher(m.tx.Schema(),
+		func(c *schemas.Column) bool { return m.compares(c) && !slices.Contains(without, c.Name) })
+	h.hashed = hashedColumnsOf(m.tx.Schema(), m.tx.Value)
+	numbers, f := m.importNumbers(), overlap.New(m.tx.Dir(), len(chosen))
+	defer f.Close()
+	err = m.file(func(n int, row schemas.Row) error {
+		if m.paired[0].has(uint64(n)) {
+			return nil
+		}
+		return f.Add(overlap.File, h.hash(row), uint64(n))
+	})
+	if err == nil {
+		err = m.tx.EachRow(ctx, m.blocks, func(b *engine.Block, rows *engine.Rows, i int) error {
+			stored := b.Place<<16 | uint64(i)
+			if m.paired[1].has(stored) || !counts(rows.Row(i), &rows.Meta[i]) {
+				return nil
+			}
+			return f.Add(numbers[b.ImportID], h.hash(rows.Row(i)), stored)
+		})
+	}
+	if err == nil {
+		verdicts, err = f.Judge()
+	}
+	for i, v := range verdicts {
+		chosen[i] = chosen[i] || trusts(v)
+	}
+	if err == nil && slices.Contains(chosen, true) {
+		copies, err = f.Pairs(chosen, do)
+	}
+	return verdicts, copies, err
+}
+
+func (m *rowMatcher) importNumbers() map[string]int {
+	numbers := map[string]int{}
+	for i, r := range m.tx.Base().Imports {
+		numbers[r.ID] = i
+	}
+	return numbers
+}
+
+// rowKinds sorts stored rows by which of some columns they lack.
+type rowKinds struct {
+	shape   *engine.Shape
+	columns []string
+	seen    map[string]bool
+}
+
+// maxKinds bounds the number of comparisons. Rows of further kinds pair only exactly.
+const maxKinds = 16
+
+// of returns the names of the columns that a row lacks, each with a line end. It returns none
+// for a row of a further kind.
+func (k *rowKinds) of(row schemas.Row) (kind string) {
+	for _, name := range k.columns {
+		at := k.shape.Columns[name]
+		if slices.EqualFunc(row[at[0]:][:at[1]], k.shape.Blank[at[0]:][:at[1]], sameValue) {
+			kind += name + "\n"
+		}
+	}
+	if kind == "" || !k.seen[kind] && len(k.seen) >= maxKinds {
+		return ""
+	}
+	k.seen[kind] = true
+	return kind
+}
+
+// rowHasher hashes the values of rows, to compare them. Its hashes are keyed by chance, and are never
+// stored. It is not safe for concurrent use.
+type rowHasher struct {
+	places []int // of the values that count
+	seeds  [2]maphash.Seed
+	buffer []byte
+
+	hashed hashedColumns // their texts equal the hashes that older rows have
+	row    schemas.Row   // buffer
+}
+
+// newRowHasher returns a hash of the columns that count. Gathered histories never do: they follow
+// from the other rows of a file.
+func newRowHasher(schema *schemas.Schema, counts func(*schemas.Column) bool) *rowHasher {
+	h := &rowHasher{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+	at := 0
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		one := schemas.Schema{Columns: schema.Columns[i : i+1]}
+		for range one.Values() {
+			if (c.Kind != schemas.Sequence || c.Of == "") && counts(c) {
+				h.places = append(h.places, at)
+			}
+			at++
+		}
+	}
+	h.buffer = make([]byte, 8*len(h.places))
+	return h
+}
+
+func (h *rowHasher) hash(row schemas.Row) overlap.Hash {
+	row = h.hashed.asHashes(row, &h.row)
+	for i, at := range h.places {
+		x := row[at]
+		if math.IsNaN(x) {
+			x = math.NaN()
+		}
+		binary.LittleEndian.PutUint64(h.buffer[8*i:], math.Float64bits(x+0)) // +0 turns -0 into 0
+	}
+	return overlap.Hash{maphash.Bytes(h.seeds[0], h.buffer), maphash.Bytes(h.seeds[1], h.buffer)}
+}
+
+func everyRow(schemas.Row, *engine.Meta) bool { return true }

@@ -1,0 +1,220 @@
+package ingest
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/table"
+)
+
+// fileWriter writes the rows of a file.
+type fileWriter struct {
+	tx      *table.Tx
+	history *batchHistory
+	src     Source
+	file    stagedRows
+	gate    *forget.Gate
+	part    engine.Part // of all rows; empty if keys or the file's digest deal them
+	upsert  *upsert     // nil without a key
+
+	blocked blockedRows
+
+	sheetWarnings []string // about rows that a sheet may share with others
+
+	baseSchema *schemas.Schema // the table's, when the import began
+	growth     *data.Growth    // its schema is the transaction's until the lock is taken
+}
+
+// beginImport starts a transaction for a new import. The caller must close it.
+func (im *Importer) beginImport(src Source) (*fileWriter, error) {
+	shares, err := src.shares()
+	if err != nil {
+		return nil, err
+	}
+	tx, err := im.beginFor(src.dry)
+	if err != nil {
+		return nil, err
+	}
+	if tx.Schema() == nil {
+		tx.Abort()
+		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)
+	}
+	from, growth := tx.Schema(), data.NewGrowth(tx.Schema())
+	tx.UseSchema(growth.Schema())
+	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(), part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
+		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
+	if tx.Schema().Keyed() {
+		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
+		f.upsert.place, f.upsert.changed = src.CSV.Place, newChangedValues(tx.Schema(), tx.Shape())
+		earlier, _ := im.Dialect() // reading the file reports the error
+		f.upsert.timeChanges.explainBy(src.CSV, tx.Schema().Zone(), earlier.Zone)
+	}
+	return f, nil
+}
+
+func (f *fileWriter) close() {
+	if f.upsert != nil {
+		f.upsert.close()
+	}
+	f.tx.Abort()
+}
+
+// add adds one row.
+func (f *fileWriter) add(line int, row schemas.Row) error {
+	blocked := f.gate.Blocked
+	admitted := f.gate.Admit(row, f.src.timing())
+	f.file.count(admitted)
+	if f.gate.Blocked > blocked {
+		return f.noteBlocked(row)
+	}
+	if !admitted {
+		return nil
+	}
+	if f.upsert == nil {
+		return f.file.add(row, f.part)
+	}
+	key, err := f.upsert.add(line, row, f.growth.Absent())
+	if err != nil {
+		return err
+	}
+	return f.file.add(row, engine.PartOfHash(f.file.to.Import.Shares, key.High))
+}
+
+// commit makes the rows visible, unless the table has got them all meanwhile.
+func (f *fileWriter) commit(
+	ctx context.Context, digest string, skipped data.Skipped,
+) (Imported, error) {
+	r, done := f.file.to.Import, Imported{Added: f.file.rows, Skipped: skipped}
+	r.Digest, r.Skipped, r.ReadSettings = digest, skipped.Rows, f.src.readSettings()
+	if r.Sheet != "" {
+		r.Forms = sheetFormatOf(skipped, f.tx.Schema())
+	}
+	err := f.file.assignParts(ctx)
+	if err == nil {
+		err = f.tx.Lock(ctx)
+	}
+	if err == nil {
+		done.Grown, err = f.grow(ctx)
+	}
+	if err != nil {
+		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
+	}
+	schema := f.tx.Schema().Digest()
+	r.Time, r.Schema = f.tx.Now().UTC().Truncate(time.Second), hex.EncodeToString(schema[:])
+	r, old, err := f.merge(ctx, &done)
+	if err == nil {
+		err = f.validateMerged(&done)
+	}
+	if err == nil {
+		done.Erased, err = f.blocked.destroyCopies(ctx, skipped.Absent)
+	}
+	unchanged := done.Added+done.Replaced+done.Recognised+done.Named+done.Erased == 0
+	switch {
+	case err != nil:
+		return Imported{}, err
+	case unchanged && old != nil:
+		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
+		done.Skipped.Warnings = f.sheetWarnings
+		if f.src.hasNewSettings(old) { // the rows are the same, but the settings hold for later files
+			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
+		}
+		return done, nil
+	case unchanged && f.src.readSettings().Settings == "":
+		skipped.Dialect, done.Skipped.Notes = nil, nil // a repeated file is no second witness
+	}
+	done.Skipped.Warnings = append(done.Skipped.Warnings, f.sheetWarnings...)
+	f.saveWarnings(r)
+	if unchanged {
+		f.tx.LogIdleFile(digest, true)
+	} else {
+		f.tx.LogFile(digest)
+	}
+	if err = saveDialect(f.tx, skipped); err == nil {
+		err = f.tx.Commit()
+	}
+	if err != nil {
+		return Imported{}, fmt.Errorf("%s: %w", f.src.Name, err)
+	}
+	if r != nil {
+		done.Import = r.Import
+	}
+	return done, nil
+}
+
+// merge merges the staged file into the table. It returns the import of the rows that it adds, and
+// the import that the file repeats. Either may be nil.
+func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *engine.ImportRecord, err error) {
+	staged := f.file.to.Import
+	old = importOfFile(f.tx.Base(), staged.Digest, &f.src)
+	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
+		return nil, nil, err
+	}
+	switch {
+	case f.upsert != nil:
+		added, err = f.upsert.mergeFile(ctx, &f.file, done)
+		if err == nil {
+			err = f.checkReimportedKeys(old, done)
+		}
+		if err == nil && old == nil {
+			old, err = f.checkKeyedSheet(done)
+		}
+	case staged.Sheet != "" && !isComplete(old):
+		return f.mergeSheet(ctx, old, done)
+	case old != nil && old.Lost > 0:
+		added, done.Added, err = restoreLostRows(ctx, f.tx, &f.file, old)
+		done.Unchanged, old = f.file.rows-done.Added, nil
+	default:
+		err = f.checkReimportedRows(ctx, old, done.Skipped)
+		if err == nil {
+			added, err = f.mergeKeyless(ctx, old, done)
+		}
+	}
+	return added, old, err
+}
+
+// mergeKeyless merges a staged file into a table without a key. old is the earlier import of the
+// same bytes, or nil. It returns the import of the rows that are new, nil if there are none. The
+// change must hold the lock.
+func (f *fileWriter) mergeKeyless(
+	ctx context.Context, old *engine.ImportRecord, done *Imported,
+) (_ *engine.ImportRecord, err error) {
+	n := f.newOwnerBackfill(old, done.Skipped.Absent)
+	named, err := n.run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	filled, err := f.backfillTexts(ctx, old, n.absent, n.paired)
+	if err != nil {
+		return nil, err
+	}
+	if old == nil && filled > 0 {
+		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("stored rows with equal "+
+			"hashes and values got the texts of %s of %s; a new row that is equal by chance is among "+
+			"them, and was not added. Only a key, or the very file of the first import, tells them apart",
+			format.Count(filled, "row"), f.src.Name))
+	}
+	staged, known := f.file.to.Import, n.paired.count()
+	done.Named, done.Replaced, done.Added = done.Named+named, done.Replaced+filled, done.Added-known
+	if old != nil || done.Added == 0 {
+		done.Added = 0
+		f.tx.DropImport(staged.ID)
+		return nil, nil
+	}
+	if known > 0 {
+		err = f.file.drop(n.paired)
+	}
+	if err == nil {
+		done.Overlap, err = checkOverlap(ctx, f.tx, &f.file, n.absent, &f.src)
+	}
+	if err == nil {
+		err = markColumnsAdded(f.tx, n.absent)
+	}
+	return staged, err
+}

@@ -1,0 +1,84 @@
+package ingest
+
+import (
+	"crypto/rand"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+	"choir.example/privacy/seal"
+)
+
+// growingStore has the columns kind, n and y, and perhaps further ones.
+func growingStore(t testing.TB, more ...schemas.Column) *fixture {
+	schema := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true,
+		Columns: append([]schemas.Column{
+			{Name: "kind", Kind: schemas.Category, Categories: []string{"shoes"}},
+			{Name: "n", Kind: schemas.Numeric, Max: 7},
+			{Name: "y", Kind: schemas.Boolean, Required: true}}, more...)}
+	schema.Complete()
+	s := openFixture(t, t.TempDir())
+	must(t, s.SetSchema(schema))
+	return s
+}
+
+func importCSV(t testing.TB, s *fixture, part engine.Part, csv string) {
+	t.Helper()
+	if _, err := importAs(t, s, part, csv, "good.csv"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// importAs imports into one part and returns the number of new rows.
+func importAs(t testing.TB, s *fixture, part engine.Part, csv, name string) (int, error) {
+	t.Helper()
+	done, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: name, Part: part})
+	return done.Added, err
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+var (
+	orderKey   = schemas.Column{Name: "id", Key: true}
+	orderOwner = schemas.Column{Name: "customer", Owner: true}
+)
+
+// fixture is a table with its importer.
+type fixture struct {
+	*table.Table
+	*Importer
+}
+
+// openFixture opens the table in a directory, with a data key that it creates if there is none.
+func openFixture(t testing.TB, dir string) *fixture {
+	t.Helper()
+	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
+	must(t, err)
+	db, err := engine.Open(dir, engine.Config{Key: key})
+	must(t, err)
+	t.Cleanup(func() { _ = db.Close() })
+	opened := table.New(db, table.NewPolicy(dir, key))
+	return &fixture{opened, New(opened, nil)}
+}
+
+// wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
+func wantNothing(t *testing.T, s *fixture, imports int) {
+	t.Helper()
+	if err := s.CheckLeaks(); err != nil || len(s.List()) != imports {
+		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
+	}
+}
+
+func reopen(t *testing.T, s *fixture) *fixture {
+	t.Helper()
+	must(t, s.Close())
+	return openFixture(t, filepath.Dir(s.Path()))
+}

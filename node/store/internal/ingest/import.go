@@ -1,0 +1,269 @@
+package ingest
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/platform/diskspace"
+	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+)
+
+// Imported is the result of an import.
+type Imported struct {
+	Import  engine.Import `json:"import"`  // as it is in the store; zero if no row was added
+	Added   int           `json:"added"`   // rows
+	Already bool          `json:"already"` // the same file was imported before; nothing was done
+	Skipped data.Skipped  `json:"skipped"` // bad rows, which were left out
+
+	Replaced  int `json:"replaced"`  // stored rows with the same key and other values
+	Unchanged int `json:"unchanged"` // rows with a key that the table has already
+	// stored rows without a key that equal rows of the file, and have got their keys
+	Recognised int `json:"recognised"`
+	// in a table without a key: the same for stored rows without an owner
+	Named   int `json:"named,omitempty"`
+	Expired int `json:"expired"` // rows left out, because they are older than Keep allows
+	Blocked int `json:"blocked"` // rows left out, because their owner was erased
+	// stored copies of the blocked rows, which lacked their owner and were destroyed
+	Erased int `json:"erased,omitempty"`
+	// a warning about rows that count twice, with the cure; mostly empty
+	Overlap string `json:"overlap,omitempty"`
+	// what the schema has taken from the rows, if it has Grow
+	Grown data.Grown `json:"grown,omitempty"`
+}
+
+// String describes the result in a line.
+func (i Imported) String() string {
+	if i.Already {
+		return fmt.Sprintf("already imported at %s as %s, import %s; 0 rows added",
+			i.Import.Time.Format(time.RFC3339), i.Import.File, i.Import.ID)
+	}
+	text := format.Count(i.Added, "row") + " added"
+	if i.Import.ID != "" {
+		text = fmt.Sprintf("import %s: %s", i.Import.ID, text)
+	}
+	if i.Replaced+i.Unchanged > 0 {
+		text += fmt.Sprintf(", %d replaced, %d unchanged", i.Replaced, i.Unchanged)
+	}
+	if i.Recognised > 0 {
+		text += fmt.Sprintf(", %d recognised from before the key", i.Recognised)
+	}
+	if i.Named > 0 {
+		text += fmt.Sprintf(", %d recognised from before the owner column", i.Named)
+	}
+	if i.Skipped.Rows > 0 {
+		text += fmt.Sprintf(", %s left out", format.Count(i.Skipped.Rows, "bad row"))
+	}
+	if i.Skipped.NoOutcome > 0 {
+		text += fmt.Sprintf(", %s without an outcome left out", format.Count(i.Skipped.NoOutcome, "row"))
+	}
+	if i.Skipped.NoOwner > 0 {
+		text += fmt.Sprintf(", %s without an owner left out", format.Count(i.Skipped.NoOwner, "row"))
+	}
+	text += refusedRowsText(i.Expired, i.Blocked)
+	if i.Erased > 0 {
+		text += fmt.Sprintf(", %s of these customers erased", format.Count(i.Erased, "stored row"))
+	}
+	if len(i.Grown) > 0 {
+		text += "; " + i.Grown.String()
+	}
+	return text
+}
+
+// Import adds the rows of a file in the source's format. See store.Store.Import.
+func (im *Importer) Import(ctx context.Context, r io.Reader, src Source) (Imported, error) {
+	done, err := im.importFile(ctx, r, src)
+	im.logRefusal(ctx, src, done, err)
+	if err == nil && done.Already && src.CSV.AsIs && src.dry == nil {
+		err = im.confirmWarnings(ctx, done.Import.ID)
+	}
+	if err == nil && done.Already && done.Skipped.Dialect != nil && src.dry == nil {
+		err = im.SetDialect(ctx, *done.Skipped.Dialect)
+	}
+	return done, err
+}
+
+func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
+	settled := func(old *engine.Import) bool {
+		return old != nil && !im.mayGainOwners(old) && !im.mayGainTexts(old) && !src.dry.identifies()
+	}
+	old, err := im.importedBefore(ctx, r, &src)
+	if err != nil || settled(old) {
+		return im.alreadyImported(old, src, err)
+	}
+	im.watchZones(&src)
+	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
+	src.CSV.Review = im.fileValidator()
+	in := NewInput(ctx, r, &src)
+	done, err := im.importRows(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+		src.CSV.Review.Strict = g.Schema().Grow
+		skipped, err := im.readRows(in, g, add)
+		if err == nil { // the digest covers what follows the last row, too
+			_, err = io.Copy(io.Discard, in)
+		}
+		return skipped, err
+	}, func() string { return in.digest() })
+	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
+		old = repeatedImport(im.table.State(), in.digest(), &src) // a workbook is read whole before any row
+	}
+	noOwners := old != nil && errors.Is(err, data.ErrMissingColumn)
+	if noOwners || err != nil && settled(old) {
+		return im.alreadyImported(old, src, nil)
+	}
+	return done, err
+}
+
+// ImportIDX adds images and labels in the format of MNIST. See store.Store.ImportIDX.
+func (im *Importer) ImportIDX(
+	ctx context.Context, images, labels io.Reader, src Source,
+) (done Imported, err error) {
+	defer func() { im.logRefusal(ctx, src, done, err) }()
+	x := NewInput(ctx, images, &src)
+	y := NewInput(ctx, labels, &Source{})
+	return im.importRows(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
+		err := data.ReadIDX(x, y, g.Schema(), src.Positive, add)
+		if err != nil {
+			err = fmt.Errorf("%s: %w", strings.TrimSuffix(src.Name+", "+src.Labels, ", "), err)
+		}
+		return data.Skipped{}, err
+	}, func() string {
+		both := sha256.Sum256([]byte(x.digest() + y.digest()))
+		return hex.EncodeToString(both[:])
+	})
+}
+
+// importedBefore looks for a file in the store by its digest, if the file can be read twice. With
+// keys the digest says nothing: rows of the file may have been replaced or deleted since. Nor does
+// it say which sheet of a workbook is meant.
+func (im *Importer) importedBefore(ctx context.Context, r io.Reader, src *Source) (*engine.Import, error) {
+	file, ok := r.(io.ReadSeeker)
+	if !ok || table.KeyColumns(im.table.Schema()) != nil {
+		return nil, nil
+	}
+	start, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return nil, nil // a pipe has the type of a file, but cannot seek
+	}
+	in := NewInput(ctx, file, &Source{CSV: src.CSV})
+	workbook := isWorkbook(in)
+	if _, err := io.Copy(io.Discard, in); err != nil {
+		return nil, err
+	}
+	if _, err := file.Seek(start, io.SeekStart); err != nil {
+		return nil, err
+	}
+	if workbook {
+		return nil, nil
+	}
+	return repeatedImport(im.table.State(), in.digest(), src), nil
+}
+
+func (im *Importer) alreadyImported(old *engine.Import, src Source, err error) (Imported, error) {
+	if err != nil {
+		return Imported{},
+			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err), ErrNotImported)
+	}
+	return Imported{Import: *old, Already: true}, nil
+}
+
+// importRows writes rows in many transactions. The last one makes them visible.
+func (im *Importer) importRows(
+	ctx context.Context, src Source, read func(*data.Growth, rowAdder) (data.Skipped, error),
+	digest func() string,
+) (_ Imported, err error) {
+	f, err := im.beginImport(src)
+	if err != nil {
+		return Imported{},
+			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err), ErrNotImported)
+	}
+	defer f.close()
+	skipped, err := read(f.growth, f.add)
+	var done Imported
+	admitted := f.file.rows // a merge drops those that the table has
+	err = errors.Join(err, ctx.Err())
+	if err == nil && admitted+f.gate.Expired+f.gate.Blocked == 0 {
+		err = noRows(f.baseSchema, src.Name, src.withoutTotals(skipped))
+	}
+	done.Skipped = skipped
+	if err == nil && admitted > 0 {
+		done, err = f.commit(ctx, digest(), skipped)
+	} else if err == nil {
+		done.Erased, err = f.commitBlocked(ctx, digest(), skipped.Absent)
+	}
+	if err == nil && admitted == 0 && src.dry == nil {
+		hasRows := f.gate.Expired+f.gate.Blocked > 0
+		err = im.table.SaveImportLog(ctx, func(tx *table.Tx) { tx.LogIdleFile(digest(), hasRows) })
+	}
+	if err != nil {
+		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", im.table.Path(), err), ErrNotImported)
+	}
+	if !done.Already {
+		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked
+	}
+	return done, nil
+}
+
+// noRows explains why no row of a file was added. To a schema with Grow, a day without rows or
+// without outcomes is no error.
+func noRows(schema *schemas.Schema, name string, skipped data.Skipped) error {
+	switch {
+	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
+		return nil
+	case skipped.Rows == 0:
+		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), data.ErrStrict)
+		return usererr.WithKind(err, importlog.NoRows)
+	}
+	return usererr.WithKind(fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s",
+		name, skipped.Rows, skipped.First[0]), importlog.BadRows)
+}
+
+// logRefusal records the outcome of an import that was not taken. The import's result does not
+// depend on it.
+func (im *Importer) logRefusal(ctx context.Context, src Source, done Imported, err error) {
+	switch {
+	case src.dry != nil || ctx.Err() != nil || errors.Is(err, context.Canceled):
+	case err != nil:
+		_ = im.table.NoteRefusal(ctx, refusalKind(err))
+	case done.Already:
+		_ = im.table.NoteRefusal(ctx, importlog.ImportedBefore)
+	}
+}
+
+func refusalKind(err error) importlog.Kind {
+	switch {
+	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrTooLarge), diskspace.IsFull(err):
+		return importlog.DiskFull
+	case errors.Is(err, engine.ErrNotStored), errors.Is(err, engine.ErrDamaged):
+		return importlog.NotStored
+	case errors.Is(err, ErrOverlap):
+		return importlog.ImportedBefore
+	case errors.Is(err, ErrRepeatedKey):
+		return importlog.BadRows
+	}
+	return importlog.KindOf(err)
+}
+
+// refusedRowsText describes the rows that a gate has refused, as the end of a sentence.
+func refusedRowsText(expired, blocked int) (text string) {
+	if expired > 0 {
+		text += fmt.Sprintf(", %s older than keep left out", format.Count(expired, "row"))
+	}
+	if blocked > 0 {
+		text += fmt.Sprintf(", %s of erased customers blocked", format.Count(blocked, "row"))
+	}
+	return text
+}
+
+// ErrNotImported matches every error of an import.
+var ErrNotImported = errors.New("nothing was imported")

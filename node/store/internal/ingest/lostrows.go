@@ -1,0 +1,122 @@
+package ingest
+
+import (
+	"context"
+	"fmt"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/present/format"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/overlap"
+	"choir.example/node/store/internal/table"
+)
+
+// restoreLostRows gives an import without keys the rows of its file back that a repair has dropped. They get
+// the part and the arrival that they had. It returns the import and the number of these rows.
+func restoreLostRows(
+	ctx context.Context, tx *table.Tx, file *stagedRows, old *engine.ImportRecord,
+) (_ *engine.ImportRecord, added int, err error) {
+	had, added, err := findSurvivors(ctx, tx, file.each, file.rows, old, everyRow)
+	if err != nil {
+		return nil, 0, err
+	}
+	r, err := appendLostRows(tx, file, old, added, func(n int) bool { return had[n] })
+	return r, added, err
+}
+
+// appendLostRows is refill for the rows that the table lacks, of which there are so many.
+func appendLostRows(
+	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
+) (*engine.ImportRecord, error) {
+	if lacks > old.Lost {
+		return nil, fmt.Errorf("import %s lost %s of this file, but %d differ from those that "+
+			"it has; import it with the options of the first time, or delete the import first",
+			old.ID, format.Count(old.Lost, "row"), lacks)
+	}
+	to := tx.AppendTo(old.ID)
+	to.Now, to.Import.Lost = old.Time.Unix(), 0
+	next := file.numbers()
+	err := file.each(func(n int, row schemas.Row) error {
+		number := next()
+		if has(n) {
+			return nil
+		}
+		_, err := to.AddUnchecked(row, engine.Meta{Part: old.PartOf(number)})
+		return err
+	})
+	tx.DropImport(file.to.Import.ID)
+	return to.Import, err
+}
+
+// findSurvivors reports which of so many arriving rows an import still has, and how many it lacks. Only
+// some of the stored rows count.
+func findSurvivors(
+	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord, counts table.Predicate,
+) (had []bool, lacks int, err error) {
+	blocks := tx.Base().BlocksOf(of.ID)
+	m := &rowMatcher{tx: tx, file: each, blocks: blocks, includes: counts,
+		trusts: func(overlap.Verdict) bool { return true }}
+	had, lacks = make([]bool, rows), rows
+	err = m.run(ctx, func(n, _ uint64) error {
+		had[n], lacks = true, lacks-1
+		return nil
+	})
+	return had, lacks, err
+}
+
+// restoreLostRows stores those rows of a repeated batch that a repair has dropped. If there are none, the
+// batch stays one that was stored already.
+func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err error) {
+	if tx.Base().FindImport(func(r *engine.ImportRecord) bool { return r.Lost > 0 }) == nil {
+		return nil
+	}
+	repeated := b.Appended
+	if err := b.admit(tx); err != nil {
+		return err
+	}
+	if tx.Schema().Keyed() {
+		err = b.merge(ctx, tx)
+	} else {
+		err = b.addLost(ctx, tx)
+	}
+	if err != nil || b.Added == 0 {
+		b.Appended = repeated
+		return err
+	}
+	b.Already = false
+	b.To++
+	return tx.Commit()
+}
+
+// addLost is refill without keys. The batch's rows are among those that arrived with its token,
+// which may have been noted a second later. They get the part and the arrival that they had.
+func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
+	own := b.findImport(tx)
+	if own == nil || own.Lost == 0 {
+		return nil
+	}
+	each := func(do func(int, schemas.Row) error) (err error) {
+		for n := 0; n < len(b.rows) && err == nil; n++ {
+			err = do(n, b.rows[n])
+		}
+		return err
+	}
+	had, lacks, err := findSurvivors(ctx, tx, each, len(b.rows), own,
+		func(_ schemas.Row, m *engine.Meta) bool {
+			return m.Arrived == b.firstStored || m.Arrived == b.firstStored-1
+		})
+	if err != nil || lacks == 0 {
+		return err
+	}
+	to := tx.AppendTo(own.ID)
+	to.Now, to.Import.Lost = b.firstStored, max(own.Lost-lacks, 0)
+	b.Added, b.Unchanged = lacks, len(b.rows)-lacks
+	return each(func(n int, row schemas.Row) error {
+		if had[n] {
+			return nil
+		}
+		b.After = append(b.After, row)
+		_, err := to.Add(row, engine.Meta{Part: b.part(n)})
+		return err
+	})
+}

@@ -1,0 +1,148 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+)
+
+// stagedRows are the rows of a file, in the blocks of an import that is not committed yet.
+type stagedRows struct {
+	tx     *table.Tx
+	to     *engine.Appender
+	rows   int
+	places []uint64 // of the blocks
+	starts []int    // number of each block's first row, from 0
+	batch  engine.Rows
+
+	read     int      // rows of the file, with those that the gate has refused
+	admitted []uint64 // a bit for each of them
+}
+
+// count notes the next row of the file.
+func (f *stagedRows) count(admitted bool) {
+	if f.read%64 == 0 {
+		f.admitted = append(f.admitted, 0)
+	}
+	if admitted {
+		f.admitted[f.read/64] |= 1 << (f.read % 64)
+	}
+	f.read++
+}
+
+// numbers returns a function that gives each staged row in turn its number in the file, from 1.
+// Refused rows count, so that an erasure or expiry does not change the part of any other row.
+func (f *stagedRows) numbers() func() int {
+	n := 0
+	return func() int {
+		for f.admitted[n/64]>>(n%64)&1 == 0 {
+			n++
+		}
+		n++
+		return n
+	}
+}
+
+func (f *stagedRows) add(row schemas.Row, part engine.Part) error {
+	place, err := f.to.Add(row, engine.Meta{Part: part})
+	if n := len(f.places); n == 0 || f.places[n-1] != place {
+		f.places, f.starts = append(f.places, place), append(f.starts, f.rows)
+	}
+	f.rows++
+	return err
+}
+
+// find returns the block of row n, and the row's index there.
+func (f *stagedRows) find(n int) (place uint64, i int) {
+	at, first := slices.BinarySearch(f.starts, n)
+	if !first {
+		at--
+	}
+	return f.places[at], n - f.starts[at]
+}
+
+// row returns row n, valid until the next call.
+func (f *stagedRows) row(n int) (schemas.Row, error) {
+	place, i := f.find(n)
+	if f.batch.Place() != place {
+		if err := f.tx.Read(place, &f.batch); err != nil {
+			return nil, err
+		}
+	}
+	return f.batch.Row(i), nil
+}
+
+func (f *stagedRows) each(each func(n int, row schemas.Row) error) error {
+	for n := range f.rows {
+		row, err := f.row(n)
+		if err == nil {
+			err = each(n, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// without yields the rows that are not marked.
+func (f *stagedRows) without(marked bitset) rowSource {
+	return func(each func(n int, row schemas.Row) error) error {
+		return f.each(func(n int, row schemas.Row) error {
+			if marked.has(uint64(n)) {
+				return nil
+			}
+			return each(n, row)
+		})
+	}
+}
+
+// drop removes the marked rows.
+func (f *stagedRows) drop(marked bitset) error {
+	left := stagedRows{tx: f.tx, to: f.to}
+	var rows engine.Rows
+	for k, place := range f.places {
+		if err := f.tx.Read(place, &rows); err != nil {
+			return err
+		}
+		rows.DeleteFunc(func(i int) bool { return marked.has(uint64(f.starts[k] + i)) })
+		if err := f.tx.Rewrite(&rows); err != nil {
+			return err
+		}
+		if rows.Len() > 0 {
+			left.places, left.starts = append(left.places, place), append(left.starts, left.rows)
+			left.rows += rows.Len()
+		}
+	}
+	*f = left
+	return nil
+}
+
+// assignParts gives rows without a part the one that follows from the file's digest and their
+// number. No row can be added afterwards.
+func (f *stagedRows) assignParts(ctx context.Context) error {
+	if err := f.to.Close(); err != nil {
+		return err
+	}
+	var rows engine.Rows
+	number := f.numbers()
+	for _, b := range f.tx.Blocks() {
+		if b.ImportID != f.to.Import.ID || b.AllAssigned() {
+			continue
+		}
+		if err := cmp.Or(ctx.Err(), f.tx.Read(b.Place, &rows)); err != nil {
+			return err
+		}
+		for i := range rows.Meta {
+			rows.Meta[i].Part = f.to.Import.PartOf(number())
+		}
+		if err := f.tx.Rewrite(&rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,368 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/present/format"
+	"choir.example/internal/usererr"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/sorter"
+	"choir.example/node/store/internal/table"
+)
+
+// ErrRepeatedKey is wrapped by the error about a file or batch in which two rows have one key.
+var ErrRepeatedKey = errors.New("two rows have the same key")
+
+// upsert merges arriving rows into a table with a key. It sorts their keys to find them in the
+// index, and sorts the found ones by block to compare them with the stored rows. So it reads each
+// page of the index and each block once, whatever the order of the rows, and holds a bit for each.
+//
+// A changed row is replaced where it is. It keeps its import, part and first period. It arrives
+// anew, or its newer time would look like one in the future, and it would expire early.
+type upsert struct {
+	tx     *table.Tx
+	name   string // of the file, for errors
+	keys   *schemas.Keys
+	hasher *rowHasher
+	times  forget.Times
+	// Rows are stored without these. A copy in another row would outlive a replaced row.
+	histories   *forget.Histories
+	index       *table.KeyIndex // nil before match
+	absent      absentSets
+	timeChanges timeChanges
+	changed     changedValues    // nil for a batch
+	review      *validate.Review // of the arriving rows; may be nil
+
+	corrections corrections // zero before match
+
+	// row returns an arriving row by its number from 0, valid until the next call. It is fast for
+	// rising numbers.
+	row      func(n int) (schemas.Row, error)
+	replaced func(before, after schemas.Row, wasHidden bool) // may be nil
+	place    *func(line int) (part string, own int)          // see data.CSV; may be nil
+	onlyAdds bool                                            // stored rows count as unchanged
+
+	byKey     *sorter.Sorter // key and number, hash of the content, line, absent columns
+	matched   []uint64       // a bit for each arriving row that the table has
+	returning *sorter.Sorter // number, 0, first seen: the table had the key, but has lost the row
+	pending   []replacement
+	counts    struct{ replaced, unchanged, recognised int }
+}
+
+func newUpsert(tx *table.Tx, src *Source) *upsert {
+	return &upsert{tx: tx, name: src.Name, review: src.CSV.Review,
+		keys: schemas.NewKeys(tx.Schema()), byKey: tx.NewSorter(),
+		times: forget.TimesOf(tx.Schema()), histories: forget.HistoriesOf(tx.Schema()),
+		timeChanges: newTimeChanges(tx.Schema(), tx.Shape()),
+		absent:      absentSets{shape: tx.Shape(), schema: tx.Schema()},
+		returning:   tx.NewSorter(), hasher: newRowHasher(tx.Schema(), func(*schemas.Column) bool { return true })}
+}
+
+func (u *upsert) close() {
+	u.byKey.Close()
+	u.returning.Close()
+	if u.index != nil {
+		u.index.Close()
+	}
+}
+
+// add notes the next row, empties its gathered histories, and returns its key. absent are the
+// columns that the row does not have.
+func (u *upsert) add(line int, row schemas.Row, absent []int) (keyindex.Key, error) {
+	key, ok := table.RowKey(u.keys, row)
+	if !ok {
+		return key, errors.New("the key is missing")
+	}
+	u.histories.Empty(row)
+	n := u.byKey.Len()
+	if n%64 == 0 {
+		u.matched = append(u.matched, 0)
+	}
+	r := table.KeyRecord(key, n, u.hasher.hash(row)[0], uint64(line))
+	r[4] = uint64(u.absent.number(absent))
+	return key, u.byKey.Add(r)
+}
+
+func (u *upsert) isMatched(n int) bool { return u.matched[n/64]>>(n%64)&1 != 0 }
+func (u *upsert) setMatched(n int)     { u.matched[n/64] |= 1 << (n % 64) }
+
+// newRows returns the number of arriving rows that the table does not have.
+func (u *upsert) newRows() int {
+	return u.byKey.Len() - u.counts.replaced - u.counts.unchanged - u.counts.recognised
+}
+
+// match finds the arriving rows that the table has, and replaces the changed ones. The transaction must
+// hold the lock.
+func (u *upsert) match(ctx context.Context) (err error) {
+	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
+		return err
+	}
+	u.corrections = newCorrections(u.tx)
+	known := u.tx.NewSorter() // place, key and number, hash of the content, first seen and absences
+	defer known.Close()
+	if err := u.lookUp(known); err != nil {
+		return err
+	}
+	var group []sorter.Record
+	var rows engine.Rows
+	err = known.Each(func(r *sorter.Record) (err error) {
+		if len(group) > 0 && group[0][0] != r[0] {
+			err, group = errors.Join(ctx.Err(), u.compare(group, &rows)), group[:0]
+		}
+		group = append(group, *r)
+		return err
+	})
+	if err == nil && len(group) > 0 {
+		err = u.compare(group, &rows)
+	}
+	if err != nil {
+		return err
+	}
+	return u.replace(false)
+}
+
+// lookUp adds the rows whose keys the index has to known. It refuses keys that repeat.
+func (u *upsert) lookUp(known *sorter.Sorter) error {
+	var last sorter.Record
+	var lines [2]uint64 // of the first repeat in the file
+	seen, repeats := 0, 0
+	err := u.byKey.Each(func(r *sorter.Record) error {
+		key, _ := table.SplitKey(r[0], r[1])
+		if before, _ := table.SplitKey(last[0], last[1]); seen > 0 && key == before {
+			pair := [2]uint64{min(last[3], r[3]), max(last[3], r[3])}
+			if repeats++; repeats == 1 || pair[1] < lines[1] {
+				lines = pair
+			}
+		}
+		last, seen = *r, seen+1
+		if repeats > 0 {
+			return nil
+		}
+		e, found, err := u.index.Find(key)
+		if !found {
+			return err
+		}
+		return known.Add(sorter.Record{e.Place, r[0], r[1], r[2], uint64(e.First)<<16 | r[4]})
+	})
+	if err != nil || repeats == 0 {
+		return err
+	}
+	return usererr.WithKind(fmt.Errorf("%s: %s have the same key (%s), and %s a key; %s", u.name,
+		twoLines(u.place, lines), strings.Join(u.index.Columns, ", "),
+		format.Plural(fmt.Sprint(repeats), "of its rows repeats", "of its rows repeat"),
+		u.repeatedKeyHint()), ErrRepeatedKey)
+}
+
+// repeatedKeyHint says what to do about keys that repeat. A further column would hide rounded ones.
+func (u *upsert) repeatedKeyHint() string {
+	for _, d := range cmp.Or(u.review, &validate.Review{}).Warned {
+		if d.Kind == validate.Rounded && slices.Contains(u.index.Columns, d.Column) {
+			return fmt.Sprintf("column %s: %s; %s", d.Column, d.Message, d.Hint)
+		}
+	}
+	return "give key: true to a further column that tells such rows apart, or remove the copies"
+}
+
+// compare compares arriving rows with the block that got their keys. They are sorted by key.
+func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
+	place := group[0][0]
+	err := u.tx.Read(place, rows)
+	if err != nil && !errors.Is(err, engine.ErrNoBlock) {
+		return err
+	}
+	for i := 0; err == nil && i < rows.Len(); i++ {
+		key, ok := table.RowKey(u.keys, rows.Row(i))
+		at := sort.Search(len(group), func(k int) bool { return group[k][1] >= key.High })
+		for ; ok && at < len(group) && group[at][1] == key.High; at++ {
+			arriving, n := table.SplitKey(group[at][1], group[at][2])
+			if arriving != key || u.isMatched(n) {
+				continue
+			}
+			u.setMatched(n)
+			absent := uint16(group[at][4])
+			equal := u.hasher.hash(u.absent.without(absent, rows.Row(i)))[0] == group[at][3]
+			if u.onlyAdds || equal && !u.revives(rows, i) {
+				u.counts.unchanged++
+			} else {
+				u.counts.replaced++
+				u.pending = append(u.pending, replacement{place: place, i: i, n: n, absent: absent})
+			}
+		}
+	}
+	for _, r := range group {
+		if _, n := table.SplitKey(r[1], r[2]); !u.isMatched(n) {
+			if err := u.returning.Add(sorter.Record{uint64(n), 0, uint64(int64(r[4]) >> 16)}); err != nil {
+				return err
+			}
+		}
+	}
+	if !u.full() {
+		return nil
+	}
+	return u.replace(false)
+}
+
+// revives reports whether a stored row has expired by its arrival. Arriving again gives it a new
+// life, as it would once the row is destroyed.
+func (u *upsert) revives(rows *engine.Rows, i int) bool {
+	m := &rows.Meta[i]
+	if m.Hidden&table.HiddenExpired == 0 {
+		return false
+	}
+	_, dated := u.times.Of(rows.Row(i), m.Arrived)
+	return !dated
+}
+
+// replacement says that arriving row n takes the place of row i of a block.
+type replacement struct {
+	place  uint64
+	i, n   int
+	row    schemas.Row
+	absent uint16 // see absences
+}
+
+// full reports whether the rows of the pending replacements would take some 4 MiB.
+func (u *upsert) full() bool { return len(u.pending)*(u.tx.Shape().Width()+6) >= 1<<19 }
+
+// replace carries out the pending replacements. newKeys says that the stored rows had no keys.
+func (u *upsert) replace(newKeys bool) error {
+	all, now := u.pending, u.tx.Now().Unix()
+	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.n, b.n) })
+	for i := range all {
+		row, err := u.row(all[i].n)
+		if err != nil {
+			return err
+		}
+		all[i].row = slices.Clone(row)
+	}
+	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.place, b.place) })
+	var rows engine.Rows
+	for len(all) > 0 {
+		place := all[0].place
+		err := u.tx.Read(place, &rows)
+		for ; err == nil && len(all) > 0 && all[0].place == place; all = all[1:] {
+			r := &all[0]
+			u.absent.fill(r.absent, r.row, rows.Row(r.i))
+			u.timeChanges.observe(r.n, rows.Row(r.i), r.row)
+			u.changed.replace(r.n, rows.Row(r.i), r.row)
+			u.corrections.observe(place, rows.Row(r.i), r.row)
+			if u.replaced != nil {
+				u.replaced(slices.Clone(rows.Row(r.i)), r.row, rows.Meta[r.i].Hidden != 0)
+			}
+			copy(rows.Row(r.i), r.row)
+			if newKeys {
+				key, _ := table.RowKey(u.keys, r.row)
+				err = u.index.Note(key, place, rows.Meta[r.i].FirstSeen)
+			} else {
+				rows.Meta[r.i].Arrived, rows.Meta[r.i].Hidden = now, 0
+			}
+		}
+		if err == nil {
+			err = u.tx.Rewrite(&rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	clear(u.pending)
+	u.pending = u.pending[:0]
+	return nil
+}
+
+// appendNewRows appends the rows that the table does not have, and completes the index.
+func (u *upsert) appendNewRows(ctx context.Context, a *engine.Appender) error {
+	next := 0
+	addUpTo := func(end int, first int64) error { // first is that of the last row
+		for ; next <= end; next++ {
+			if u.isMatched(next) {
+				continue
+			}
+			row, err := u.row(next)
+			if err == nil && !u.mostlyNew() {
+				u.changed.add(next, row)
+			}
+			if err == nil {
+				_, err = u.index.Append(a, row, engine.Meta{FirstSeen: onlyFor(next == end, first)})
+			}
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	err := u.returning.Each(func(r *sorter.Record) error { return addUpTo(int(r[0]), int64(r[2])) })
+	if err == nil {
+		err = addUpTo(u.byKey.Len()-1, 0)
+	}
+	if err != nil {
+		return err
+	}
+	return u.index.Flush()
+}
+
+func onlyFor(wanted bool, x int64) int64 {
+	if wanted {
+		return x
+	}
+	return 0
+}
+
+// mergeFile merges a staged file into the table. It returns the import of the rows that the table
+// did not have, nil if there are none. The transaction must hold the lock.
+func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*engine.ImportRecord, error) {
+	tx, staged := u.tx, file.to
+	u.row = file.row
+	if err := u.match(ctx); err != nil {
+		return nil, err
+	}
+	copies, err := u.backfillKeys(ctx, done.Skipped.Absent)
+	if err != nil {
+		return nil, err
+	}
+	done.Added, done.Replaced, done.Unchanged, done.Recognised = u.newRows(), u.counts.replaced,
+		u.counts.unchanged, u.counts.recognised
+	if copies += u.index.Copies; copies > 0 {
+		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, "+
+			"and the copies still count; delete the earlier imports, and import their files again",
+			format.Plural(fmt.Sprint(copies), "row was", "rows were"), strings.Join(u.index.Columns, ", "))
+	}
+	if u.newRows() == 0 {
+		tx.DropImport(staged.Import.ID)
+		return nil, u.index.Flush()
+	}
+	switch first, err := u.index.FirstSeenOfNew(staged.Now); {
+	case err != nil:
+		return nil, err
+	case u.newRows() == file.rows && u.returning.Len() == 0 && first == staged.Now:
+		return staged.Import, u.indexAll(file)
+	}
+	// A copy fills its blocks. Deleting the other rows could leave very many small ones.
+	own := *staged.Import
+	own.ID = tx.NewImportID()
+	a := tx.AddImport(own)
+	a.Now = staged.Now
+	err = u.appendNewRows(ctx, a)
+	tx.DropImport(staged.Import.ID)
+	return a.Import, err
+}
+
+// indexAll adds the keys of a file to the index, all of which are new.
+func (u *upsert) indexAll(file *stagedRows) error {
+	return u.index.Add(file.rows, func(add func(keyindex.Entry) error) error {
+		return u.byKey.Each(func(r *sorter.Record) error {
+			key, n := table.SplitKey(r[0], r[1])
+			place, _ := file.find(n)
+			return add(keyindex.Entry{Key: key, Place: place, First: file.to.Now})
+		})
+	})
+}

@@ -1,0 +1,295 @@
+package ingest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/testutil/tier"
+	"choir.example/node/internal/nodetest"
+	"choir.example/node/store/internal/engine"
+)
+
+// ordersSchema has an order's number as a feature too, so that tests can tell rows. It ignores id
+// and customer, unless they are among the further columns.
+func ordersSchema(more ...schemas.Column) *schemas.Schema {
+	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "paid", Columns: append(more,
+		schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 1e9},
+		schemas.Column{Name: "total", Kind: schemas.Numeric, Max: 1000},
+		schemas.Column{Name: "paid", Kind: schemas.Boolean, Required: true})}
+	for _, name := range []string{"id", "customer"} {
+		if _, end := s.Place(name); end == 0 {
+			s.Ignore = append(s.Ignore, name)
+		}
+	}
+	s.Complete()
+	return s
+}
+
+func ordersStore(t testing.TB, more ...schemas.Column) *fixture {
+	s := openFixture(t, t.TempDir())
+	must(t, s.SetSchema(ordersSchema(more...)))
+	return s
+}
+
+// orderLines returns a file with the orders of these numbers and totals.
+func orderLines(numbers []int, total func(n int) int) string {
+	b := []byte("id,customer,n,total,paid\n")
+	for _, n := range numbers {
+		b = fmt.Appendf(b, "A%d,c%d,%[1]d,%[3]d,%v\n", n, n%50, total(n), n%3 == 0)
+	}
+	return string(b)
+}
+
+func numbersFrom(from, to int) (numbers []int) {
+	for n := from; n < to; n++ {
+		numbers = append(numbers, n)
+	}
+	return numbers
+}
+
+// ordersFrom returns a file with the orders from one number up to another.
+func ordersFrom(from, to int) string {
+	return orderLines(numbersFrom(from, to), func(n int) int { return n % 900 })
+}
+
+func importOrders(t testing.TB, s *fixture, file string, src Source) Imported {
+	t.Helper()
+	src.Name = "orders.csv"
+	got, err := s.Import(t.Context(), strings.NewReader(file), src)
+	must(t, err)
+	return got
+}
+
+func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recognised int) {
+	t.Helper()
+	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged ||
+		got.Recognised != recognised {
+		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added, replaced,
+			unchanged, recognised)
+	}
+}
+
+// storedOrder is what the store has of an order.
+type storedOrder struct {
+	total int
+	part  engine.Part
+	first int64
+}
+
+// ordersIn returns the stored orders by number. None may be there twice.
+func ordersIn(t testing.TB, s *fixture) map[int]storedOrder {
+	t.Helper()
+	sn, all := s.Snapshot(), map[int]storedOrder{}
+	defer sn.Close()
+	at, _ := sn.State().Schema.Place("n")
+	must(t, sn.Scan(func(row schemas.Row, m *engine.Meta) error {
+		if _, twice := all[int(row[at])]; twice {
+			return fmt.Errorf("order %v is there twice", row[at])
+		}
+		all[int(row[at])] = storedOrder{int(row[at+1]), m.Part, m.FirstSeen}
+		return nil
+	}))
+	return all
+}
+
+// onDay sets the store's clock, and returns its time.
+func onDay(s *fixture, day int) int64 {
+	now := time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
+	s.SetNow(func() time.Time { return now })
+	return now.Unix()
+}
+
+func TestOverlappingExportsAreOneExport(t *testing.T) {
+	tier.Long.Require(t)
+	daily, once := ordersStore(t, orderKey), ordersStore(t, orderKey)
+	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0, 0)
+	for day := 1; day < 30; day++ {
+		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{})
+		wantImported(t, got, 100, 0, 600, 0)
+	}
+	importOrders(t, once, ordersFrom(0, 3600), Source{})
+	for _, part := range engine.Parts() {
+		a, err := daily.Rows(part)
+		must(t, err)
+		b, err := once.Rows(part)
+		if err != nil || !slices.EqualFunc(a, b, slices.Equal) {
+			t.Errorf("%s: %d rows, but one export gives %d or others: %v", part, len(a), len(b), err)
+		}
+	}
+	if n, _ := daily.Count(engine.Validation); n < 650 || n > 790 { // 720 ± 3 deviations
+		t.Errorf("%d of 3600 rows are for validation", n)
+	}
+	before := daily.State().Revision
+	again := importOrders(t, daily, ordersFrom(2900, 3600), Source{})
+	if !again.Already || daily.State().Revision != before || len(daily.List()) != 30 {
+		t.Errorf("the last export again: %s", again)
+	}
+}
+
+func TestRepeatedKeyIsRefused(t *testing.T) {
+	s := ordersStore(t, orderKey)
+	importOrders(t, s, ordersFrom(0, 5), Source{})
+	before := ordersIn(t, s)
+	file := orderLines([]int{1, 7, 8, 7, 9, 9}, func(int) int { return 500 })
+	_, err := s.Import(t.Context(), strings.NewReader(file), Source{Name: "lines.csv"})
+	nodetest.WantError(t, err, "lines 3 and 5 have the same key (id)", "2 of its rows", "key: true")
+	_, other := s.Append(t.Context(), strings.NewReader(file), Source{}, "")
+	if !errors.Is(err, ErrRepeatedKey) || !errors.Is(other, ErrRepeatedKey) ||
+		!maps.Equal(ordersIn(t, s), before) {
+		t.Errorf("%v; %v; %v", err, other, ordersIn(t, s))
+	}
+	wider := ordersSchema(orderKey)
+	wider.Columns[2].Key = true // the total tells the lines of an order apart
+	must(t, s.SetSchema(wider))
+	wantImported(t, importOrders(t, s, ordersFrom(3, 6)+"A4,c,4,77,0\n", Source{}), 2, 0, 2, 0)
+	nodetest.WantError(t, s.SetSchema(ordersSchema(orderKey)), "column total has key false")
+}
+
+func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
+	s := ordersStore(t)
+	onDay(s, 0)
+	old := ordersSchema()
+	importOrders(t, s, ordersFrom(0, 1500), Source{})
+	want := ordersIn(t, s)
+	must(t, s.SetSchema(ordersSchema(orderKey, orderOwner)))
+	onDay(s, 1)
+	wantImported(t, importOrders(t, s, ordersFrom(1000, 1600), Source{}), 100, 0, 0, 500)
+	wantImported(t, importOrders(t, s, ordersFrom(0, 1600), Source{}), 0, 0, 600, 1000)
+	got := ordersIn(t, s)
+	maps.DeleteFunc(got, func(n int, _ storedOrder) bool { return n >= 1500 })
+	if !maps.Equal(got, want) {
+		t.Error("old rows have changed their part or their first period")
+	}
+	rows, err := s.RowsAs(old, engine.Train)
+	if n, _ := s.CountAs(old, engine.Train); err != nil || len(rows) != n || n < 1200 || len(rows[0]) != 3 {
+		t.Errorf("a job of the old schema gets %d of %d rows: %v", len(rows), n, err)
+	}
+	owned := ordersSchema(schemas.Column{Name: "customer", Owner: true, Required: true})
+	if n, err := s.CountAs(owned, engine.Train); n != len(rows) {
+		t.Errorf("%d of %d rows have got their owner: %v", n, len(rows), err)
+	}
+}
+
+func TestCopiesFromBeforeTheKeyAreNamed(t *testing.T) {
+	s := ordersStore(t)
+	importOrders(t, s, ordersFrom(0, 100), Source{})
+	importOrders(t, s, ordersFrom(0, 110), Source{})
+	must(t, s.SetSchema(ordersSchema(orderKey)))
+	got := importOrders(t, s, ordersFrom(0, 120), Source{})
+	wantImported(t, got, 10, 0, 0, 110)
+	if !strings.HasPrefix(got.Overlap, "100 rows were stored more") {
+		t.Errorf("it says %q", got.Overlap)
+	}
+}
+
+// coarseOrders returns orders whose values are often equal, but for their ids.
+func coarseOrders(seed uint64, n int) string {
+	chance, file := rand.New(rand.NewPCG(seed, 0)), []byte("id,customer,n,total,paid\n")
+	for i := range n {
+		file = fmt.Appendf(file, "%d-%d,c,%d,%d,1\n", seed, i, chance.IntN(9), chance.IntN(9))
+	}
+	return string(file)
+}
+
+func TestRowsThatAreEqualByChanceAllCount(t *testing.T) {
+	s := ordersStore(t)
+	importOrders(t, s, coarseOrders(1, 500), Source{})
+	importOrders(t, s, coarseOrders(2, 500), Source{Overlap: OverlapRefuse})
+	must(t, s.SetSchema(ordersSchema(orderKey)))
+	wantImported(t, importOrders(t, s, coarseOrders(3, 500), Source{}), 500, 0, 0, 0)
+	wantImported(t, importOrders(t, s, coarseOrders(2, 500), Source{}), 0, 0, 0, 500)
+}
+
+func TestOverlapWithoutKeyIsNamed(t *testing.T) {
+	s := ordersStore(t)
+	first := importOrders(t, s, ordersFrom(0, 300), Source{})
+	reversed := numbersFrom(0, 310)
+	slices.Reverse(reversed)
+	for file, equal := range map[string]int{ordersFrom(0, 310): 300, ordersFrom(250, 550): 50,
+		orderLines(reversed, func(n int) int { return n }): 300} {
+		_, err := s.Import(t.Context(), strings.NewReader(file), Source{Overlap: OverlapRefuse})
+		nodetest.WantError(t, err, first.Import.ID, fmt.Sprintf(": %d of its", equal), "key: true")
+		if !errors.Is(err, ErrOverlap) || len(s.List()) != 1 {
+			t.Fatalf("%v, and %d imports", err, len(s.List()))
+		}
+	}
+	if got := importOrders(t, s, ordersFrom(300, 600), Source{}); got.Overlap != "" {
+		t.Error(got.Overlap)
+	}
+	must(t, s.SetSchema(ordersSchema(orderOwner)))
+	if got := importOrders(t, s, ordersFrom(500, 700), Source{}); got.Added != 100 ||
+		got.Named != 100 || got.Overlap != "" {
+		t.Errorf("%s: %q", got, got.Overlap)
+	}
+	if got := importOrders(t, s, ordersFrom(600, 800), Source{}); got.Added != 200 ||
+		!strings.Contains(got.Overlap, "100 of its 200 rows") {
+		t.Errorf("%s: %q", got, got.Overlap)
+	}
+}
+
+func TestGatheredHistoriesAreNoChange(t *testing.T) {
+	s := openFixture(t, t.TempDir())
+	schema := &schemas.Schema{Name: "log", Unit: "purchase", Label: "item", Columns: []schemas.Column{
+		{Name: "customer", Owner: true, Key: true}, {Name: "at", Kind: schemas.Time, Key: true},
+		{Name: "history", Kind: schemas.Sequence, Length: 3, Max: 9, Of: "item", By: "customer"},
+		{Name: "item", Kind: schemas.ID, Min: 1, Max: 9, Key: true}}}
+	schema.Complete()
+	must(t, s.SetSchema(schema))
+	const header = "customer,at,item\n"
+	importOrders(t, s, header+"ann,1,1\nann,2,2\n", Source{Part: engine.Train})
+	wantImported(t, importOrders(t, s, header+"ann,2,2\nann,2,3\n", Source{Part: engine.Train}), 1, 0, 1, 0)
+	rows, err := s.RowsAs(schema.WithoutKeys(), engine.Train)
+	if err != nil || len(rows) != 3 || !slices.Equal(rows[2][2:], schemas.Row{0, 1, 2, 3}) {
+		t.Errorf("%v, %v", rows, err)
+	}
+}
+
+func TestPrivateJobsTakeRowsThatKeysDeal(t *testing.T) {
+	s := ordersStore(t, orderKey)
+	got := importOrders(t, s, ordersFrom(0, 300), Source{Shares: engine.Shares{70, 20, 10}}).Import
+	rows, err := s.PrivateRows(ordersSchema())
+	if err != nil || got.Held == 0 || len(rows) != got.Train+got.Validation {
+		t.Errorf("%d rows of %+v: %v", len(rows), got, err)
+	}
+}
+
+func TestBatchesAreSafeToRepeat(t *testing.T) {
+	s := ordersStore(t)
+	send := func(file, token string, added int) {
+		t.Helper()
+		got, err := s.Append(t.Context(), strings.NewReader(file), Source{}, token)
+		if err != nil || got.Added != added || got.Already != (added == 0) || got.To != s.State().Revision ||
+			len(got.After) != added {
+			t.Fatalf("%+v, want %d added: %v", got, added, err)
+		}
+	}
+	onDay(s, 0)
+	send(ordersFrom(0, 3), "", 3)
+	send(ordersFrom(0, 3), "one", 3)
+	s = reopen(t, s)
+	onDay(s, 6)
+	send(ordersFrom(0, 3), "", 0)
+	send(ordersFrom(0, 3), "one", 0)
+	for file, want := range map[string]error{ordersFrom(3, 5): ErrTokenReused,
+		ordersFrom(3, 5) + "x,c,1,bad,1\n": ErrNotImported} {
+		_, err := s.Append(t.Context(), strings.NewReader(file), Source{}, "one")
+		if !errors.Is(err, want) {
+			t.Errorf("%v, want %v", err, want)
+		}
+	}
+	onDay(s, 8)
+	send(ordersFrom(0, 3), "", 3)
+	if list := s.List(); len(list) != 1 || list[0].Rows != 9 {
+		t.Fatalf("%+v", list)
+	}
+	_, err := s.Delete(s.List()[0].ID)
+	must(t, err)
+	send(ordersFrom(0, 3), "", 3)
+}

@@ -1,0 +1,171 @@
+package ingest
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
+)
+
+// A file is compared with a sample of the table's newest rows, which is read for the purpose. So
+// the table keeps no summary that could outlive a row, and one of an earlier release needs none.
+const (
+	historyImports = 32     // about a month of nights
+	historyRows    = 12_000 // enough to know what one row in a thousand looks like
+	minHistoryRows = 1000   // older imports count too, until they have so many
+	recentRows     = 8      // single rows are judged together with so many before them
+
+	// warningLife is how long a table shows a doubt: until a weekly look has seen it.
+	warningLife = 7 * 24 * time.Hour
+)
+
+// columnHistory returns what the newest imports show of each column, and the number of rows that it read.
+func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read int) {
+	schema, all := sn.State().Schema, map[string]*validate.History{}
+	if schema == nil {
+		return all, 0
+	}
+	for k := range schema.Columns {
+		c := &schema.Columns[k]
+		all[c.Name] = &validate.History{}
+		if schema.Grow && c.Kind == schemas.Numeric {
+			all[c.Name].Bound = max(math.Abs(c.Min), math.Abs(c.Max))
+		}
+	}
+	var rows engine.Rows
+	sample, numbers := sampleBlocks(sn.State()), numberColumns(schema, sn.State().Shape)
+	for _, r := range slices.Backward(sn.State().Imports) {
+		if len(sample[r.ID]) == 0 && len(r.Notes) == 0 && read >= minHistoryRows {
+			continue
+		}
+		for name, past := range all {
+			past.StartImport(r.Notes[name])
+		}
+		for _, b := range sample[r.ID] {
+			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
+				continue
+			}
+			rows.DeleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
+			for name, at := range numbers {
+				for past, i := all[name], 0; i < rows.Len(); i++ {
+					past.Number(rows.Row(i)[at], rows.Meta[i].Arrived)
+				}
+			}
+			read += rows.Len()
+		}
+	}
+	return all, read
+}
+
+// numberColumns returns the places of a schema's numbers in a row, by name.
+func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
+	all := map[string]int{}
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; c.Kind == schemas.Numeric && c.Of == "" {
+			all[c.Name] = sh.Columns[c.Name][0]
+		}
+	}
+	return all
+}
+
+// sampleBlocks chooses blocks by import: of the newest imports, and spread over all their rows, because a
+// file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
+// confirmed file is always among them.
+func sampleBlocks(st *engine.State) map[string][]*engine.Block {
+	of := map[string][]*engine.Block{}
+	for _, b := range st.Blocks {
+		if b.Visible() > 0 {
+			of[b.ImportID] = append(of[b.ImportID], b)
+		}
+	}
+	var newest []*engine.ImportRecord
+	rows, blocks := 0, 0
+	for i, r := range slices.Backward(st.Imports) {
+		if !r.Open && len(st.Imports)-i > historyImports && rows >= minHistoryRows {
+			continue
+		}
+		if r.Open || r.Feedback {
+			of[r.ID] = of[r.ID][max(0, len(of[r.ID])-historyRows/1024):]
+		}
+		for _, b := range of[r.ID] {
+			rows, blocks = rows+b.Visible(), blocks+1
+		}
+		newest = append(newest, r)
+	}
+	// wide rows have smaller blocks, and cost as much
+	every := max(1, rows/historyRows, blocks/(2*historyImports))
+	sample, n := map[string][]*engine.Block{}, 0
+	for _, r := range newest {
+		for i, b := range of[r.ID] {
+			if n%every == 0 || i == len(of[r.ID])-1 && isConfirmed(r) {
+				sample[r.ID] = append(sample[r.ID], b)
+			}
+			n++
+		}
+	}
+	return sample
+}
+
+func isConfirmed(r *engine.ImportRecord) bool {
+	for _, note := range r.Notes {
+		if note.Confirmed || note.Since > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// newestTime returns the latest time in the last block of rows; zero if there is none. daily says
+// that this block, or the last of one of the imports before, has another day within a few weeks.
+func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
+	blocks := sn.State().InOrder()
+	if len(blocks) == 0 {
+		return newest, false
+	}
+	last := blocks[len(blocks)-1]
+	times := blockTimes(sn, last)
+	if len(times) == 0 {
+		return newest, false
+	}
+	newest = slices.MaxFunc(times, time.Time.Compare)
+	const day, weeks = 23 * time.Hour, 20 * 24 * time.Hour // summer time begins with a short day
+	otherDay := func(t time.Time) bool {
+		apart := newest.Sub(t).Abs()
+		return apart >= day && apart < weeks
+	}
+	daily = slices.ContainsFunc(times, otherDay)
+	owner, left := last.ImportID, 25 // a day may come as a file for each hour
+	for _, b := range slices.Backward(blocks) {
+		if daily || left == 0 {
+			break
+		}
+		if b.ImportID != owner {
+			daily, owner, left = slices.ContainsFunc(blockTimes(sn, b), otherDay), b.ImportID, left-1
+		}
+	}
+	return newest, daily
+}
+
+// blockTimes returns the times of a block's visible rows.
+func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
+	schema := sn.State().Schema
+	if schema == nil {
+		return nil
+	}
+	k := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	var rows engine.Rows
+	if k < 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
+		return nil
+	}
+	at := sn.State().Shape.Columns[schema.Columns[k].Name][0]
+	for i := range rows.Len() {
+		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
+			all = append(all, data.TimeOf(x))
+		}
+	}
+	return all
+}

@@ -1,0 +1,192 @@
+package ingest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/timezone"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/present/format"
+	"choir.example/model/data"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/sorter"
+	"choir.example/node/store/internal/table"
+)
+
+// changedValues shows package doubt what a file changes in a table with a key. Its lines are the numbers of
+// arriving rows, from 1. A nil news sees nothing.
+type changedValues []changedColumn
+
+type changedColumn struct {
+	validate.Changes
+	name  string
+	at    int  // its place in a row
+	pixel bool // of an image
+}
+
+func newChangedValues(schema *schemas.Schema, sh *engine.Shape) (all changedValues) {
+	places := numberColumns(schema, sh)
+	for _, name := range slices.Sorted(maps.Keys(places)) {
+		all = append(all, changedColumn{name: name, at: places[name],
+			pixel: schema.Image != nil && name != schema.Label})
+	}
+	return all
+}
+
+func (all changedValues) add(n int, row schemas.Row) {
+	for i := range all {
+		all[i].Add(n+1, row[all[i].at])
+	}
+}
+
+func (all changedValues) replace(n int, before, after schemas.Row) {
+	for i := range all {
+		all[i].Replace(n+1, before[all[i].at], after[all[i].at])
+	}
+}
+
+// validate returns the doubts about the news. As in a whole file, pixels count only if most are odd.
+func (all changedValues) validate(review *validate.Review, asIs bool) (found []validate.Warning) {
+	checkPixels := len(review.Held) > 0 || all.mostPixelsAreOutliers(review.Past)
+	for i := range all {
+		if all[i].pixel && !checkPixels {
+			continue
+		}
+		if d := review.CheckChanges(all[i].name, &all[i].Changes, asIs); d != nil {
+			found = append(found, *d)
+		}
+	}
+	return found
+}
+
+func (all changedValues) mostPixelsAreOutliers(past map[string]*validate.History) bool {
+	trial, pixels, outliers := validate.Review{Past: past}, 0, 0
+	for i := range all {
+		if all[i].pixel {
+			pixels++
+			if trial.CheckChanges(all[i].name, &all[i].Changes, false) != nil {
+				outliers++
+			}
+		}
+	}
+	return 2*outliers > pixels
+}
+
+// mostlyNew reports whether the whole file stands for its news, which then need no second look.
+func (u *upsert) mostlyNew() bool { return 2*u.newRows() > u.byKey.Len() }
+
+// findLines turns the numbers of rows in doubts about news into lines of the file.
+func (u *upsert) findLines(all []validate.Warning) error {
+	if len(all) == 0 {
+		return nil
+	}
+	numbered := slices.Clone(all)
+	return u.byKey.Each(func(r *sorter.Record) error {
+		_, n := table.SplitKey(r[0], r[1])
+		for i := range numbered {
+			if numbered[i].Line == n+1 {
+				all[i].Line = int(r[3])
+			}
+		}
+		return nil
+	})
+}
+
+// timeChanges counts the replaced rows that get another time. If most do, the key probably starts
+// again in each export, and the file would replace other rows.
+type timeChanges struct {
+	column string // empty if the schema has no time
+	at     int    // its place in a row
+	rows   int
+	first  int // number of the first such arriving row
+
+	swapped int              // of rows: only day and month have changed places
+	dates   bool             // whether a setting names their order
+	zone    *time.Location   // that a setting names; may be nil
+	readIn  []*time.Location // the zones in which a time that named none may have been read
+}
+
+func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
+	for k := range schema.Columns {
+		if c := &schema.Columns[k]; c.Kind == schemas.Time {
+			m.column, m.at = c.Name, sh.Columns[c.Name][0]
+		}
+	}
+	return m
+}
+
+// explainBy takes the settings that correct how stored times were read, and the zones that the
+// table has used so far.
+func (m *timeChanges) explainBy(how data.CSV, zones ...string) {
+	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
+	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
+		m.zone = zone
+	}
+	for _, name := range zones {
+		if zone, err := timezone.Load(name); err == nil && name != "" {
+			m.readIn = append(m.readIn, zone)
+		}
+	}
+}
+
+// sameClock reports whether a stored time was written like an arriving one on the clock of the
+// file's zone, or so but for the order of day and month.
+func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
+	for _, zone := range m.readIn {
+		a, b := before.In(zone), after.In(cmp.Or(m.zone, zone))
+		if a.Year() != b.Year() || a.Hour() != b.Hour() || a.Minute() != b.Minute() ||
+			a.Second() != b.Second() {
+			continue
+		}
+		same = same || a.YearDay() == b.YearDay()
+		swapped = swapped || a.Day() == int(b.Month()) && b.Day() == int(a.Month())
+	}
+	return same, swapped
+}
+
+// observe notes that arriving row n replaces a stored one.
+func (m *timeChanges) observe(n int, before, after schemas.Row) {
+	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
+		data.TimeOf(before[m.at]).Equal(data.TimeOf(after[m.at])) {
+		return
+	}
+	same, swapped := m.sameClock(data.TimeOf(before[m.at]), data.TimeOf(after[m.at]))
+	if same && m.zone != nil || swapped && m.dates {
+		return
+	}
+	if swapped {
+		m.swapped++
+	}
+	if m.rows++; m.rows == 1 || n < m.first {
+		m.first = n
+	}
+}
+
+// validateKey returns a doubt if the file gives other times to most rows that it replaces. A file that
+// leaves more rows as they are has a sound key, and only corrects some. Its line is that of news.
+func (u *upsert) validateKey() []validate.Warning {
+	m := &u.timeChanges
+	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {
+		return nil
+	}
+	if m.swapped == m.rows {
+		return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
+			Message: fmt.Sprintf("the file swaps day and month in %s", format.Count(m.rows, "stored row")),
+			Hint:    "say with --dates how it is written"}}
+	}
+	key, have := strings.Join(u.index.Columns, ", "), "have"
+	if m.rows == 1 {
+		have = "has"
+	}
+	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
+		Message: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key (%s) may "+
+			"be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have, key),
+		Hint: "if its times or the stored ones are local times that name no zone, say which with " +
+			"--zone; if its keys start again, give key: true to a further column, such as " + m.column}}
+}

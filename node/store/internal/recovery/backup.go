@@ -1,0 +1,230 @@
+package recovery
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+
+	"choir.example/internal/encoding/canon"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+	"choir.example/privacy/seal"
+)
+
+// A backup is one age file. Its plaintext is backupMagic and then the stream of a table, which is
+// frames. A frame is a letter, the length of its body as a uvarint, and the body. The frames are
+// the schema; the named values; for each import its record and blocks; and last the number of rows.
+// A later version adds to a backup by values, which this one keeps unread. A backup has none of the
+// keys that seal the store: a restored store gets new ones.
+const (
+	backupMagic = "choir backup 2\n"
+	frameSchema = 'S'
+	frameValue  = 'V' // name and bytes
+	frameImport = 'I'
+	frameBlock  = 'B' // place, marks and plaintext, in the shape of the schema
+	frameEnd    = 'E'
+	maxFrame    = 64 << 20
+)
+
+// Backup is a snapshot of a table that is about to be backed up.
+type Backup struct {
+	table  *table.Table
+	sn     *engine.Snapshot
+	ledger Ledger // may be nil
+}
+
+// NewBackup takes a snapshot of a table. ledger may be nil. The caller must close the result.
+func NewBackup(t *table.Table, ledger Ledger) *Backup { return &Backup{t, t.Snapshot(), ledger} }
+
+// Close releases the snapshot.
+func (b *Backup) Close() { b.sn.Close() }
+
+// SkipDamaged reads all rows, leaves the damaged blocks out of the backup, and returns the losses.
+func (b *Backup) SkipDamaged(ctx context.Context) ([]Loss, error) {
+	damaged, err := b.sn.DamagedBlocks(ctx)
+	if err != nil || len(damaged) == 0 {
+		return nil, err
+	}
+	st := b.sn.State()
+	r := Repair{Table: st.Schema.Name}
+	for _, block := range damaged {
+		r.noteLost(st.Import(block.ImportID), block.Len())
+	}
+	b.sn.Omit(damaged)
+	return r.Lost, nil
+}
+
+// Write writes the backup as one age file. progress may be nil; it receives numbers of rows.
+func (b *Backup) Write(
+	ctx context.Context, w io.Writer, lock seal.Lock, progress func(done, rows int64),
+) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("back up %s: %w", b.table.Path(), engine.DiskError(err))
+		}
+	}()
+	if b.sn.State().Schema == nil {
+		return fmt.Errorf("%w, and no rows", engine.ErrNoSchema)
+	}
+	sealed, err := seal.SealStream(w, lock)
+	if err != nil {
+		return err
+	}
+	if err := b.writePlain(ctx, sealed, progress); err != nil {
+		return err
+	}
+	return sealed.Close()
+}
+
+// writePlain writes the plaintext of a backup.
+func (b *Backup) writePlain(
+	ctx context.Context, plain io.Writer, progress func(done, rows int64),
+) error {
+	if _, err := io.WriteString(plain, backupMagic); err != nil {
+		return err
+	}
+	done, all := int64(0), b.sn.State().Len()
+	return b.writeTable(ctx, plain, func(rows int64) {
+		done += rows
+		if progress != nil {
+			progress(done, all)
+		}
+	})
+}
+
+// writeTable writes the stream of a table. It tells progress how many rows each block has added.
+func (b *Backup) writeTable(ctx context.Context, w io.Writer, progress func(rows int64)) error {
+	if b.sn.State().Schema == nil {
+		return fmt.Errorf("%w, and no rows", engine.ErrNoSchema)
+	}
+	out := newFrameWriter(w)
+	out.write(frameSchema, b.sn.State().Schema.Encode())
+	err := b.writeValues(out)
+	if err == nil {
+		err = b.writeImports(ctx, out, progress)
+	}
+	if errors.Is(err, engine.ErrErased) {
+		return fmt.Errorf("%w; start the backup again", err)
+	}
+	if engine.IsBlockError(err) {
+		return fmt.Errorf("%w, and a backup with --skip-damaged leaves the rest out", err)
+	}
+	if err != nil {
+		return err
+	}
+	out.write(frameEnd, binary.AppendUvarint(nil, uint64(b.sn.State().Len())))
+	return errors.Join(out.err, out.w.Flush())
+}
+
+func (b *Backup) writeValues(out *frameWriter) error {
+	policy := b.table.Policy()
+	if err := policy.LostTombstones(); err != nil {
+		return err
+	}
+	// An erasure that finished after the snapshot was taken has ended it.
+	if stones := policy.Tombstones(); len(stones) > 0 {
+		out.writeValue(table.TombstonesValue, stones.Encode())
+	}
+	if b.ledger != nil {
+		exported, err := b.ledger.Export()
+		if err != nil {
+			return err
+		}
+		out.writeValue(ledgerValue, exported)
+	}
+	for _, name := range b.sn.State().ValueNames("") {
+		if !engine.InBackups(name) {
+			continue
+		}
+		value, err := b.sn.Value(name)
+		if errors.Is(err, engine.ErrDamaged) {
+			value, err = b.sn.RecoverValue(name)
+		}
+		if err != nil {
+			return err
+		}
+		out.writeValue(name, value)
+	}
+	return out.err
+}
+
+func (b *Backup) writeImports(
+	ctx context.Context, out *frameWriter, progress func(rows int64),
+) error {
+	var buffer engine.Rows
+	blocks := b.sn.State().InOrder()
+	for _, r := range b.sn.State().Imports {
+		out.write(frameImport, r.Encode())
+		for ; len(blocks) > 0 && blocks[0].ImportID == r.ID; blocks = blocks[1:] {
+			block, err := b.sn.ExportBlock(blocks[0], &buffer)
+			if err != nil {
+				return err
+			}
+			out.write(frameBlock, blockHead(block), block.Plain)
+			if err := errors.Join(out.err, ctx.Err()); err != nil {
+				return err
+			}
+			progress(int64(blocks[0].Len()))
+		}
+	}
+	return nil
+}
+
+// blockHead returns what precedes the rows in a frameBlock.
+func blockHead(block engine.BlockData) []byte {
+	var head canon.Writer
+	head.Uint(block.Place)
+	head.Bytes(block.Marks)
+	return head.Buf
+}
+
+// frameWriter writes a backup. It keeps the first error.
+type frameWriter struct {
+	w   *bufio.Writer
+	err error
+}
+
+func newFrameWriter(w io.Writer) *frameWriter {
+	return &frameWriter{w: bufio.NewWriterSize(w, 1<<16)}
+}
+
+func (f *frameWriter) text(s string) {
+	if f.err == nil {
+		_, f.err = f.w.WriteString(s)
+	}
+}
+
+func (f *frameWriter) writeValue(name string, b []byte) {
+	var head canon.Writer
+	head.String(name)
+	f.write(frameValue, head.Buf, b)
+}
+
+// write writes a frame whose body is the parts.
+func (f *frameWriter) write(kind byte, parts ...[]byte) {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	f.text(string(binary.AppendUvarint([]byte{kind}, uint64(size))))
+	for _, part := range parts {
+		if f.err == nil {
+			_, f.err = f.w.Write(part)
+		}
+	}
+}
+
+// A Ledger has what private jobs have spent on a node's rows. It travels with backups.
+type Ledger interface {
+	// Export returns the ledger for a backup.
+	Export() ([]byte, error)
+	// Inherit receives what a backup has, nil if nothing, when that has been read whole. The rows
+	// are restored only afterwards, and not at all if it fails.
+	Inherit(exported []byte) error
+}
+
+// ledgerValue names the ledger in the stream of each table. No store keeps it.
+const ledgerValue = "node/ledger"

@@ -1,0 +1,90 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/table"
+)
+
+// Rebuild repairs a table whose file has damaged pages or a damaged directory. It salvages what can
+// be read into a new file, repairs that like any other, and passes its path to install, which puts
+// it in the place of the old one. live is the open table, or nil if it could not be opened.
+func Rebuild(
+	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table, r *Repair, dryRun bool,
+	install func(path string) error,
+) (err error) {
+	var liveDB *engine.DB
+	if live != nil { // a transaction that began before the damage was known ends first
+		tx, err := live.Edit(ctx)
+		if err != nil {
+			return err
+		}
+		defer tx.Abort()
+		liveDB = live.DB
+	}
+	salvaged, err := engine.Salvage(ctx, dir, cfg, liveDB)
+	if errors.Is(err, engine.ErrUnsalvageable) {
+		return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a backup "+
+			"or import the data again", filepath.Join(dir, engine.FileName), err, r.Table)
+	} else if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, salvaged.Discard()) }()
+	r.noteSalvage(salvaged)
+	next := table.New(salvaged.DB, policy)
+	if err := adoptSalvaged(ctx, next, salvaged, r); err != nil {
+		return err
+	}
+	if err := RepairTable(ctx, next, r, dryRun); err != nil || dryRun {
+		return err
+	}
+	if err := salvaged.Finish(); err != nil {
+		return err
+	}
+	return install(next.Path())
+}
+
+// noteSalvage adds what a salvage has found to the report.
+func (r *Repair) noteSalvage(s *engine.Salvaged) {
+	r.Table = cmp.Or(s.Table, r.Table)
+	for _, id := range s.Recreated {
+		r.noteRepaired("the record of import " + id)
+	}
+	r.noteRepaired("its file")
+	for _, lost := range s.Lost {
+		r.noteLost(lost.Import, lost.Rows)
+	}
+	if s.Incomplete {
+		r.Warnings = append(r.Warnings, "a part of the directory is lost, so more rows may be gone "+
+			"than are counted here")
+	}
+	if s.JournalDamaged {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the newest "+
+			"batches and outcomes are lost; send them again", engine.JournalPages))
+	}
+}
+
+// adoptSalvaged checks the schema of a salvaged table, and resets its key index if keys may be lost.
+func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *Repair) error {
+	tx, err := t.Edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	if err := s.CheckSchema(tx.Tx); err != nil {
+		return err
+	}
+	if (s.Incomplete || s.JournalDamaged) && table.KeyColumns(tx.Schema()) != nil {
+		r.Warnings = append(r.Warnings, "keys may be lost: as after a restore, jobs with a window "+
+			"leave out the new keys of one day; import the lost rows first")
+		if err := tx.MarkKeysLost(); err != nil {
+			return err
+		}
+	}
+	return tx.Commit()
+}

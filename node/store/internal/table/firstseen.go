@@ -1,0 +1,162 @@
+package table
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/sorter"
+)
+
+// The day on which a key was first seen decides whose privacy budget its row spends. A restore must
+// not give a row a second day, because that would be a second budget.
+
+const (
+	// UnknownFirstSeen is when a key was first seen if nobody knows. No window of a job reaches it.
+	UnknownFirstSeen = 1
+	// catchUpName holds until when new keys may be ones that the backup lacks. It is empty from a
+	// restore until the first new key, and missing in a table that was never restored.
+	catchUpName = engine.LocalPrefix + "keys/catch-up"
+	daySeconds  = 24 * 60 * 60
+)
+
+// FirstSeenOfNew returns when a key that the index lacks counts as first seen. After a restore the
+// owner imports again what came after the backup, so the new keys of one day count as unknown.
+func (x *KeyIndex) FirstSeenOfNew(now int64) (int64, error) {
+	if x.unknownUntil == 0 {
+		until, err := x.tx.catchUpEnd(now)
+		if err != nil {
+			return 0, err
+		}
+		x.unknownUntil = until
+	}
+	if now < x.unknownUntil {
+		return UnknownFirstSeen, nil
+	}
+	return now, nil
+}
+
+// catchUpEnd returns when the day ends that begins with the first new key after a restore.
+func (tx *Tx) catchUpEnd(now int64) (int64, error) {
+	b, err := tx.Value(catchUpName)
+	if err != nil {
+		return 0, err
+	}
+	if b == nil {
+		return UnknownFirstSeen, nil
+	}
+	if len(b) == 8 {
+		return int64(binary.BigEndian.Uint64(b)), nil
+	}
+	tx.table.Log().Warn("rows with new keys may have been here before the restore, so jobs with a window "+
+		"leave out those of the next 24 hours; import now what the backup lacks", "table", tx.Schema().Name)
+	until := now + daySeconds
+	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
+}
+
+// MarkKeysLost records that the index may lack keys. It is completed from the rows, and new keys
+// are treated as after a restore.
+func (tx *Tx) MarkKeysLost() error {
+	return errors.Join(tx.PutValue(catchUpName, nil), tx.PutValue(keyCoverageName, nil))
+}
+
+// KeepFirstSeen completes the key index of a restore with that of the emptied table that it
+// replaces, which may be nil. The transaction holds the lock.
+func (tx *Tx) KeepFirstSeen(emptied *Table) error {
+	for _, name := range tx.Base().ValueNames(keyIndexName) {
+		inIndex := name == keyIndexName || strings.HasPrefix(name, keyIndexName+"/")
+		if inIndex && !tx.ValueChanged(name) {
+			tx.RemoveValue(name)
+		}
+	}
+	if err := tx.PutValue(catchUpName, nil); err != nil || emptied == nil {
+		return err
+	}
+	before := emptied.Pin()
+	defer before.Close()
+	if err := tx.mergeKeys(readOnlyValues{before}); err != nil {
+		return fmt.Errorf("keep the days of the table's earlier keys: %w", err)
+	}
+	return nil
+}
+
+// mergeKeys adds the keys that only an earlier index has. A key with another day in each gets none.
+func (tx *Tx) mergeKeys(values keyindex.Values) error {
+	earlier, err := keyindex.Open(values, keyIndexName)
+	if err != nil {
+		return err
+	}
+	index, err := keyindex.Open(indexValues{tx}, keyIndexName)
+	if err != nil {
+		return err
+	}
+	x, twice := &KeyIndex{Index: index, tx: tx, fresh: tx.NewSorter()}, tx.NewSorter()
+	defer x.Close()
+	defer twice.Close()
+	err = earlier.Each(func(old keyindex.Entry) error {
+		switch e, found, err := index.Find(old.Key); {
+		case err != nil:
+			return err
+		case !found:
+			return x.Note(old.Key, 0, old.First) // no block has place 0
+		case e.First/daySeconds != old.First/daySeconds:
+			if err := twice.Add(sorter.Record{e.Place, e.High, uint64(e.Low)}); err != nil {
+				return err
+			}
+			return x.Note(e.Key, e.Place, UnknownFirstSeen)
+		}
+		return nil
+	})
+	if err == nil {
+		err = x.Flush()
+	}
+	if err != nil {
+		return err
+	}
+	return tx.forgetFirstSeen(twice)
+}
+
+// forgetFirstSeen takes their day from some rows, which are given by place and key.
+func (tx *Tx) forgetFirstSeen(rows *sorter.Sorter) error {
+	place, keys := uint64(0), map[keyindex.Key]bool{}
+	err := rows.Each(func(r *sorter.Record) (err error) {
+		if r[0] != place {
+			err = tx.forgetFirstSeenIn(place, keys)
+			place, keys = r[0], map[keyindex.Key]bool{}
+		}
+		keys[keyindex.Key{High: r[1], Low: uint32(r[2])}] = true
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return tx.forgetFirstSeenIn(place, keys)
+}
+
+func (tx *Tx) forgetFirstSeenIn(place uint64, keys map[keyindex.Key]bool) error {
+	if tx.Block(place) == nil || !tx.Schema().Keyed() {
+		return nil
+	}
+	var rows engine.Rows
+	if err := tx.Read(place, &rows); err != nil {
+		return err
+	}
+	of := schemas.NewKeys(tx.Schema())
+	for i := range rows.Meta {
+		if key, ok := RowKey(of, rows.Row(i)); ok && keys[key] {
+			rows.Meta[i].FirstSeen = UnknownFirstSeen
+		}
+	}
+	return tx.Rewrite(&rows)
+}
+
+// readOnlyValues are the values of a snapshot, for an index that is only read.
+type readOnlyValues struct{ sn *engine.Snapshot }
+
+func (v readOnlyValues) Get(_ []byte, name string) ([]byte, error) { return v.sn.Value(name) }
+func (readOnlyValues) Put(string, []byte) error                    { return errors.ErrUnsupported }
+func (readOnlyValues) Remove(string)                               {}

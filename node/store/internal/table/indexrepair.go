@@ -1,0 +1,131 @@
+package table
+
+import (
+	"context"
+	"encoding/json"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/keyindex"
+	"choir.example/node/store/internal/sorter"
+)
+
+// Sources of an entry while an index is made anew. They are added to its number, so that of the
+// entries of one key a row's comes first.
+const (
+	fromRow   = 0
+	fromIndex = 1 << 31
+)
+
+// salvageIndex adds what can be read of an index to a sorter, and removes the index. ok is false if
+// the index is whole, and stays.
+func (tx *Tx) salvageIndex(name string, to *sorter.Sorter) (_ keyindex.Loss, ok bool, _ error) {
+	names := tx.Base().ValueNames(name)
+	if keyindex.IsWhole(indexValues{tx}, name, names) {
+		return keyindex.Loss{}, false, nil
+	}
+	loss, err := keyindex.Salvage(indexValues{tx}, name, names,
+		func(e keyindex.Entry) error { return addEntry(to, e, fromIndex) })
+	return loss, true, err
+}
+
+func addEntry(to *sorter.Sorter, e keyindex.Entry, source uint64) error {
+	return to.Add(sorter.Record{e.High, uint64(e.Low)<<32 | source | uint64(to.Len()), e.Place,
+		uint64(e.First)})
+}
+
+// writeIndex makes an index of the first entry of each key. It returns the number of keys that came
+// only from rows.
+func (tx *Tx) writeIndex(name string, entries *sorter.Sorter) (recovered int, err error) {
+	index, err := keyindex.Open(indexValues{tx}, name)
+	if err != nil {
+		return 0, err
+	}
+	err = index.Add(entries.Len(), func(add func(keyindex.Entry) error) error {
+		var last keyindex.Key
+		started, onlyRows := false, false
+		return entries.Each(func(r *sorter.Record) error {
+			key, _ := SplitKey(r[0], r[1])
+			source := r[1] & fromIndex
+			if started && key == last {
+				if onlyRows && source == fromIndex {
+					recovered, onlyRows = recovered-1, false
+				}
+				return nil
+			}
+			last, started, onlyRows = key, true, source == fromRow
+			if onlyRows {
+				recovered++
+			}
+			return add(keyindex.Entry{Key: key, Place: r[2], First: int64(r[3])})
+		})
+	})
+	return recovered, err
+}
+
+// IndexRepair is the result of the repair of a damaged index.
+type IndexRepair struct {
+	Name  string  // of the index, for DescribeValue
+	Lossy bool    // some entries are lost permanently
+	Share float64 // for the key index: the fraction of all keys that may be among those
+}
+
+// RepairTokenIndex rewrites a damaged index of tokens. It returns nil if the index is sound.
+func (tx *Tx) RepairTokenIndex() (*IndexRepair, error) {
+	entries := tx.NewSorter()
+	defer entries.Close()
+	loss, damaged, err := tx.salvageIndex(tokenIndexName, entries)
+	if err != nil || !damaged {
+		return nil, err
+	}
+	_, err = tx.writeIndex(tokenIndexName, entries)
+	return &IndexRepair{Name: tokenIndexName, Lossy: loss.Entries > 0}, err
+}
+
+// RepairKeyIndex rebuilds a damaged key index from its sound pages and the rows, which know when
+// their key was first seen. If the rows do not account for all lost entries, it records the ranges
+// of those as gaps. It returns nil if the index is sound.
+func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
+	entries := tx.NewSorter()
+	defer entries.Close()
+	loss, damaged, err := tx.salvageIndex(keyIndexName, entries)
+	if err != nil || !damaged {
+		return nil, err
+	}
+	var cover keyCoverage
+	b, _ := tx.Value(keyCoverageName) // mendValues has removed a damaged one
+	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, KeyColumns(tx.Schema()))
+	if tx.Schema().Keyed() {
+		keys := schemas.NewKeys(tx.Schema())
+		err = tx.EachRow(ctx, tx.Blocks(), func(b *engine.Block, rows *engine.Rows, i int) error {
+			key, ok := RowKey(keys, rows.Row(i))
+			if !ok {
+				return nil
+			}
+			e := keyindex.Entry{Key: key, Place: b.Place, First: rows.Meta[i].FirstSeen}
+			return addEntry(entries, e, fromRow)
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	recovered, err := tx.writeIndex(keyIndexName, entries)
+	if err != nil || loss.Entries == 0 || covered && recovered >= loss.Entries {
+		return &IndexRepair{Name: keyIndexName}, err
+	}
+	share := 0.0
+	for _, g := range loss.Gaps {
+		share += float64(g.To-g.From) / math.MaxUint64
+	}
+	return &IndexRepair{keyIndexName, true, min(share, 1)}, tx.addKeyGaps(loss.Gaps)
+}
+
+func (tx *Tx) addKeyGaps(more []keyindex.Gap) error {
+	gaps, err := tx.keyGaps()
+	if err != nil {
+		return err
+	}
+	return tx.PutJSON(keyGapsName, append(gaps, more...))
+}

@@ -1,0 +1,56 @@
+package table
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+)
+
+// ErrUnstableSplit says that an import was split by its file's digest, so that one row more would
+// change the part of every other row.
+var ErrUnstableSplit = errors.New("which of its rows are held back depends on all others; " +
+	"for a private job, delete it and import each part from a file of its own, with --part, " +
+	"or give the schema a key")
+
+// CheckStableSplit returns ErrUnstableSplit if a private job cannot use the rows.
+func CheckStableSplit(st *engine.State) error {
+	for _, r := range st.Imports {
+		if r.Shares.Train > 0 && r.Shares.Held > 0 && !r.ByKey {
+			return fmt.Errorf("import %s: %w", r.File, ErrUnstableSplit)
+		}
+	}
+	return nil
+}
+
+// TrainsPrivately reports whether a private job trains on a block. It leaves out held rows.
+func TrainsPrivately(st *engine.State, b *engine.Block) bool {
+	return st.Import(b.ImportID).Shares.Train > 0
+}
+
+// PrivateRows returns the rows that a private job trains on, in terms of a schema. See store.Store.PrivateRows.
+func (t *Table) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
+	sn := t.Pin()
+	defer sn.Close()
+	terms, err := t.terms(sn, schema)
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckStableSplit(sn.State()); err != nil {
+		return nil, err
+	}
+	rows, err := copyRows(sn, func(b *engine.Block) bool { return TrainsPrivately(sn.State(), b) },
+		func(m *engine.Meta) bool { return m.Part != engine.Held })
+	if terms != nil {
+		var invalid []int
+		convert(rows, terms, schema, func(i int) { invalid = append(invalid, i) })
+		for _, i := range invalid {
+			rows[i] = nil
+		}
+		rows = slices.DeleteFunc(rows, func(row schemas.Row) bool { return row == nil })
+	}
+	schema.Gather(rows)
+	return rows, err
+}

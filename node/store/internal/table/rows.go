@@ -1,0 +1,191 @@
+package table
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+)
+
+// Rows decrypts all rows of a part, in the order of import. See store.Store.Rows.
+func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
+	sn := t.Pin()
+	defer sn.Close()
+	return t.rowsIn(sn, sn.State().Schema, nil, part)
+}
+
+// rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
+// before it gathers histories, so that these hold the newest known items, as in predictions.
+func (t *Table) rowsIn(sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part) ([]schemas.Row, error) {
+	gathers := schema != nil && schema.Gathers()
+	var mine []bool
+	err := engine.CheckPart(part)
+	var rows []schemas.Row
+	if err == nil {
+		rows, err = copyRows(sn, func(b *engine.Block) bool { return gathers || b.CountIn(part) > 0 },
+			func(m *engine.Meta) bool {
+				if m.Part == part || gathers {
+					mine = append(mine, m.Part == part)
+				}
+				return m.Part == part || gathers
+			})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s rows of %s: %w", part, t.Path(), err)
+	}
+	if terms != nil {
+		convert(rows, terms, schema, func(i int) { mine[i] = false })
+	}
+	if gathers {
+		schema.Gather(rows)
+	}
+	kept := rows[:0]
+	for i, row := range rows {
+		if mine[i] {
+			kept = append(kept, row)
+		}
+	}
+	return slices.Clip(kept), nil
+}
+
+// convert turns rows into those of another schema, in their own memory if that is large enough. It
+// calls invalid for each row that then lacks the label or a required value.
+func convert(rows []schemas.Row, terms *schemas.Terms, to *schemas.Schema, invalid func(i int)) {
+	out := make(schemas.Row, to.Values())
+	for i, row := range rows {
+		if !terms.Into(out, row) {
+			invalid(i)
+		}
+		rows[i] = slices.Clip(append(row[:0], out...))
+	}
+}
+
+// copyRows returns copies of the wanted visible rows of the wanted blocks.
+func copyRows(
+	sn *engine.Snapshot, wantBlock func(*engine.Block) bool, wantRow func(*engine.Meta) bool,
+) ([]schemas.Row, error) {
+	rows := []schemas.Row{}
+	var batch engine.Rows
+	for i, b := range sn.State().InOrder() {
+		if !wantBlock(b) {
+			continue
+		}
+		if err := sn.Read(i, &batch.Batch); err != nil {
+			return nil, err
+		}
+		batch.DeleteFunc(func(k int) bool { return !wantRow(&batch.Meta[k]) })
+		for values := range slices.Chunk(slices.Clone(batch.Values()), sn.State().Shape.Width()) {
+			rows = append(rows, values)
+		}
+	}
+	return rows, nil
+}
+
+// Count returns the number of rows in a part.
+func (t *Table) Count(part engine.Part) (n int, err error) {
+	if err := engine.CheckPart(part); err != nil {
+		return 0, fmt.Errorf("count %s rows of %s: %w", part, t.Path(), err)
+	}
+	return t.State().Count(part), nil
+}
+
+// rowCounts caches how many rows fit an older schema.
+type rowCounts struct {
+	mu       sync.Mutex
+	revision uint64         // revision of the store when the rows were counted
+	known    map[string]int // by part and schema
+}
+
+// terms translates the store's rows to another schema. It returns nil for the store's own schema.
+func (t *Table) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Terms, error) {
+	own := sn.State().Schema
+	switch {
+	case own == nil:
+		return nil, engine.ErrNoSchema
+	case own.Digest() == schema.Digest():
+		return nil, nil
+	}
+	if why := Misfit(own, schema); why != "" {
+		return nil, fmt.Errorf("%s holds rows of another schema than %s: %s", t.Path(), schema.Name,
+			why)
+	}
+	return schemas.NewTerms(own, schema), nil
+}
+
+// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see Misfit and data.Terms. See store.Store.RowsAs.
+func (t *Table) RowsAs(schema *schemas.Schema, part engine.Part) ([]schemas.Row, error) {
+	sn := t.Pin()
+	defer sn.Close()
+	terms, err := t.terms(sn, schema)
+	if err != nil {
+		return nil, err
+	}
+	return t.rowsIn(sn, schema, terms, part)
+}
+
+// CountAs returns the number of rows that RowsAs returns. See store.Store.CountAs.
+func (t *Table) CountAs(schema *schemas.Schema, part engine.Part) (int, error) {
+	sn := t.Pin()
+	defer sn.Close()
+	terms, err := t.terms(sn, schema)
+	if err != nil {
+		return 0, err
+	}
+	if terms == nil || terms.Keep() {
+		return t.Count(part)
+	}
+	digest := schema.Digest()
+	key := string(part) + string(digest[:])
+	t.rowCounts.mu.Lock()
+	defer t.rowCounts.mu.Unlock()
+	if now := sn.State().Revision; t.rowCounts.known == nil || t.rowCounts.revision != now {
+		t.rowCounts.revision, t.rowCounts.known = now, map[string]int{}
+	}
+	if n, known := t.rowCounts.known[key]; known {
+		return n, nil
+	}
+	n, converted, err := 0, make(schemas.Row, schema.Values()), engine.CheckPart(part)
+	if err == nil {
+		err = sn.Scan(func(row schemas.Row, m *engine.Meta) error {
+			if m.Part == part && terms.Into(converted, row) {
+				n++
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read %s rows of %s: %w", part, t.Path(), err)
+	}
+	t.rowCounts.known[key] = n
+	return n, nil
+}
+
+// NewestHoldings returns which items each owner has by the newest rows; a limit of 0 means all.
+func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Holdings, error) {
+	sn := t.Pin()
+	defer sn.Close()
+	h, own := schemas.NewHoldings(schema, nil), sn.State().Schema
+	if h == nil || own == nil {
+		return h, nil
+	}
+	terms, converted := schemas.NewTerms(own, schema), make(schemas.Row, schema.Values())
+	if !terms.Related() {
+		return h, nil
+	}
+	skip := 0
+	if limit > 0 {
+		skip = sn.State().Count(engine.Train) + sn.State().Count(engine.Validation) + sn.State().Count(engine.Held) - limit
+	}
+	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
+		if skip--; skip < 0 {
+			terms.Into(converted, row) // a row that lacks other values still tells an item
+			h.Add(converted)
+		}
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read rows of %s: %w", t.Path(), err)
+	}
+	return h, nil
+}

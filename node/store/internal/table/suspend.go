@@ -1,0 +1,105 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+)
+
+// Suspend replaces the suspended owners. With keep, rows that are hidden for other owners stay so.
+// New rows are hidden from now on; Table.ApplySuspensions updates the stored ones.
+func (p *Policy) Suspend(ids []string, keep bool) error {
+	owners, key := forget.Tombstones{}, p.box.NewKey()
+	for _, id := range ids {
+		who, err := forget.Named(id)
+		if err != nil {
+			return err
+		}
+		owners = owners.Order(who, 0, 0, key)
+	}
+	p.keepSuspended.Store(keep)
+	p.suspended.Store(&owners)
+	return nil
+}
+
+// IsSuspended reports whether an owner is suspended.
+func (p *Policy) IsSuspended(who forget.Person) bool {
+	_, suspended := p.suspended.Load().Find(who)
+	return suspended
+}
+
+// ApplySuspensions hides the stored rows of suspended owners, and shows those of others again.
+func (t *Table) ApplySuspensions(ctx context.Context) error {
+	return t.hideOwners(ctx, HiddenSuspended, *t.policy.suspended.Load())
+}
+
+// hideOwners sets a bit of Meta.Hidden in the rows of some owners, and clears it in all others.
+func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombstones) error {
+	return t.Pass(ctx, func(pass *RowPass) error {
+		if len(owners) == 0 && !slices.ContainsFunc(pass.Blocks(), (*engine.Block).HasHidden) {
+			return nil
+		}
+		pass.WholeOwners = true
+		return pass.HideOnly(bit, t.orStillSuspended(bit, ErasedBy(pass.Schema(), owners)))
+	})
+}
+
+// orStillSuspended adds to a choice the rows that must stay suspended after Policy.Suspend with keep.
+func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
+	if !t.policy.keepSuspended.Load() {
+		return hidden
+	}
+	return func(row schemas.Row, m *engine.Meta) bool {
+		return m.Hidden&bit&HiddenSuspended != 0 || hidden(row, m)
+	}
+}
+
+// Suspended returns a test for the rows of a schema whose owners store.Tables.Suspend hides now.
+func (t *Table) Suspended(schema *schemas.Schema) func(schemas.Row) bool {
+	if owners := *t.policy.suspended.Load(); len(owners) > 0 {
+		suspended := ErasedBy(schema, owners)
+		return func(row schemas.Row) bool { return suspended(row, &engine.Meta{}) }
+	}
+	return func(schemas.Row) bool { return false }
+}
+
+// hideSuspended runs before a transaction commits, under the edit lock. It hides the new rows of
+// suspended owners, and shows those that were suspended only when their backup was made.
+func (tx *Tx) hideSuspended() error {
+	owners := *tx.table.policy.suspended.Load()
+	if len(owners) == 0 && !tx.restore || tx.Schema() == nil {
+		return nil
+	}
+	suspended := tx.table.orStillSuspended(HiddenSuspended, ErasedBy(tx.Schema(), owners))
+	own := slices.DeleteFunc(tx.Blocks(), func(b *engine.Block) bool {
+		return !tx.Wrote(b) || len(owners) == 0 && !b.HasHidden()
+	})
+	pass := tx.NewPass(context.Background())
+	err := pass.EachBlock(own, func(_ *engine.Block, rows *engine.Rows) error {
+		if !setHidden(rows, HiddenSuspended, suspended) {
+			return nil
+		}
+		return tx.Hide(rows)
+	})
+	return errors.Join(err, pass.unread)
+}
+
+// HideErasedAndSuspended hides the rows of a table that was closed while owners were suspended or erased.
+func (t *Table) HideErasedAndSuspended(ctx context.Context) (err error) {
+	if t.Schema() == nil || len(forget.OwnersOf(t.Schema())) == 0 {
+		return nil
+	}
+	for bit, owners := range map[uint8]forget.Tombstones{
+		HiddenSuspended: *t.policy.suspended.Load(),
+		HiddenErased:    t.policy.Tombstones().Orders(),
+	} {
+		if len(owners) > 0 {
+			err = errors.Join(err, t.hideOwners(ctx, bit, owners))
+		}
+	}
+	return err
+}

@@ -1,0 +1,82 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"choir.example/internal/data/importlog"
+	"choir.example/node/store/internal/engine"
+)
+
+// Table is one table of a node. It is safe for concurrent use.
+type Table struct {
+	*engine.DB
+	policy    *Policy
+	rowCounts rowCounts
+	refusal   atomic.Pointer[importlog.Refusal] // the latest, also if it could not be saved
+}
+
+// New returns the table in an open DB.
+func New(db *engine.DB, policy *Policy) *Table { return &Table{DB: db, policy: policy} }
+
+// Policy returns what the table shares with the others of its node.
+func (t *Table) Policy() *Policy { return t.policy }
+
+// List returns all imports, oldest first.
+func (t *Table) List() []engine.Import {
+	all := []engine.Import{}
+	for _, r := range t.State().Imports {
+		all = append(all, r.Public())
+	}
+	return all
+}
+
+// ErrNoImport says that the store does not have an import.
+var ErrNoImport = errors.New("there is no such import")
+
+// Delete destroys an import: its rows, its record and their keys. See store.Store.Delete.
+func (t *Table) Delete(id string) (engine.Import, error) {
+	tx, err := t.Edit(context.Background())
+	if err != nil {
+		return engine.Import{}, err
+	}
+	defer tx.Abort()
+	r := findImport(tx.Base(), id)
+	if r == nil {
+		return engine.Import{}, fmt.Errorf("delete import %q of %s: %w", id, t.Path(), ErrNoImport)
+	}
+	tx.Destroy()
+	tx.SetErasure(true)
+	tx.DropImport(r.ID)
+	if err = tx.pruneVocabularyIfRoom(context.Background()); err == nil {
+		err = tx.Commit()
+	}
+	if err != nil {
+		return engine.Import{}, fmt.Errorf("delete import %s of %s: %w", id, t.Path(), err)
+	}
+	return r.Public(), nil
+}
+
+// findImport returns an import by its id or a unique prefix of at least 4 characters, nil if there is
+// none.
+func findImport(st *engine.State, id string) *engine.ImportRecord {
+	if id == engine.FeedbackID {
+		return st.Feedback()
+	}
+	if r := st.Import(id); r != nil || len(id) < 4 {
+		return r
+	}
+	var found []*engine.ImportRecord
+	for _, r := range st.Imports {
+		if strings.HasPrefix(r.ID, id) {
+			found = append(found, r)
+		}
+	}
+	if len(found) != 1 {
+		return nil
+	}
+	return found[0]
+}

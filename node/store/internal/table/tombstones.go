@@ -1,0 +1,88 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+)
+
+// Forgotten rows must not come back. New rows pass a gate, and every commit calls enforceTombstones.
+
+// TombstonesValue is the name under which each table of a backup has the node's tombstones.
+const TombstonesValue = "tombstones"
+
+// NewGate returns the gate for a transaction's new rows. Only the confirmed time makes a row too old.
+func (tx *Tx) NewGate() *forget.Gate {
+	tx.gated = true
+	_, cutoff := tx.table.policy.Moment(0).Cutoffs(tx.Schema().Name)
+	return forget.NewGate(tx.Schema(), *tx.tombstones, tx.table.Now().Unix(), cutoff)
+}
+
+// ErasedBy selects the stored rows that some tombstones stand for.
+func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
+	matcher := forget.NewMatcher(schema, stones)
+	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
+}
+
+// enforceTombstones runs before a transaction commits, under the edit lock. An erasure that is ordered later
+// waits for that lock. One that was ordered while the transaction ran without it may have missed rows.
+func (tx *Tx) enforceTombstones() error {
+	now := tx.table.policy.tombstones.Load()
+	lost := tx.table.policy.lostTombstones
+	switch {
+	case lost != nil && (tx.gated || tx.restore):
+		return lost
+	case tx.restore:
+		return tx.restoreTombstones(*now)
+	case !tx.staging || now == tx.tombstones || tx.Schema() == nil:
+		return nil
+	}
+	erased := ErasedBy(tx.Schema(), now.NotAppliedTo(*tx.tombstones))
+	own := slices.DeleteFunc(tx.Blocks(), func(b *engine.Block) bool { return !tx.Changed(b.Place) })
+	pass := tx.NewPass(context.Background())
+	err := pass.EachBlock(own, func(_ *engine.Block, rows *engine.Rows) error {
+		for i := range rows.Meta {
+			if m := &rows.Meta[i]; m.Hidden&HiddenErased == 0 && erased(rows.Row(i), m) {
+				return errors.New("a customer of these rows was erased in the meantime; import them again")
+			}
+		}
+		return nil
+	})
+	return errors.Join(err, pass.unread)
+}
+
+// restoreTombstones adds a backup's tombstones to the node's, and takes the rows out of the restore
+// that were erased since the backup was made.
+func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
+	encoded, err := tx.Value(TombstonesValue)
+	if err != nil {
+		return err
+	}
+	backup, err := forget.Decode(encoded)
+	if err != nil {
+		return err
+	}
+	tx.RemoveValue(TombstonesValue)
+	if since := own.Merge(backup).NotAppliedTo(backup); len(since) > 0 {
+		pass := tx.NewPass(context.Background())
+		n, err := pass.RemoveRows(ErasedBy(tx.Schema(), since))
+		if err == nil {
+			err = tx.PruneVocabulary(pass.ctx)
+		}
+		if err := errors.Join(err, pass.unread); err != nil {
+			return err
+		}
+		if n > 0 {
+			tx.table.Log().Info("rows of erased customers were not restored", "table", tx.Schema().Name, "rows", n)
+		}
+	}
+	if len(backup) == 0 {
+		return nil
+	}
+	return tx.table.policy.UpdateTombstones(
+		func(ts forget.Tombstones) forget.Tombstones { return ts.Merge(backup) })
+}

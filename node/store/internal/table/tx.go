@@ -1,0 +1,81 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"choir.example/node/store/internal/engine"
+	"choir.example/node/store/internal/forget"
+	"choir.example/node/store/internal/sorter"
+)
+
+// Tx is a transaction that keeps a table's invariants: its commit enforces tombstones and
+// suspensions, and updates the data that is derived from rows.
+type Tx struct {
+	*engine.Tx
+	table      *Table
+	tombstones *forget.Tombstones // the node's, when the transaction began
+	staging    bool               // it began without the edit lock
+	restore    bool               // it restores a backup
+	gated      bool               // it adds new rows
+}
+
+// Edit starts a transaction that holds the edit lock until it ends.
+func (t *Table) Edit(ctx context.Context) (*Tx, error) {
+	tx, err := t.DB.Edit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.newTx(tx, false), nil
+}
+
+// Begin starts a transaction that stages new imports without the edit lock.
+func (t *Table) Begin() *Tx { return t.newTx(t.DB.Begin(), true) }
+
+// BeginRestore starts a transaction that fills an empty table from a backup.
+func (t *Table) BeginRestore() (*Tx, error) {
+	base, err := t.DB.BeginRestore()
+	if err != nil {
+		return nil, err
+	}
+	tx := t.newTx(base, true)
+	tx.restore = true
+	return tx, nil
+}
+
+func (t *Table) newTx(tx *engine.Tx, staging bool) *Tx {
+	return &Tx{Tx: tx, table: t, tombstones: t.policy.tombstones.Load(), staging: staging}
+}
+
+// Commit applies the table's rules under the edit lock, and then commits.
+func (tx *Tx) Commit() error {
+	defer tx.Abort()
+	if err := tx.Lock(context.Background()); err != nil || tx.IsDryRun() {
+		return err
+	}
+	err := errors.Join(tx.enforceTombstones(), tx.hideSuspended(), tx.invalidateCopies())
+	if err != nil {
+		return err
+	}
+	tx.pruneVectors()
+	return tx.Tx.Commit()
+}
+
+// DropImport removes an import with its rows, and keeps its time in the import log.
+func (tx *Tx) DropImport(id string) {
+	if tx.Base().Import(id) != nil {
+		tx.keepImportLog()
+	}
+	tx.Tx.DropImport(id)
+}
+
+// Now returns the arrival time of a row that arrives now.
+func (tx *Tx) Now() time.Time { return tx.table.Now() }
+
+// Dir returns the table's directory, for temporary files.
+func (tx *Tx) Dir() string { return filepath.Dir(tx.table.Path()) }
+
+// NewSorter returns an external sorter on the table's disk.
+func (tx *Tx) NewSorter() *sorter.Sorter { return sorter.New(tx.Dir()) }

@@ -1,0 +1,220 @@
+package table
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"choir.example/internal/data/textvalue"
+	"choir.example/internal/textencoder/vectorcache"
+	"choir.example/node/store/internal/engine"
+)
+
+// A text's vector reveals the text, so cached vectors lie in the store, and go with their rows.
+// Each block has a value for each encoding, in which the text's hash finds a vector. So a vector
+// outlasts changes of the other rows. Backups leave these values out.
+//
+// The value's name is ~vectors/ENCODING/PLACE/VERSION/CUT. VERSION is that of the block whose texts
+// it has, all and no others, or else 0. CUT counts the rows with a text that was cut. So the
+// directory alone tells what is left to do.
+const (
+	VectorsPrefix = engine.LocalPrefix + "vectors/"
+	encodingsName = engine.LocalPrefix + "encodings" // the list of those that have such values
+)
+
+func encodingPrefix(e vectorcache.Encoding) string {
+	sum := sha256.Sum256([]byte(e.Digest + e.Column))
+	return fmt.Sprintf("%s%x/", VectorsPrefix, sum[:8])
+}
+
+func placePrefix(encoding string, place uint64) string {
+	return encoding + strconv.FormatUint(place, 10) + "/"
+}
+
+// vectorsOf returns the name of the value with a block's vectors, or "". whole says that they are
+// up to date.
+func vectorsOf(st *engine.State, encoding string, b *engine.Block) (name string, whole bool, cut int) {
+	prefix := placePrefix(encoding, b.Place)
+	names := st.ValueNames(prefix)
+	if len(names) == 0 {
+		return "", false, 0
+	}
+	version, count, _ := strings.Cut(names[0][len(prefix):], "/")
+	cut, _ = strconv.Atoi(count)
+	return names[0], version == b.VersionTag(), cut
+}
+
+// Encodings returns those for which the table caches vectors.
+func (t *Table) Encodings() []vectorcache.Encoding { return parseEncodings(t.Value(encodingsName)) }
+
+// Encodings returns those for which the table caches vectors, as the transaction has left them.
+func (tx *Tx) Encodings() []vectorcache.Encoding { return parseEncodings(tx.Value(encodingsName)) }
+
+// parseEncodings returns none for a damaged list. Their vectors are then made anew.
+func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
+	if err != nil || json.Unmarshal(b, &all) != nil {
+		return nil
+	}
+	return all
+}
+
+// ChangeEncodings lets edit change the list of encodings. It drops the vectors of all others.
+func (t *Table) ChangeEncodings(
+	ctx context.Context, edit func([]vectorcache.Encoding) []vectorcache.Encoding,
+) error {
+	if known := t.Encodings(); slices.Equal(known, edit(slices.Clone(known))) {
+		return nil
+	}
+	tx, err := t.Edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	all := edit(tx.Encodings())
+	tx.keepVectors(all)
+	if err := tx.PutJSON(encodingsName, all); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+// keepVectors removes the vectors of all encodings but some.
+func (tx *Tx) keepVectors(of []vectorcache.Encoding) {
+	var prefixes []string
+	for _, e := range of {
+		prefixes = append(prefixes, encodingPrefix(e))
+	}
+	for _, name := range tx.Base().ValueNames(VectorsPrefix) {
+		if !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
+			tx.RemoveValue(name)
+		}
+	}
+}
+
+// Unencoded returns the blocks whose vectors are not up to date, and what that means in rows.
+func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vectorcache.Progress) {
+	prefix := encodingPrefix(e)
+	for i, b := range st.InOrder() {
+		rows := b.CountIn(engine.Train) + b.CountIn(engine.Validation)
+		p.Rows += rows
+		if _, whole, cut := vectorsOf(st, prefix, b); whole {
+			p.Cut += cut
+		} else if rows > 0 {
+			blocks, p.Left = append(blocks, i), p.Left+rows
+		}
+	}
+	return blocks, p
+}
+
+// Vectors returns the current vectors at the place of a block. whole says that none are missing.
+func (t *Table) Vectors(of *engine.Block, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
+	now := t.Pin()
+	defer now.Close()
+	name, whole, _ := vectorsOf(now.State(), encodingPrefix(e), of)
+	b, err := now.Value(name)
+	return vectorcache.Decode(b, e.Dim), whole && err == nil
+}
+
+// SaveVectors adds vectors to those of the block at a place, if it still has their texts.
+func (t *Table) SaveVectors(
+	ctx context.Context, place uint64, e vectorcache.Encoding, more vectorcache.Block,
+) error {
+	tx, err := t.Edit(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.Abort()
+	b := tx.Block(place)
+	if b == nil || !slices.ContainsFunc(tx.Encodings(), e.Same) {
+		return nil
+	}
+	if err := tx.putVectors(e, b, more, &engine.Rows{}); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return err
+	}
+	t.NotifyChanged() // a job may have waited for them
+	return nil
+}
+
+// putVectors writes a block's vectors anew: of the stored ones and some more, those of its texts.
+// After an error the block has none.
+func (tx *Tx) putVectors(
+	e vectorcache.Encoding, b *engine.Block, more vectorcache.Block, rows *engine.Rows,
+) error {
+	prefix := encodingPrefix(e)
+	old, _, _ := vectorsOf(tx.Base(), prefix, b)
+	stored, _ := tx.table.Value(old) // damaged vectors are computed again
+	known := vectorcache.Decode(stored, e.Dim)
+	maps.Copy(known, more)
+	if old != "" {
+		tx.RemoveValue(old)
+	}
+	at := tx.Shape().Columns[e.Column]
+	if at[1] == 0 {
+		return errors.New("the table has no column " + ShortName(e.Column))
+	}
+	if err := tx.Read(b.Place, rows); err != nil {
+		return err
+	}
+	kept, version, cut := vectorcache.Block{}, b.VersionTag(), 0
+	for i, m := range rows.Meta {
+		text := textvalue.TextOf(rows.Row(i)[at[0]:][:at[1]])
+		key, used := vectorcache.KeyOf(text), text != "" && m.Part != engine.Held && m.Hidden == 0
+		switch v, has := known[key]; {
+		case has:
+			kept[key] = v
+			if used && v.Cut {
+				cut++
+			}
+		case used:
+			version = "0"
+		}
+	}
+	return tx.PutValue(fmt.Sprintf("%s%s/%d", placePrefix(prefix, b.Place), version, cut), kept.Encode())
+}
+
+// pruneVectors runs before a transaction commits. It removes the vectors of blocks that are gone. If the
+// change destroys rows, it removes every vector whose text is gone, whichever transaction took that.
+// Vectors never keep rows from being destroyed: where it cannot sift them, it drops them.
+func (tx *Tx) pruneVectors() {
+	base, dropped := tx.Base(), tx.Dropped()
+	if !engine.KeepsTexts(base.Schema) || !tx.Destroys() && len(dropped) == 0 {
+		return
+	}
+	encodings := tx.Encodings()
+	for _, e := range encodings {
+		for _, place := range dropped {
+			for _, name := range base.ValueNames(placePrefix(encodingPrefix(e), place)) {
+				tx.RemoveValue(name)
+			}
+		}
+	}
+	if !tx.Destroys() {
+		return
+	}
+	sound, rows := map[string]bool{}, &engine.Rows{}
+	for _, e := range encodings {
+		prefix := encodingPrefix(e)
+		for _, b := range tx.Blocks() {
+			switch name, whole, _ := vectorsOf(base, prefix, b); {
+			case whole:
+				sound[name] = true
+			case name != "" && tx.HasRoom():
+				_ = tx.putVectors(e, b, nil, rows) // see above
+			}
+		}
+	}
+	for _, name := range base.ValueNames(VectorsPrefix) {
+		if !tx.ValueChanged(name) && !sound[name] {
+			tx.RemoveValue(name)
+		}
+	}
+}
