@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAbsentNumbersAreNamedAndNotDoubted(t *testing.T) {
+func TestAbsentNumbersAreNamedAndGiveNoWarning(t *testing.T) {
 	lines := func(format string, first int) (text string) {
 		for i := range 40 {
 			text += fmt.Sprintf(format+"\n", first+i)

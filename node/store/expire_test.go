@@ -164,7 +164,7 @@ func TestExpiredRowsLeaveHistories(t *testing.T) {
 	}
 }
 
-func TestReplacedRowAgesAnew(t *testing.T) {
+func TestReplacedRowAgesAgain(t *testing.T) {
 	f := newForgetful(t)
 	f.table("a", numberedOwner+`,"key":true`)
 	f.add("a", "5@0=1 6@0=2")

@@ -29,7 +29,7 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 }
 
 // PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
-// by the digest of their file, so one row more would split all others anew. An import with training
+// by the digest of their file, so one row more would change the split of all others. An import with training
 // rows therefore counts whole, with its validation rows. Only keys can hold some of its rows back.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
@@ -80,7 +80,7 @@ func (s *Store) ChangeEncodings(
 //
 // A table without Grow must cover the job's schema. For a table with Grow, lists and ranges do not
 // matter, nor does the order of columns: data.Terms converts its rows. So no row can change the
-// answer, and the text shows nothing that came with rows.
+// result, and the text shows nothing that came with rows.
 func Misfit(own, job *schemas.Schema) string { return table.Misfit(own, job) }
 
 // SchemaDifference describes the first difference between a node's schema and the one that a job or

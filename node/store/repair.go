@@ -21,14 +21,14 @@ func (s *Store) FileDamaged() bool { return s.table.FileDamaged() }
 // all rows of a block.
 func (s *Store) DamagedRows() (n int) { return s.table.DamagedRows() }
 
-// Damage describes the known damage and its cure. It returns an empty string if there is none.
+// Damage describes the known damage and how to repair it. It returns an empty string if there is none.
 func (s *Store) Damage() string { return s.table.Damage() }
 
 // Repair reads all tables, or only the named one. It drops the blocks of rows that are damaged, and
-// writes the other damaged parts anew. Sound rows stay as they are. Each table is repaired whole or
+// rewrites the other damaged parts. Sound rows stay as they are. Each table is repaired whole or
 // not at all, also if the process dies. With dryRun it only says what it would do.
 //
-// If a table's file had to be written anew, calls of its former Store fail from then on.
+// If a table's file had to be rebuilt, calls of its former Store fail from then on.
 func (t *Tables) Repair(ctx context.Context, name string, dryRun bool) ([]Repair, error) {
 	all, err := t.repair(ctx, name, dryRun)
 	if lost := t.LostTombstones(); lost != nil && err == nil {

@@ -375,7 +375,7 @@ func TestRepairOfAWipedJournal(t *testing.T) {
 	wantAmong(t, f.Main(), before, 4)
 }
 
-func TestTableBeyondRepairNamesItsCure(t *testing.T) {
+func TestTableBeyondRepairNamesTheFix(t *testing.T) {
 	dir, box, _ := busyShop(t, 1)
 	for _, file := range []string{FileName, KeysFileName} {
 		f := damagedCopy(t, dir, box, file, func(b []byte) { clear(b) })

@@ -230,7 +230,7 @@ func (s *slot) describe() Table {
 	return table
 }
 
-// Damage describes the known damage of all tables and its cure. It is empty if there is none.
+// Damage describes the known damage of all tables and how to repair it. It is empty if there is none.
 func (t *Tables) Damage() string {
 	var texts []string
 	all := t.List()

@@ -13,7 +13,7 @@ type Meta struct {
 	FirstSeen int64 // when it first got a row with this key; without a key, Arrived
 	Hidden    uint8 // a bit for each reason to hide the row; a Snapshot shows no such row
 
-	feedbackKey FeedbackKey // of the prediction that a row of feedback answers; zero for other rows
+	feedbackKey FeedbackKey // zero unless the row is feedback
 }
 
 // Batch holds the rows of one block. The zero value is ready for use. A read reuses its memory, so
@@ -25,7 +25,7 @@ type Batch struct {
 	width       int           // values in a row
 	place       uint64        // of the block that was read
 	blob        uint64        // that block's version
-	removedKeys []FeedbackKey // answers of the rows that deleteFunc has removed
+	removedKeys []FeedbackKey // of the rows that deleteFunc has removed
 
 	plain    []byte // buffers
 	column   []float64

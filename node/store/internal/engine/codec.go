@@ -11,7 +11,7 @@ import (
 )
 
 // The plaintext of a block is the number of its rows and then its columns: part, arrival, first
-// seen, answers and one for each value of a row. A column of numbers starts with its form,
+// seen, feedback keys and one for each value of a row. A column of numbers starts with its form,
 // the narrowest that keeps every bit. Each form is also the number of bytes that it takes for a
 // row. Images and kept texts have forms of their own, formPixels and formTexts.
 const (
@@ -73,7 +73,7 @@ func (b *Batch) encode(sh *Shape) []byte {
 	return out
 }
 
-// appendFeedbackKeys appends whether any row answers a prediction, and if so the digests of all rows.
+// appendFeedbackKeys appends whether any row is feedback, and if so the keys of all rows.
 func appendFeedbackKeys(out []byte, meta []Meta) []byte {
 	if !slices.ContainsFunc(meta, func(m Meta) bool { return m.feedbackKey != FeedbackKey{} }) {
 		return append(out, 0)

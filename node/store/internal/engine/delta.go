@@ -19,7 +19,7 @@ type delta struct {
 	blocks  []blockDelta
 	values  map[string][]byte // nil for a removed one
 	hints   map[FeedbackKey]uint64
-	growth  []byte // JSON of columnDeltas; nil if the schema stays
+	growth  []byte // JSON of []columnDelta; nil if the schema stays
 }
 
 // blockDelta leads from one version of a block to the next.

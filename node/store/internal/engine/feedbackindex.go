@@ -11,9 +11,9 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A row of feedback carries the digest of the prediction that it answers. The bucket of answers
-// leads from that digest to the row's block. Its entries are only hints: a prediction is answered
-// if the block has the row. So the bucket may lag behind a large transaction, and can be made again.
+// A row of feedback carries the key of its prediction. The feedback index maps that key to the
+// row's block. Its entries are only hints: a prediction has an outcome if the block has the row.
+// So the index may lag behind a large transaction, and can be rebuilt.
 //
 // DB.hintDrift is the sum of hintSum over the bucket, less that over all rows. It is 0 when the two
 // agree.
@@ -48,7 +48,7 @@ func placeOf(hint []byte) uint64 {
 	return binary.BigEndian.Uint64(hint)
 }
 
-// hintFor returns the place of the block that may have an answer, 0 if there is none. The caller
+// hintFor returns the place of the block that may have a key, 0 if there is none. The caller
 // holds the edit lock.
 func (db *DB) hintFor(d FeedbackKey) (place uint64, err error) {
 	if place, unsaved := db.journal.hints[d]; unsaved {
@@ -134,7 +134,7 @@ func putHints(btx *bbolt.Tx, hints map[FeedbackKey]uint64) (err error) {
 	return nil
 }
 
-// loadHintDrift compares the bucket of answers with a state.
+// loadHintDrift compares the feedback index with a state.
 func (db *DB) loadHintDrift(btx *bbolt.Tx, st *State) error {
 	db.hintDrift = 0
 	for _, b := range st.Blocks {
@@ -148,7 +148,7 @@ func (db *DB) loadHintDrift(btx *bbolt.Tx, st *State) error {
 	})
 }
 
-// hint is an entry of the bucket of answers.
+// hint is an entry of the feedback index.
 type hint struct {
 	key   FeedbackKey
 	place uint64
@@ -160,7 +160,7 @@ const (
 	hintsPerWrite = 1 << 14 // neighbouring hints that one bbolt transaction looks at
 )
 
-// repairFeedbackIndex makes the bucket of answers agree with the rows, if it does not. It reads the
+// repairFeedbackIndex makes the feedback index agree with the rows, if it does not. It reads the
 // feedback once for each range of digests. The caller holds the edit lock.
 func (db *DB) repairFeedbackIndex() error {
 	if db.hintDrift == 0 {
@@ -195,7 +195,7 @@ type hintRepair struct {
 	damaged map[uint64]bool
 }
 
-// gather reads the answers in the range of the pass.
+// gather reads the keys in the range of the pass.
 func (m *hintRepair) gather(sn *Snapshot) error {
 	var rows Rows
 	m.damaged = map[uint64]bool{}
@@ -219,7 +219,7 @@ func (m *hintRepair) gather(sn *Snapshot) error {
 	return nil
 }
 
-// write mends the next hints. Those of damaged blocks stay.
+// write repairs the next hints. Those of damaged blocks stay.
 func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 	all := btx.Bucket(bucketFeedback)
 	var stale [][]byte
@@ -263,7 +263,7 @@ func (m *hintRepair) write(btx *bbolt.Tx) (err error) {
 	return err
 }
 
-// RecheckFeedbackIndex mends the bucket of answers, if it has changed since the store was opened.
+// RecheckFeedbackIndex repairs the feedback index, if it has changed since the store was opened.
 func (db *DB) RecheckFeedbackIndex(ctx context.Context) error {
 	if err := db.lockEdits(ctx); err != nil {
 		return err

@@ -240,7 +240,7 @@ func (db *DB) restartJournal(version uint64, box *seal.Box) {
 	j.grown = false
 }
 
-// EndJournal makes a checkpoint and removes the journal, if there is one.
+// endJournal makes a checkpoint and removes the journal, if there is one.
 func (db *DB) endJournal() error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {

@@ -37,7 +37,7 @@ type keyFile struct {
 
 // keyName names a wrapping key.
 type keyName struct {
-	store      string // random, so that a store that is made anew has other names
+	store      string // random, so that a recreated store has other names
 	generation uint64 // counts destructions, from 1
 }
 

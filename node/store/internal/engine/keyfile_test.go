@@ -206,7 +206,7 @@ func TestKeysOfImportsAreNeeded(t *testing.T) {
 
 // If the owner removes only the store's file, as the error advises, the next start makes an empty
 // store.
-func TestRemovedStoreIsMadeAnew(t *testing.T) {
+func TestRemovedStoreIsRecreated(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 3)
 	if err := db.Close(); err != nil {
 		t.Fatal(err)

@@ -51,6 +51,9 @@ type oldImport struct {
 	box *seal.Box
 }
 
+// migration converts a DB from layout 2.
+type migration struct{ *DB }
+
 func oldRecordPlace(id string) []byte { return []byte("import|" + id) }
 
 func oldRowPlace(id string, n int) []byte {
@@ -59,7 +62,7 @@ func oldRowPlace(id string, n int) []byte {
 
 // checkOld refuses a store that the programs of layout 2 would refuse, before anything is written.
 // missing is the error of a missing file of keys.
-func (db *DB) checkOld(btx *bbolt.Tx, missing error) error {
+func (db migration) checkOld(btx *bbolt.Tx, missing error) error {
 	if err := checkBuckets(btx, oldBuckets); err != nil {
 		return err
 	}
@@ -81,7 +84,7 @@ func (db *DB) checkOld(btx *bbolt.Tx, missing error) error {
 }
 
 // oldImportsIn returns the imports of layout 2, oldest first.
-func (db *DB) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
+func (db migration) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
 	var index []byte
 	if sealed := btx.Bucket(bucketMeta).Get(oldIndex); sealed != nil {
 		if index, err = db.box.Open(metaPlace(oldIndex), sealed); err != nil {
@@ -105,7 +108,7 @@ func (db *DB) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error) {
 	return imports, nil
 }
 
-func (db *DB) openOld(id string, sealed []byte) (*oldImport, error) {
+func (db migration) openOld(id string, sealed []byte) (*oldImport, error) {
 	box, err := db.keys.open(id)
 	if box == nil {
 		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file still "+
@@ -152,8 +155,8 @@ func migrationError(err error) error {
 // migrationReports is the time between two reports of progress.
 const migrationReports = 5 * time.Second
 
-// migrate does steps 3 and 4, if they are still to do.
-func (db *DB) migrate() error {
+// run does steps 3 and 4, if they are still to do.
+func (db migration) run() error {
 	var imports []*oldImport
 	pending := false
 	err := db.view(func(btx *bbolt.Tx) (err error) {
@@ -176,7 +179,7 @@ func (db *DB) migrate() error {
 		"rows", all)
 	done := 0
 	for _, h := range imports {
-		m := &importMigration{oldImport: h, db: db}
+		m := &importMigration{oldImport: h, db: db.DB}
 		for m.done = db.movedRows(h); m.done < h.Rows || db.state.Load().Import(h.ID) == nil; {
 			if err := m.step(); err != nil {
 				return migrationError(err)
@@ -196,7 +199,7 @@ func (db *DB) migrate() error {
 }
 
 // movedRows returns how many rows of an import are in blocks already.
-func (db *DB) movedRows(h *oldImport) int {
+func (db migration) movedRows(h *oldImport) int {
 	if r := db.state.Load().Import(h.ID); r != nil {
 		return r.Rows
 	}
@@ -256,7 +259,7 @@ func (m *importMigration) step() error {
 	return nil
 }
 
-// read returns the sealed rows up to a number, and loads their answers.
+// read returns the sealed rows up to a number, and loads their feedback keys.
 func (m *importMigration) read(last int) (sealed [][]byte, err error) {
 	err = m.db.view(func(btx *bbolt.Tx) error {
 		rows := btx.Bucket(oldRows).Bucket([]byte(m.ID))
@@ -307,7 +310,7 @@ func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 }
 
 // dropOld removes what is left of layout 2, and destroys its keys.
-func (db *DB) dropOld() error {
+func (db migration) dropOld() error {
 	tx, err := db.Edit(context.Background())
 	if err != nil {
 		return err

@@ -180,7 +180,7 @@ func (db *DB) prepare(fresh bool) error {
 		db.state.Store(nil) // Close must not end the journal
 		return err
 	}
-	if err := db.migrate(); err != nil {
+	if err := (migration{db}).run(); err != nil {
 		return err
 	}
 	for _, finish := range []func() error{db.finishDestruction,
@@ -211,7 +211,7 @@ func (db *DB) upgradeLayout(fresh bool, missing error) error {
 			found = layout
 			return checkBuckets(btx, buckets)
 		case oldLayout:
-			return db.checkOld(btx, missing)
+			return migration{db}.checkOld(btx, missing)
 		case "", "1":
 			return fmt.Errorf("its layout is %q, want %q: another version of choir made it; "+
 				"remove it and import the data again", found, layout)

@@ -33,7 +33,7 @@ type span struct{ at, n int64 }
 // maxSpan bounds what a damaged length can make the scan read. No blob is larger.
 const maxSpan = 64 << 20
 
-// scanResult is what some pages of a wreck hold.
+// scanResult is what some pages of a damaged file hold.
 type scanResult struct {
 	root    root
 	sealed  []byte // that root; nil if none was found
@@ -72,9 +72,9 @@ func (w *damagedFile) read(s span) []byte {
 	return b
 }
 
-// livePages returns the answers that the file still has to which pages are in use: those of the
+// livePages returns what the file still says about which pages are in use: those of the
 // tree, and those that are not free. Free pages hold earlier versions.
-func (w *damagedFile) livePages() (answers [][]bool) {
+func (w *damagedFile) livePages() (candidates [][]bool) {
 	c, root, free, err := newestMeta(w.f, uint64(w.size))
 	if err != nil {
 		return nil
@@ -82,15 +82,15 @@ func (w *damagedFile) livePages() (answers [][]bool) {
 	w.page, c.tolerance = int64(c.size), 1
 	unused := &pageChecker{f: c.f, size: c.size, seen: slices.Clone(c.seen), tolerance: 1}
 	if c.bucket(root) == nil {
-		answers = append(answers, c.seen)
+		candidates = append(candidates, c.seen)
 	}
 	if unused.freelist(free) == nil {
 		for i := range unused.seen {
 			unused.seen[i] = !unused.seen[i]
 		}
-		answers = append(answers, unused.seen)
+		candidates = append(candidates, unused.seen)
 	}
-	return answers
+	return candidates
 }
 
 // salvage returns the best of the file. whole says that the directory is as its root says.

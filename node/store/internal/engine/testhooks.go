@@ -11,19 +11,24 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// The tests of the layers above inject faults through these methods. No product code calls them.
+// TestHooks lets the tests of the layers above inject faults into an idle DB, and look inside it.
+// No product code uses it.
+type TestHooks struct{ *DB }
 
-// SetBeforeWrite replaces Config.BeforeWrite of an idle DB.
-func (db *DB) SetBeforeWrite(f func() error) { db.beforeWrite = f }
+// Hooks returns the test hooks of a DB.
+func Hooks(db *DB) TestHooks { return TestHooks{db} }
 
-// SetNow replaces Config.Now of an idle DB.
-func (db *DB) SetNow(now func() time.Time) { db.now = now }
+// SetBeforeWrite replaces Config.BeforeWrite .
+func (db TestHooks) SetBeforeWrite(f func() error) { db.beforeWrite = f }
+
+// SetNow replaces Config.Now .
+func (db TestHooks) SetNow(now func() time.Time) { db.now = now }
 
 // CorruptBlock lets edit change the sealed bytes of a block in the file.
-func (db *DB) CorruptBlock(b *Block, edit func([]byte)) error { return db.corrupt(b.body, edit) }
+func (db TestHooks) CorruptBlock(b *Block, edit func([]byte)) error { return db.corrupt(b.body, edit) }
 
 // CorruptValue is CorruptBlock for a value. It ignores one that is stored in the directory.
-func (db *DB) CorruptValue(name string, edit func([]byte)) error {
+func (db TestHooks) CorruptValue(name string, edit func([]byte)) error {
 	body := db.State().value(name).body
 	if body.id == 0 {
 		return nil
@@ -31,7 +36,7 @@ func (db *DB) CorruptValue(name string, edit func([]byte)) error {
 	return db.corrupt(body, edit)
 }
 
-func (db *DB) corrupt(b blob, edit func([]byte)) error {
+func (db TestHooks) corrupt(b blob, edit func([]byte)) error {
 	return db.update(func(btx *bbolt.Tx) error {
 		in := btx.Bucket(bucketBlobs).Bucket(numberKey(b.id))
 		sealed := bytes.Clone(in.Get(blobKey))
@@ -41,13 +46,13 @@ func (db *DB) corrupt(b blob, edit func([]byte)) error {
 }
 
 // CorruptEntry overwrites the directory entry of a *Block or an *ImportRecord in the file.
-func (db *DB) CorruptEntry(e entry) error {
+func (db TestHooks) CorruptEntry(e entry) error {
 	return db.update(func(btx *bbolt.Tx) error {
 		return btx.Bucket(bucketDirectory).Put([]byte(e.slot()), make([]byte, 100))
 	})
 }
 
-// Stats has counters of an idle DB.
+// Stats has counters .
 type Stats struct {
 	Commits      int      // since Open
 	BoltPages    int      // that bbolt has allocated since Open
@@ -58,18 +63,18 @@ type Stats struct {
 }
 
 // Stats returns the counters.
-func (db *DB) Stats() Stats {
+func (db TestHooks) Stats() Stats {
 	st, bolt := db.State(), db.bolt.Load().Stats()
 	return Stats{int(st.version), int(bolt.TxStats.GetPageCount()), db.journal.next,
 		len(db.unsaved), st.key.String(), slices.Collect(maps.Keys(db.keys.keys))}
 }
 
 // CollectGarbage deletes the blobs that no state needs, without waiting for more to pile up.
-func (db *DB) CollectGarbage() error { return db.collect(1) }
+func (db TestHooks) CollectGarbage() error { return db.collect(1) }
 
-// CheckLeaks collects garbage in an idle DB. It returns an error if a blob is left that no entry
+// CheckLeaks collects garbage . It returns an error if a blob is left that no entry
 // needs, a snapshot is open, or there are other keys than the wrapping key and the spare one.
-func (db *DB) CheckLeaks() error {
+func (db TestHooks) CheckLeaks() error {
 	unused := 0
 	for e := range db.State().entries() {
 		if e.content().id != 0 {

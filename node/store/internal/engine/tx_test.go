@@ -121,7 +121,7 @@ func TestSnapshotEndsWithErasure(t *testing.T) {
 
 // Each row of feedback has its own time. A prediction whose row has gone is no longer answered, and
 // the others still are, whether few rows go or many.
-func TestAnswersFollowTheirRows(t *testing.T) {
+func TestFeedbackIndexFollowsItsRows(t *testing.T) {
 	db := toyDB(t, t.TempDir(), 0)
 	answer := func(at int64, from, to int) (added int) {
 		var ids []string

@@ -14,7 +14,7 @@ func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
 	for i := range 11 {
 		more = append(more, schemas.Column{Name: fmt.Sprint("c", i), Kind: schemas.Numeric, Max: 9})
 	}
-	schema := growingStore(t, more...).Schema()
+	schema := growingTable(t, more...).Schema()
 	a := &absentSets{shape: engine.ShapeOf(schema), schema: schema}
 	for bits := 1; bits < 1<<11; bits++ {
 		stored := slices.Repeat(schemas.Row{1}, schema.Values())

@@ -91,7 +91,7 @@ type batchWriter struct {
 	firstStored int64           // when the batch was stored, if Already
 	arrived     int64           // no row of it is stored with an earlier time
 
-	corrects bool // whether it has replaced doubted numbers
+	corrects bool // whether it has corrected numbers that had a warning
 }
 
 // read reads the rows before the transaction starts, so that a slow sender holds up nobody.

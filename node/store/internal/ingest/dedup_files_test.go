@@ -81,7 +81,7 @@ func TestOneOddFileDoesNotBecomeTheMemory(t *testing.T) {
 	}
 }
 
-func TestOtherFlagsCorrectAFileOrNameTheCure(t *testing.T) {
+func TestOtherFlagsCorrectAFileOrNameTheFix(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		first, then data.CSV
@@ -151,7 +151,7 @@ func TestAKnownFileIsNotStoredAgainInARememberedZone(t *testing.T) {
 	nodetest.WantError(t, err, "as the table reads files now, it has other keys")
 }
 
-func TestDatesThatFitOnlyTheOtherWayAreDoubted(t *testing.T) {
+func TestDatesThatFitOnlyTheOtherWayAreFlagged(t *testing.T) {
 	t.Parallel()
 	s := visitTable(t)
 	wantVisit(t, s, dayFirst, 1, "01/01/2026", "1 Jan 1 00:00")

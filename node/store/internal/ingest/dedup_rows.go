@@ -210,7 +210,7 @@ func (k *rowKinds) of(row schemas.Row) (kind string) {
 	return kind
 }
 
-// rowHasher hashes the values of rows, to compare them. Its hashes are keyed by chance, and are never
+// rowHasher hashes the values of rows, to compare them. Its hashes have random seeds, and are never
 // stored. It is not safe for concurrent use.
 type rowHasher struct {
 	places []int // of the values that count

@@ -12,7 +12,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// wantGrown checks the categories of a growingStore, and kind and n of its rows.
+// wantGrown checks the categories of a growingTable, and kind and n of its rows.
 func wantGrown(t *testing.T, s *fixture, want string) {
 	t.Helper()
 	sn := s.Snapshot()
@@ -80,7 +80,7 @@ func columnOf(t *testing.T, s *fixture, name string) (values []float64) {
 func TestRowsAreRecognisedWithoutAColumn(t *testing.T) {
 	for _, c := range []schemas.Column{orderKey, lateWho} {
 		for _, gained := range []bool{false, true} {
-			s := growingStore(t)
+			s := growingTable(t)
 			if gained {
 				importCSV(t, s, engine.Train, "kind,n,y\nshoes,0.5,0\n")
 			}
@@ -99,7 +99,7 @@ func TestRowsAreRecognisedWithoutAColumn(t *testing.T) {
 
 func TestAnAbsentColumnHidesNoOverlap(t *testing.T) {
 	for _, files := range [][2]string{{"kind,n,y,coupon", "n,y"}, {"n,y", "kind,n,y,coupon"}} {
-		s := growingStore(t, lateCoupon)
+		s := growingTable(t, lateCoupon)
 		importCSV(t, s, engine.Train, export(files[0]))
 		_, err := importOnce(t, reopen(t, s), export(files[1]))
 		if !errors.Is(err, ErrOverlap) || !strings.Contains(err.Error(), "200 of its 200") {
@@ -109,7 +109,7 @@ func TestAnAbsentColumnHidesNoOverlap(t *testing.T) {
 }
 
 func TestGainedColumnsTellRowsApart(t *testing.T) {
-	s := growingStore(t)
+	s := growingTable(t)
 	importCSV(t, s, engine.Train, "kind,n,y\nshoes,0.5,0\n")
 	gainColumn(t, s, lateCoupon)
 	importCSV(t, s, engine.Train, export("kind,n,y,coupon"))
@@ -122,7 +122,7 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 		t.Errorf("with other coupons: %v", err)
 	}
 
-	s = growingStore(t)
+	s = growingTable(t)
 	importCSV(t, s, engine.Train, "kind,n,y\nshoes,0.5,0\n")
 	gainColumn(t, s, lateCoupon)
 	importCSV(t, s, engine.Train, export("kind,n,y,coupon")+"shoes,1,0,\nshoes,1,0,5\nshoes,1,0,6\n")
@@ -136,7 +136,7 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 }
 
 func TestAGuestsOrderByHTTPNeedsNoOwner(t *testing.T) {
-	s := growingStore(t, orderKey, lateWho)
+	s := growingTable(t, orderKey, lateWho)
 	send := func(row string) (Appended, error) {
 		return s.Append(t.Context(), strings.NewReader(row), Source{}, "")
 	}
@@ -160,7 +160,7 @@ func TestAGuestsOrderByHTTPNeedsNoOwner(t *testing.T) {
 
 func TestGuestsAreLeftOutOfALog(t *testing.T) {
 	for _, key := range []bool{false, true} {
-		s := growingStore(t, schemas.Column{Name: "who", Owner: true, Required: true, Key: key})
+		s := growingTable(t, schemas.Column{Name: "who", Owner: true, Required: true, Key: key})
 		r := strings.NewReader("who,kind,n,y\n,hats,1,1\nann,shoes,2,1\n")
 		got, err := s.Import(t.Context(), r, Source{Name: "f"})
 		const say = "1 row added, 1 row without an owner left out"
@@ -176,7 +176,7 @@ func TestGuestsAreLeftOutOfALog(t *testing.T) {
 }
 
 func TestRowsOfFurtherKindsPairOnlyExactly(t *testing.T) {
-	s := growingStore(t)
+	s := growingTable(t)
 	importCSV(t, s, engine.Train, "kind,n,y\nshoes,0.5,0\n")
 	for _, name := range strings.Split("abcde", "") {
 		gainColumn(t, s, schemas.Column{Name: name, Kind: schemas.Numeric, Max: 9})

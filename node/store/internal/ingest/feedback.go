@@ -312,7 +312,7 @@ func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 	return p.keys.note(a.row, a.place, a.meta.FirstSeen)
 }
 
-// correctFeedback replaces and removes rows of a block by their answers.
+// correctFeedback replaces and removes rows of a block by their feedback keys.
 func correctFeedback(tx *table.Tx, place uint64, edit map[engine.FeedbackKey]feedbackRow, rows *engine.Rows) error {
 	if err := tx.Read(place, rows); err != nil {
 		return err

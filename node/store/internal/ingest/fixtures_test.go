@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// growingStore has the columns kind, n and y, and perhaps further ones.
-func growingStore(t testing.TB, more ...schemas.Column) *fixture {
+// growingTable has the columns kind, n and y, and perhaps further ones.
+func growingTable(t testing.TB, more ...schemas.Column) *fixture {
 	schema := &schemas.Schema{Name: "shop", Unit: "order", Label: "y", Grow: true,
 		Columns: append([]schemas.Column{
 			{Name: "kind", Kind: schemas.Category, Categories: []string{"shoes"}},
@@ -72,7 +72,7 @@ func openFixture(t testing.TB, dir string) *fixture {
 // wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
 func wantNothing(t *testing.T, s *fixture, imports int) {
 	t.Helper()
-	if err := s.CheckLeaks(); err != nil || len(s.List()) != imports {
+	if err := engine.Hooks(s.DB).CheckLeaks(); err != nil || len(s.List()) != imports {
 		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
 	}
 }

@@ -98,7 +98,7 @@ func (f *stagedRows) convert(
 	return changed, nil
 }
 
-// rehash computes the contents of the arriving rows anew. Their keys depend on words, not on their
+// rehash recomputes the hashes of the arriving rows. Their keys depend on words, not on their
 // numbers, so they stay.
 func (u *upsert) rehash(file *stagedRows) error {
 	inOrder := u.tx.NewSorter()

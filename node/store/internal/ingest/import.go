@@ -37,7 +37,7 @@ type Imported struct {
 	Blocked int `json:"blocked"` // rows left out, because their owner was erased
 	// stored copies of the blocked rows, which lacked their owner and were destroyed
 	Erased int `json:"erased,omitempty"`
-	// a warning about rows that count twice, with the cure; mostly empty
+	// a warning about rows that count twice, with a hint; mostly empty
 	Overlap string `json:"overlap,omitempty"`
 	// what the schema has taken from the rows, if it has Grow
 	Grown data.Grown `json:"grown,omitempty"`

@@ -83,6 +83,7 @@ func NewInput(ctx context.Context, r io.Reader, src *Source) *Input {
 // progressStep is the number of bytes between two reports of progress.
 const progressStep = 1 << 18
 
+// Read implements io.Reader.
 func (in *Input) Read(b []byte) (int, error) {
 	if err := in.ctx.Err(); err != nil {
 		return 0, err

@@ -16,7 +16,7 @@ import (
 )
 
 func TestImportTellsOfProgress(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 0)
+	s := toyTable(t, t.TempDir(), 0)
 	csv := nodetest.CSV(60_000)
 	var reported []int64
 	_, err := s.Import(t.Context(), strings.NewReader(csv),
@@ -85,8 +85,8 @@ type sheet struct {
 	ids  []int
 }
 
-// toyStore returns a store with the toy schema and n training rows.
-func toyStore(t testing.TB, dir string, n int) *fixture {
+// toyTable returns a store with the toy schema and n training rows.
+func toyTable(t testing.TB, dir string, n int) *fixture {
 	t.Helper()
 	s := openFixture(t, dir)
 	if err := s.SetSchema(nodetest.Schema(t)); err != nil {

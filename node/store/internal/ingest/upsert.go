@@ -27,8 +27,8 @@ var ErrRepeatedKey = errors.New("two rows have the same key")
 // index, and sorts the found ones by block to compare them with the stored rows. So it reads each
 // page of the index and each block once, whatever the order of the rows, and holds a bit for each.
 //
-// A changed row is replaced where it is. It keeps its import, part and first period. It arrives
-// anew, or its newer time would look like one in the future, and it would expire early.
+// A changed row is replaced where it is. It keeps its import, part and first period. It gets a new
+// arrival time; otherwise its newer time would seem to be in the future, and it would expire early.
 type upsert struct {
 	tx     *table.Tx
 	name   string // of the file, for errors

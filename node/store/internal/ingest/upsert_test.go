@@ -32,7 +32,7 @@ func ordersSchema(more ...schemas.Column) *schemas.Schema {
 	return s
 }
 
-func ordersStore(t testing.TB, more ...schemas.Column) *fixture {
+func ordersTable(t testing.TB, more ...schemas.Column) *fixture {
 	s := openFixture(t, t.TempDir())
 	must(t, s.SetSchema(ordersSchema(more...)))
 	return s
@@ -102,13 +102,13 @@ func ordersIn(t testing.TB, s *fixture) map[int]storedOrder {
 // onDay sets the store's clock, and returns its time.
 func onDay(s *fixture, day int) int64 {
 	now := time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
-	s.SetNow(func() time.Time { return now })
+	engine.Hooks(s.DB).SetNow(func() time.Time { return now })
 	return now.Unix()
 }
 
 func TestOverlappingExportsAreOneExport(t *testing.T) {
 	tier.Long.Require(t)
-	daily, once := ordersStore(t, orderKey), ordersStore(t, orderKey)
+	daily, once := ordersTable(t, orderKey), ordersTable(t, orderKey)
 	wantImported(t, importOrders(t, daily, ordersFrom(0, 700), Source{}), 700, 0, 0, 0)
 	for day := 1; day < 30; day++ {
 		got := importOrders(t, daily, ordersFrom(100*day, 100*day+700), Source{})
@@ -134,7 +134,7 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 }
 
 func TestRepeatedKeyIsRefused(t *testing.T) {
-	s := ordersStore(t, orderKey)
+	s := ordersTable(t, orderKey)
 	importOrders(t, s, ordersFrom(0, 5), Source{})
 	before := ordersIn(t, s)
 	file := orderLines([]int{1, 7, 8, 7, 9, 9}, func(int) int { return 500 })
@@ -153,7 +153,7 @@ func TestRepeatedKeyIsRefused(t *testing.T) {
 }
 
 func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
-	s := ordersStore(t)
+	s := ordersTable(t)
 	onDay(s, 0)
 	old := ordersSchema()
 	importOrders(t, s, ordersFrom(0, 1500), Source{})
@@ -178,7 +178,7 @@ func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
 }
 
 func TestCopiesFromBeforeTheKeyAreNamed(t *testing.T) {
-	s := ordersStore(t)
+	s := ordersTable(t)
 	importOrders(t, s, ordersFrom(0, 100), Source{})
 	importOrders(t, s, ordersFrom(0, 110), Source{})
 	must(t, s.SetSchema(ordersSchema(orderKey)))
@@ -199,7 +199,7 @@ func coarseOrders(seed uint64, n int) string {
 }
 
 func TestRowsThatAreEqualByChanceAllCount(t *testing.T) {
-	s := ordersStore(t)
+	s := ordersTable(t)
 	importOrders(t, s, coarseOrders(1, 500), Source{})
 	importOrders(t, s, coarseOrders(2, 500), Source{Overlap: OverlapRefuse})
 	must(t, s.SetSchema(ordersSchema(orderKey)))
@@ -208,7 +208,7 @@ func TestRowsThatAreEqualByChanceAllCount(t *testing.T) {
 }
 
 func TestOverlapWithoutKeyIsNamed(t *testing.T) {
-	s := ordersStore(t)
+	s := ordersTable(t)
 	first := importOrders(t, s, ordersFrom(0, 300), Source{})
 	reversed := numbersFrom(0, 310)
 	slices.Reverse(reversed)
@@ -252,7 +252,7 @@ func TestGatheredHistoriesAreNoChange(t *testing.T) {
 }
 
 func TestPrivateJobsTakeRowsThatKeysDeal(t *testing.T) {
-	s := ordersStore(t, orderKey)
+	s := ordersTable(t, orderKey)
 	got := importOrders(t, s, ordersFrom(0, 300), Source{Shares: engine.Shares{70, 20, 10}}).Import
 	rows, err := s.PrivateRows(ordersSchema())
 	if err != nil || got.Held == 0 || len(rows) != got.Train+got.Validation {
@@ -261,7 +261,7 @@ func TestPrivateJobsTakeRowsThatKeysDeal(t *testing.T) {
 }
 
 func TestBatchesAreSafeToRepeat(t *testing.T) {
-	s := ordersStore(t)
+	s := ordersTable(t)
 	send := func(file, token string, added int) {
 		t.Helper()
 		got, err := s.Append(t.Context(), strings.NewReader(file), Source{}, token)

@@ -26,7 +26,8 @@ func (src *Source) withoutTotals(skipped data.Skipped) data.Skipped {
 	return skipped
 }
 
-// validateMerged decides on the doubts that need the file merged, and adds to its warnings.
+// validateMerged runs the checks that need to know which rows the file adds and replaces. It rejects
+// the file, or adds to its warnings.
 func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
 	if review == nil {

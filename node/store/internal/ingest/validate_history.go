@@ -17,9 +17,9 @@ const (
 	historyImports = 32     // about a month of nights
 	historyRows    = 12_000 // enough to know what one row in a thousand looks like
 	minHistoryRows = 1000   // older imports count too, until they have so many
-	recentRows     = 8      // single rows are judged together with so many before them
+	recentRows     = 8      // single rows are validated together with this many before them
 
-	// warningLife is how long a table shows a doubt: until a weekly look has seen it.
+	// warningLife is how long a table shows a warning: long enough for a weekly check.
 	warningLife = 7 * 24 * time.Hour
 )
 

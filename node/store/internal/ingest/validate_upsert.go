@@ -19,8 +19,8 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// changedValues shows package doubt what a file changes in a table with a key. Its lines are the numbers of
-// arriving rows, from 1. A nil news sees nothing.
+// changedValues collects the numbers that a file adds and replaces in a table with a key, for
+// validation. Its lines are the numbers of arriving rows, from 1. A nil one collects nothing.
 type changedValues []changedColumn
 
 type changedColumn struct {
@@ -51,7 +51,8 @@ func (all changedValues) replace(n int, before, after schemas.Row) {
 	}
 }
 
-// validate returns the doubts about the news. As in a whole file, pixels count only if most are odd.
+// validate returns the warnings about the changed numbers. As in a whole file, pixels count only if
+// most of them are outliers.
 func (all changedValues) validate(review *validate.Review, asIs bool) (found []validate.Warning) {
 	checkPixels := len(review.Held) > 0 || all.mostPixelsAreOutliers(review.Past)
 	for i := range all {
@@ -78,10 +79,11 @@ func (all changedValues) mostPixelsAreOutliers(past map[string]*validate.History
 	return 2*outliers > pixels
 }
 
-// mostlyNew reports whether the whole file stands for its news, which then need no second look.
+// mostlyNew reports whether over half of the rows are new, so that validating the whole file
+// suffices.
 func (u *upsert) mostlyNew() bool { return 2*u.newRows() > u.byKey.Len() }
 
-// findLines turns the numbers of rows in doubts about news into lines of the file.
+// findLines turns the row numbers in warnings about changed rows into lines of the file.
 func (u *upsert) findLines(all []validate.Warning) error {
 	if len(all) == 0 {
 		return nil
@@ -168,8 +170,8 @@ func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	}
 }
 
-// validateKey returns a doubt if the file gives other times to most rows that it replaces. A file that
-// leaves more rows as they are has a sound key, and only corrects some. Its line is that of news.
+// validateKey returns a warning if the file changes the time of most rows that it replaces. A file
+// that leaves more rows unchanged has a sound key, and only corrects some. Line is a row number.
 func (u *upsert) validateKey() []validate.Warning {
 	m := &u.timeChanges
 	if 2*m.rows <= u.counts.replaced || m.rows <= u.counts.unchanged {

@@ -11,7 +11,7 @@ import (
 	"choir.example/model/data"
 )
 
-func TestAKeyThatStartsAgainIsDoubted(t *testing.T) {
+func TestAKeyThatStartsAgainIsFlagged(t *testing.T) {
 	t.Parallel()
 	// the first rows are of a day; the others of the first
 	file := func(day, moved int, y string) *strings.Reader {
@@ -25,7 +25,7 @@ func TestAKeyThatStartsAgainIsDoubted(t *testing.T) {
 		return strings.NewReader(text)
 	}
 	for _, grow := range []bool{true, false} {
-		s := growingStore(t, schemas.Column{Name: "row", Key: true}, schemas.Column{Name: "at", Kind: schemas.Time})
+		s := growingTable(t, schemas.Column{Name: "row", Key: true}, schemas.Column{Name: "at", Kind: schemas.Time})
 		schema := *s.Schema()
 		schema.Grow = grow
 		must(t, s.SetSchema(&schema))

@@ -36,7 +36,7 @@ func splitWarnings(
 	return texts, codes, matched
 }
 
-// hasRecentWarnings reports whether the doubts are recent enough to be shown.
+// hasRecentWarnings reports whether the warnings are recent enough to be shown.
 func hasRecentWarnings(r *engine.ImportRecord, now time.Time) bool {
 	return now.Sub(time.Unix(r.WarnedAt, 0)) < warningLife
 }
@@ -96,7 +96,7 @@ func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 	}
 }
 
-// replaceWarnings replaces the doubts of a record, if a review has any.
+// replaceWarnings replaces the warnings of a record, if a review has any.
 func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 	const limit = 3 // a record is written again with each single row
 	var kept []string
@@ -120,7 +120,7 @@ func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 	}
 }
 
-// confirmWarnings ends the doubts about an import whose file has come again, and is said to be right.
+// confirmWarnings clears the warnings of an import whose file was sent again and confirmed.
 func (im *Importer) confirmWarnings(ctx context.Context, id string) error {
 	tx, err := im.table.Edit(ctx)
 	if err != nil {
@@ -139,7 +139,7 @@ func (im *Importer) confirmWarnings(ctx context.Context, id string) error {
 	return tx.Commit()
 }
 
-// Warnings returns the doubts with which rows were stored lately.
+// Warnings returns the warnings with which rows were stored recently.
 func (im *Importer) Warnings() (all []string) {
 	for _, r := range im.table.State().Imports {
 		at := time.Unix(r.WarnedAt, 0).UTC()
@@ -153,13 +153,13 @@ func (im *Importer) Warnings() (all []string) {
 	return all
 }
 
-// confirms reports whether a batch that has come again answers doubts. Lost rows come back first.
+// confirms reports whether a repeated batch confirms stored warnings. Lost rows come back first.
 func (b *batchWriter) confirms(tx *table.Tx) bool {
 	r := b.findImport(tx)
 	return b.src.CSV.AsIs && r != nil && len(r.Warnings) > 0 && r.Lost == 0
 }
 
-// confirm ends the doubts about the batch's import, and lets later rows be like the batch.
+// confirm clears the warnings about the batch's import, and lets later rows be like the batch.
 func (b *batchWriter) confirm(tx *table.Tx) error {
 	r, review := tx.EditImport(b.findImport(tx).ID), b.src.CSV.Review
 	r.ValidationResult = engine.ValidationResult{Notes: r.Notes.With(review.Notes, cmp.Or(b.firstStored, r.WarnedAt))}
@@ -204,10 +204,10 @@ func (b *batchWriter) saveWarnings(tx *table.Tx) {
 	m.recent, m.left = recent, m.left-len(b.After)
 }
 
-// corrections ends the doubts about stored rows that a transaction replaces by corrected ones.
+// corrections clears the warnings about stored rows that a transaction replaces by corrected ones.
 type corrections struct {
 	tx     *table.Tx
-	warned []string       // ids of the imports that show doubts about numbers, newest first
+	warned []string       // ids of the imports that show warnings about numbers, newest first
 	places map[string]int // of the numbers in a row
 	found  bool           // whether a number was corrected
 }
@@ -223,8 +223,8 @@ func newCorrections(tx *table.Tx) corrections {
 	return k
 }
 
-// observe takes a replaced row of the block at a place. The row counts for the doubt of its own import
-// or else for the newest one, since a doubted file may have replaced the rows of other imports.
+// observe takes a replaced row of the block at a place. The row counts for the warning of its own
+// import, or else for the newest one, since that file may have replaced the rows of other imports.
 func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	for name, at := range k.places {
 		if sameValue(before[at], after[at]) {
@@ -245,7 +245,7 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	}
 }
 
-// countCorrection counts a corrected number, and ends the column's doubt after the last. Older states
+// countCorrection counts a corrected number, and clears the column's warning after the last. Older states
 // share the maps and the list, so it replaces them.
 func countCorrection(r *engine.ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)

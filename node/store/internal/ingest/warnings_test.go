@@ -32,7 +32,7 @@ func TestStoredWarningsAreFoundByCode(t *testing.T) {
 // Batches are compared with rows that stay in memory. An erasure must reach those too.
 func TestErasureClearsTheBatchHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := ordersStore(t)
+		s := ordersTable(t)
 		for n := range 3 {
 			_, err := s.Append(t.Context(), strings.NewReader(ordersFrom(n+1, n+2)), Source{}, "")
 			must(t, err)

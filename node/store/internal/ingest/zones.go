@@ -9,7 +9,7 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// A node without a table answers in the release's zone, and from then on in the table's. So a table
+// A node without a table predicts in the release's zone, and from then on in the table's. So a table
 // starts with the zone of the release, and gets another one only if a person names it.
 
 // servedZone returns the zone of the first served release that takes hours or days from the times

@@ -13,8 +13,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// toyStore returns a store with the toy schema and n training rows.
-func toyStore(t testing.TB, dir string, n int) *fixture {
+// toyTable returns a store with the toy schema and n training rows.
+func toyTable(t testing.TB, dir string, n int) *fixture {
 	t.Helper()
 	s := openFixture(t, dir)
 	if err := s.SetSchema(nodetest.Schema(t)); err != nil {
@@ -68,7 +68,7 @@ func openFixture(t testing.TB, dir string) *fixture {
 // wantNothing checks that a table has so many imports, and has leaked no blob, key or snapshot.
 func wantNothing(t *testing.T, s *fixture, imports int) {
 	t.Helper()
-	if err := s.CheckLeaks(); err != nil || len(s.List()) != imports {
+	if err := engine.Hooks(s.DB).CheckLeaks(); err != nil || len(s.List()) != imports {
 		t.Errorf("%d imports, want %d; leaks: %v", len(s.List()), imports, err)
 	}
 }
@@ -76,5 +76,5 @@ func wantNothing(t *testing.T, s *fixture, imports int) {
 // flipBlock flips a bit of a block's rows. The file's pages stay valid.
 func flipBlock(t *testing.T, s *fixture, i int) {
 	t.Helper()
-	must(t, s.CorruptBlock(s.State().Blocks[i], func(b []byte) { b[len(b)-1] ^= 1 }))
+	must(t, engine.Hooks(s.DB).CorruptBlock(s.State().Blocks[i], func(b []byte) { b[len(b)-1] ^= 1 }))
 }

@@ -15,11 +15,11 @@ type Repair struct {
 	Table string `json:"table"`
 	Rows  int    `json:"rows"` // that stay
 	Lost  []Loss `json:"lost,omitempty"`
-	// the parts besides rows that were damaged, and are written anew
+	// the parts besides rows that were damaged, and are rewritten
 	Mended   []string `json:"mended,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 	Failed   string   `json:"failed,omitempty"` // why the table is as before, and what to do
-	// damage elsewhere that no repair mends and that keeps the table from taking rows, and its cure
+	// damage elsewhere that keeps the table from taking rows and is beyond a repair, and what to do
 	Blocked string `json:"blocked,omitempty"`
 }
 
@@ -44,7 +44,7 @@ func (r *Repair) noteLost(of *engine.ImportRecord, rows int) {
 	r.Lost[i].Rows += rows
 }
 
-// RepairTable drops damaged blocks and mends the values, in a store whose file is sound otherwise.
+// RepairTable drops damaged blocks and repairs the values of a table whose file is sound otherwise.
 func RepairTable(ctx context.Context, t *table.Table, r *Repair, dryRun bool) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {
@@ -86,7 +86,7 @@ func damagedBlocks(ctx context.Context, t *table.Table) ([]*engine.Block, error)
 	return sn.DamagedBlocks(ctx)
 }
 
-// repairValues writes the damaged values anew. Those of the indexes follow from the rows and the
+// repairValues rewrites the damaged values. Those of the indexes follow from the rows and the
 // other pages, unless only a bit has flipped.
 func repairValues(ctx context.Context, t *table.Table, tx *table.Tx, r *Repair) error {
 	for _, name := range tx.Base().ValueNames("") {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestRepairTableDropsADamagedBlock(t *testing.T) {
-	s := toyStore(t, t.TempDir(), engine.MaxBlockRows+5)
+	s := toyTable(t, t.TempDir(), engine.MaxBlockRows+5)
 	flipBlock(t, s, 1)
 	want := []Loss{{Import: s.List()[0].ID, File: "good.csv", Rows: 5}}
 	for _, dryRun := range []bool{true, false} {
@@ -29,8 +29,8 @@ func TestRepairTableDropsADamagedBlock(t *testing.T) {
 // A rebuild changes nothing until its caller installs the new file, and a dry run leaves no file.
 func TestRebuildOfAClosedTable(t *testing.T) {
 	dir := t.TempDir()
-	s := toyStore(t, dir, engine.MaxBlockRows+5)
-	must(t, errors.Join(s.CorruptEntry(s.State().Blocks[1]), s.Close()))
+	s := toyTable(t, dir, engine.MaxBlockRows+5)
+	must(t, errors.Join(engine.Hooks(s.DB).CorruptEntry(s.State().Blocks[1]), s.Close()))
 	key, err := seal.OpenKeys(filepath.Join(dir, "keys"), rand.Reader)
 	must(t, err)
 	for _, dryRun := range []bool{true, false} {

@@ -158,10 +158,10 @@ type streamReader struct {
 	want         int                    // its number of rows, by its record
 	got          int                    // its rows so far
 	last         uint64                 // place of its last block
-	feedbackRows int                    // its rows that have an answer
+	feedbackRows int                    // its rows that have a feedback key
 	rows         uint64                 // of all imports
 	batch        engine.Rows
-	row          schemas.Row // an old row of feedback that awaits its answer
+	row          schemas.Row // an old row of feedback that awaits its key
 }
 
 // readTable reads the stream of a table, and no byte more.

@@ -205,7 +205,7 @@ func TestOldBackupIsRestored(t *testing.T) {
 
 // Values travel with a backup, except local ones.
 func TestBackupLeavesOutLocalValues(t *testing.T) {
-	s, to := toyStore(t, t.TempDir(), 1), openFixture(t, t.TempDir())
+	s, to := toyTable(t, t.TempDir(), 1), openFixture(t, t.TempDir())
 	must(t, commitEdit(t, s, func(tx *table.Tx) error {
 		return errors.Join(tx.PutValue("a", nil), tx.PutValue(engine.LocalPrefix+"a", nil))
 	}))

@@ -11,7 +11,7 @@ import (
 
 // The scrub finds every damaged row, and notices when the rows are good again.
 func TestScrubCountsDamagedRows(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 3*engine.MaxBlockRows+6)
+	s := toyTable(t, t.TempDir(), 3*engine.MaxBlockRows+6)
 	if err := Scrub(t.Context(), s.Table); err != nil || s.Damage() != "" {
 		t.Fatalf("a sound store: %v, %s", err, s.Damage())
 	}
@@ -31,8 +31,8 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 
 // A damaged directory would fail the next start. The scrub tells while memory still has it.
 func TestScrubFindsADamagedDirectory(t *testing.T) {
-	s := toyStore(t, t.TempDir(), 5)
-	must(t, s.CorruptEntry(s.State().Blocks[0]))
+	s := toyTable(t, t.TempDir(), 5)
+	must(t, engine.Hooks(s.DB).CorruptEntry(s.State().Blocks[0]))
 	if err := Scrub(t.Context(), s.Table); err != nil || !strings.Contains(s.Damage(), engine.RepairHint) {
 		t.Errorf("%v, %q", err, s.Damage())
 	}

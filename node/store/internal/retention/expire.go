@@ -201,7 +201,7 @@ func (e *tableSweep) why() string {
 	return "the running node destroys them at its next sweep; choir data expire --yes does so now"
 }
 
-// RecoverClock replaces a lost confirmed time by that of the oldest import. Starting anew would
+// RecoverClock replaces a lost confirmed time by that of the oldest import. Starting from scratch would
 // confirm the machine's clock, even if it has just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {

@@ -38,10 +38,11 @@ func newNode(t *testing.T, names ...string) Node {
 		t.Cleanup(func() { _ = db.Close() })
 		tx := db.Begin()
 		tx.SetSchema(nodetest.ParseSchema(t, `{"name":"`+name+`","unit":"row","label":"y","columns":[
-			{"name":"who","kind":"id","owner":true,"min":1,"max":9},{"name":"y","kind":"boolean"}]}`))
+			{"name":"who","kind":"id","owner":true,"min":1,"max":9},
+			{"name":"x","kind":"boolean"},{"name":"y","kind":"boolean"}]}`))
 		to := tx.NewImport("a.csv", engine.DefaultShares())
 		for who := 1; who <= 4; who++ {
-			_, err := to.Add(schemas.Row{float64(who), 1},
+			_, err := to.Add(schemas.Row{float64(who), 0, 1},
 				engine.Meta{Part: engine.Train, Arrived: today.AddDate(0, 0, -who).Unix()})
 			must(t, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"choir.example/node/store/internal/sorter"
 )
 
-// Sources of an entry while an index is made anew. They are added to its number, so that of the
+// Sources of an entry while an index is rebuilt. They are added to its number, so that of the
 // entries of one key a row's comes first.
 const (
 	fromRow   = 0
@@ -95,7 +95,7 @@ func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 		return nil, err
 	}
 	var cover keyCoverage
-	b, _ := tx.Value(keyCoverageName) // mendValues has removed a damaged one
+	b, _ := tx.Value(keyCoverageName) // RepairValue has removed a damaged one
 	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, KeyColumns(tx.Schema()))
 	if tx.Schema().Keyed() {
 		keys := schemas.NewKeys(tx.Schema())

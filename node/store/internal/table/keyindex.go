@@ -124,6 +124,7 @@ func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 	return x, nil
 }
 
+// Close releases the temporary files.
 func (x *KeyIndex) Close() { x.fresh.Close() }
 
 // Find returns the entry of a key. A key that the index may have forgotten counts as one whose row

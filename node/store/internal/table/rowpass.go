@@ -33,7 +33,7 @@ type RowPass struct {
 // NewPass returns a pass over the rows of the transaction.
 func (tx *Tx) NewPass(ctx context.Context) *RowPass { return &RowPass{Tx: tx, ctx: ctx} }
 
-// Pass calls f with a sieve over all rows, while other writers wait. f commits what it wants to.
+// Pass calls f with a pass over all rows, while other writers wait. f commits what it wants to.
 func (t *Table) Pass(ctx context.Context, f func(*RowPass) error) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {

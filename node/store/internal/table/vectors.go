@@ -56,7 +56,7 @@ func (t *Table) Encodings() []vectorcache.Encoding { return parseEncodings(t.Val
 // Encodings returns those for which the table caches vectors, as the transaction has left them.
 func (tx *Tx) Encodings() []vectorcache.Encoding { return parseEncodings(tx.Value(encodingsName)) }
 
-// parseEncodings returns none for a damaged list. Their vectors are then made anew.
+// parseEncodings returns none for a damaged list. Their vectors are then recomputed.
 func parseEncodings(b []byte, err error) (all []vectorcache.Encoding) {
 	if err != nil || json.Unmarshal(b, &all) != nil {
 		return nil
@@ -144,7 +144,7 @@ func (t *Table) SaveVectors(
 	return nil
 }
 
-// putVectors writes a block's vectors anew: of the stored ones and some more, those of its texts.
+// putVectors rewrites a block's vectors: of the stored ones and some more, those of its texts.
 // After an error the block has none.
 func (tx *Tx) putVectors(
 	e vectorcache.Encoding, b *engine.Block, more vectorcache.Block, rows *engine.Rows,
@@ -183,7 +183,7 @@ func (tx *Tx) putVectors(
 
 // pruneVectors runs before a transaction commits. It removes the vectors of blocks that are gone. If the
 // change destroys rows, it removes every vector whose text is gone, whichever transaction took that.
-// Vectors never keep rows from being destroyed: where it cannot sift them, it drops them.
+// Vectors never keep rows from being destroyed: where it cannot prune them, it drops them.
 func (tx *Tx) pruneVectors() {
 	base, dropped := tx.Base(), tx.Dropped()
 	if !engine.KeepsTexts(base.Schema) || !tx.Destroys() && len(dropped) == 0 {

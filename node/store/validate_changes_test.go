@@ -41,7 +41,7 @@ func (f *till) send(file string, asIs bool) (warnings string) {
 	return strings.Join(done.Skipped.Warnings, "\n")
 }
 
-func TestFullExportsAreJudgedByTheirNews(t *testing.T) {
+func TestFullExportsAreValidatedByTheirChanges(t *testing.T) {
 	tier.Long.Require(t)
 	f := newKeyedTill(t)
 	first := f.orders(0, 10, 1)
@@ -63,7 +63,7 @@ func TestFullExportsAreJudgedByTheirNews(t *testing.T) {
 	}
 }
 
-func TestNewImagesAreJudgedByMostOfTheirPixels(t *testing.T) {
+func TestNewImagesAreValidatedByMostOfTheirPixels(t *testing.T) {
 	f := &till{newForgetful(t), rand.New(rand.NewPCG(1, 2))}
 	schema := &schemas.Schema{Name: "t", Unit: "image", Label: "ok", Image: []int{1, 3}, Grow: true,
 		Columns: []schemas.Column{{Name: "id", Kind: schemas.Key, Key: true}, {Name: "ok", Kind: schemas.Boolean}}}

@@ -124,7 +124,7 @@ func TestUnitsAndDigitsAreRemembered(t *testing.T) {
 	}
 }
 
-func TestTableWithoutGrowthShowsItsDoubts(t *testing.T) {
+func TestTableWithoutGrowthShowsItsWarnings(t *testing.T) {
 	f := newTill(t, false)
 	f.passes(f.file(100, "a", "", 1), false)
 	var cents string
@@ -150,7 +150,7 @@ func TestTableWithoutGrowthShowsItsDoubts(t *testing.T) {
 	}
 }
 
-func TestSingleRowsAreJudged(t *testing.T) {
+func TestSingleRowsAreValidated(t *testing.T) {
 	tier.Long.Require(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newTill(t, true)

@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/testutil/tier"
 )
 
-func TestCorrectedRowsEndTheirDoubt(t *testing.T) {
+func TestCorrectedRowsEndTheirWarning(t *testing.T) {
 	tier.Long.Require(t)
 	zeros := func(f *till) (lines string) {
 		for line := range strings.Lines(f.orders(500, 100, 1)) {
@@ -48,7 +48,7 @@ func TestCorrectedRowsEndTheirDoubt(t *testing.T) {
 	}
 }
 
-func TestCorrectedFileEndsOnlyItsOwnDoubt(t *testing.T) {
+func TestCorrectedFileEndsOnlyItsOwnWarning(t *testing.T) {
 	f := newKeyedTill(t)
 	strict := *f.named("t").Schema()
 	strict.Grow, strict.Columns = false, append(strict.Columns[:0:0], strict.Columns...)
