@@ -117,6 +117,22 @@ var layers = map[string][]string{
 	"bench/int8":           {"model", "internal/textencoder"},
 	"examples":             sharedAnd("coordinator", "node", "simulate"),
 	"live":                 {},
+
+	storeEngine:                     {"internal", "model/kernel", "model/codec", "privacy/seal"},
+	storeTable:                      storeLayer(storeEngine),
+	"node/store/internal/ingest":    storeLayer(storeEngine, storeTable),
+	"node/store/internal/retention": storeLayer(storeEngine, storeTable),
+	"node/store/internal/recovery":  storeLayer(storeEngine, storeTable),
+}
+
+const storeEngine, storeTable = "node/store/internal/engine", "node/store/internal/table"
+
+// storeLayer is what a layer of the store may reach: other layers, and the small packages that have
+// no state of a table.
+func storeLayer(lower ...string) []string {
+	const dir = "node/store/internal/"
+	return append(lower, "internal", "model", "privacy", dir+"forget", dir+"keyindex",
+		dir+"overlap", dir+"sorter")
 }
 
 // unreachable has the exceptions to layers. They keep the predictor for web pages small.
@@ -147,6 +163,7 @@ var highestData = map[string]string{
 	"model":                      "internal/data/schemas",
 	"model/recommend":            "internal/data/datasets",
 	"node/store/internal/forget": "internal/data/validate",
+	storeEngine:                  "internal/data/validate",
 	"web":                        "internal/data/schemas",
 }
 
@@ -155,7 +172,7 @@ var contained = map[string][]string{
 	"github.com/hashicorp/raft":       {"coordinator/internal/...", "coordinator"},
 	"github.com/hashicorp/memberlist": {"coordinator/internal/...", "coordinator"},
 	"github.com/hashicorp/go-hclog":   {"coordinator/internal/...", "coordinator"},
-	"go.etcd.io/bbolt":                {"coordinator/internal/...", "coordinator", "node/store"},
+	"go.etcd.io/bbolt":                {"coordinator/internal/...", "coordinator", storeEngine},
 	"github.com/prometheus": {"coordinator/internal/...", "coordinator", "node/...",
 		"internal/telemetry/scrape"},
 	"filippo.io/age":                 {"privacy/seal", "node/internal/nodetest"},
