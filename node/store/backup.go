@@ -32,7 +32,8 @@ func (s *Store) Backup(
 // backup is damaged, cut short or for another key, or if ctx ends. Imports get new keys and ids.
 // progress may be nil; it receives numbers of bytes. size is the size of the backup, 0 if unknown.
 func (s *Store) Restore(
-	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64, progress func(done, size int64),
+	ctx context.Context, r io.Reader, unlock seal.Unlock, size int64,
+	progress func(done, size int64),
 ) ([]Import, error) {
 	in := ingest.NewInput(ctx, r, &Source{Size: size, Progress: progress})
 	if err := recovery.RestoreTable(s.table, in, unlock, s.ledger()); err != nil {
@@ -74,7 +75,8 @@ func (t *Tables) BackupSound(
 
 // backup calls prepare with the backup of each table before it writes.
 func (t *Tables) backup(
-	ctx context.Context, name string, w io.Writer, lock seal.Lock, prepare func(*recovery.Backup) error,
+	ctx context.Context, name string, w io.Writer, lock seal.Lock,
+	prepare func(*recovery.Backup) error,
 ) error {
 	all, err := t.All()
 	alone := name != "" || len(t.tables()) < 2
@@ -82,7 +84,8 @@ func (t *Tables) backup(
 		all = []*Store{nil}
 		all[0], err = t.Find(name)
 	} else if err != nil {
-		err = fmt.Errorf("repair or drop the damaged tables, or back up the others one by one: %w", err)
+		err = fmt.Errorf("repair or drop the damaged tables, or back up the others one by one: %w",
+			err)
 	}
 	if err != nil {
 		return fmt.Errorf("back up %s: %w", t.dir, err)
@@ -146,8 +149,8 @@ func wantedTables(b *recovery.Archive, only string) ([]string, error) {
 	case slices.Contains(b.Names, only):
 		return []string{only}, nil
 	}
-	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s", table.ShortName(only),
-		strings.Join(b.Names, ", ")), ErrNoTable)
+	return nil, usererr.WithKind(fmt.Errorf("the backup has no table %q; it has: %s",
+		table.ShortName(only), strings.Join(b.Names, ", ")), ErrNoTable)
 }
 
 // restore restores the wanted tables. The caller holds mu.
@@ -186,7 +189,8 @@ func (t *Tables) restoreInPlace(b *recovery.Archive, wanted []string, s *Store) 
 	return r.Commit(s.table)
 }
 
-// restoreIntoNew restores tables into new stores, which then take the place of empty ones all at once.
+// restoreIntoNew restores tables into new stores, which then take the place of empty ones all at
+// once.
 func (t *Tables) restoreIntoNew(b *recovery.Archive, wanted []string, empty []*slot) (err error) {
 	fresh, err := t.beginTables()
 	if err != nil {

@@ -84,7 +84,8 @@ func TestBackupBringsEverythingBack(t *testing.T) {
 	}
 	to := openTestStore(t, t.TempDir())
 	read := int64(0)
-	list, err := to.Restore(t.Context(), &out, unlock, int64(out.Len()), func(done, _ int64) { read = done })
+	list, err := to.Restore(t.Context(), &out, unlock, int64(out.Len()),
+		func(done, _ int64) { read = done })
 	if err != nil || len(list) != 3 || read == 0 {
 		t.Fatalf("%v, %v, %d bytes told", list, err, read)
 	}
@@ -116,8 +117,8 @@ func TestBackupUnderAPassphrase(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 3)
 	b := backup(t, s, seal.Lock{Passphrase: "correct horse", Work: 4})
 	to := openTestStore(t, t.TempDir())
-	if _, err := to.Restore(t.Context(), bytes.NewReader(b), seal.Unlock{Passphrase: "correct horse"},
-		0, nil); err != nil {
+	if _, err := to.Restore(t.Context(), bytes.NewReader(b),
+		seal.Unlock{Passphrase: "correct horse"}, 0, nil); err != nil {
 		t.Fatal(err)
 	}
 	wantCount(t, to, Train, 3)

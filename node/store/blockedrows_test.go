@@ -9,8 +9,8 @@ import (
 	"choir.example/node/internal/nodetest"
 )
 
-// townOrders returns a file with the rows from and up to some numbers. Row n is customer n%10's, but
-// customer 0 is a guest. Only customer 7 lives in Kettlewell.
+// townOrders returns a file with the rows from and up to some numbers. Row n is customer n%10's,
+// but customer 0 is a guest. Only customer 7 lives in Kettlewell.
 func townOrders(from, to, step int) string {
 	text := "id,who,town,n,y\n"
 	for n := from; n < to; n += step {
@@ -82,7 +82,8 @@ func TestAnImportDestroysTheRowsThatAnErasureCouldNotFind(t *testing.T) {
 			}
 			renewed := s.db().Stats().Key != key
 			if want := c.erased > 0; renewed != want || snapshot.Erased() != want {
-				t.Errorf("new key: %v, snapshots ended: %v; want %v", renewed, snapshot.Erased(), want)
+				t.Errorf("new key: %v, snapshots ended: %v; want %v", renewed, snapshot.Erased(),
+					want)
 			}
 			f.restart()
 			s = f.named("p")
@@ -99,7 +100,8 @@ func TestAnImportDestroysTheRowsThatAnErasureCouldNotFind(t *testing.T) {
 					c.left, 10-c.erased)
 			}
 			listed := fmt.Sprint(s.Schema().Columns[0].Categories)
-			if strings.Contains(listed, "Kettlewell") != (theirs > 0) || strings.Contains(listed, "Malham") {
+			if strings.Contains(listed, "Kettlewell") != (theirs > 0) ||
+				strings.Contains(listed, "Malham") {
 				t.Errorf("the schema lists %s", listed)
 			}
 		})
@@ -114,7 +116,8 @@ func TestABlockedRowDoesNotTakeTheEqualRowOfAGuest(t *testing.T) {
 	f.erase("u7")
 	for _, want := range []int{1, 0, 0} {
 		if got := add(file); got.Erased != want || s.List()[0].Rows != 2 {
-			t.Fatalf("%s, and %d rows are left; want %d erased and 2 left", got, s.List()[0].Rows, want)
+			t.Fatalf("%s, and %d rows are left; want %d erased and 2 left", got, s.List()[0].Rows,
+				want)
 		}
 	}
 }

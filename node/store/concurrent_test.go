@@ -29,7 +29,8 @@ func TestConcurrentUse(t *testing.T) {
 		wg.Go(func() {
 			for k := range 4 {
 				csv := nodetest.CSV(size + 100*k + 1)
-				done, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: "a.csv", Part: Train})
+				done, err := s.Import(t.Context(), strings.NewReader(csv),
+					Source{Name: "a.csv", Part: Train})
 				if err != nil {
 					t.Error(err)
 				}
@@ -71,8 +72,8 @@ func TestConcurrentUse(t *testing.T) {
 	wantCount(t, s, Validation, 4)
 	wantNothing(t, s, 7)
 	for _, b := range backups {
-		if _, err := openTestStore(t, t.TempDir()).Restore(t.Context(), bytes.NewReader(b), unlock, 0,
-			nil); err != nil {
+		if _, err := openTestStore(t, t.TempDir()).Restore(t.Context(), bytes.NewReader(b), unlock,
+			0, nil); err != nil {
 			t.Error(err)
 		}
 	}
@@ -87,7 +88,8 @@ func TestKilledProcessLeavesNothing(t *testing.T) {
 			header := bulkyCSV(0)
 			_, err = s.Import(t.Context(), &sessionsReader{
 				rest: []byte(header), line: []byte(bulkyCSV(2)[len(header):]), left: 1 << 40,
-			}, Source{Name: "endless.csv", Progress: func(done, _ int64) { fmt.Println(done >> 21) }})
+			}, Source{Name: "endless.csv",
+				Progress: func(done, _ int64) { fmt.Println(done >> 21) }})
 		}
 		t.Fatal(err)
 	}

@@ -13,7 +13,8 @@ import (
 func timedSchema(t *testing.T, zone string) *schemas.Schema {
 	t.Helper()
 	s := &schemas.Schema{Name: "orders", Unit: "order", Label: "back", Columns: []schemas.Column{
-		{Name: "at", Kind: schemas.Time, Zone: zone}, {Name: "price", Kind: schemas.Numeric, Max: 1e6},
+		{Name: "at", Kind: schemas.Time, Zone: zone}, {Name: "price", Kind: schemas.Numeric,
+			Max: 1e6},
 		{Name: "back", Kind: schemas.Boolean}, {Name: "hour", Part: schemas.PartHour, Of: "at"},
 	}}
 	s.Complete()
@@ -48,14 +49,16 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(timedSchema(t, "")))
 	before, _ := s.Dialect()
-	_, err := importOrder(t, s, data.CSV{Dates: schemas.DatesMonthFirst, Zone: "Asia/Tokyo"}, "x;1;1")
+	_, err := importOrder(t, s, data.CSV{Dates: schemas.DatesMonthFirst, Zone: "Asia/Tokyo"},
+		"x;1;1")
 	if d, _ := s.Dialect(); err == nil || d != before || s.Schema().Zone() != "" {
 		t.Errorf("after the error %v it remembers %v and zone %q", err, d, s.Schema().Zone())
 	}
 	how := data.CSV{Numbers: data.NumbersGroupedByPoint, Zone: "Europe/Berlin",
 		Missing: "not known,not applicable,never asked"} // too long for the directory
 	notes := wantOrder(t, s, how, "21.11.2025 20:00;1.249;1", "11-21 19:00", 1249, 20)
-	if !strings.Contains(notes, "zone is now Europe/Berlin") || !strings.Contains(notes, "day-first") {
+	if !strings.Contains(notes, "zone is now Europe/Berlin") ||
+		!strings.Contains(notes, "day-first") {
 		t.Errorf("the first import says %q", notes)
 	}
 	lock, unlock := nodetest.LockPair(t)
@@ -96,7 +99,8 @@ func TestImportsLeaveTheZoneOfATableWithRows(t *testing.T) {
 	if !strings.Contains(notes, "choir data schema --zone Asia/Tokyo") {
 		t.Errorf("the import says %q", notes)
 	}
-	if notes := wantOrder(t, s, tokyo, "2025-12-01T12:00:00Z;3;1", "12-01 12:00", 3, 12); notes != "" {
+	if notes := wantOrder(t, s, tokyo, "2025-12-01T12:00:00Z;3;1", "12-01 12:00", 3,
+		12); notes != "" {
 		t.Errorf("the next night says %q", notes)
 	}
 	if zone := s.Schema().Zone(); zone != "" {

@@ -27,7 +27,8 @@ func TestADryRunStopsNoWriter(t *testing.T) {
 				_, err = f.SetSchema("", first)
 			}
 			if err == nil {
-				_, err = s.Append(t.Context(), strings.NewReader("kind,n,y\nshoes,2,no\n"), Source{}, name)
+				_, err = s.Append(t.Context(), strings.NewReader("kind,n,y\nshoes,2,no\n"),
+					Source{}, name)
 			}
 			if err == nil {
 				_, err = io.WriteString(exporter, "skis,1,no,5\n")

@@ -164,7 +164,8 @@ func (f *forgetful) erase(id string) *Owned {
 // threeTables has rows of customer 77 in tables with each kind of owner column.
 func threeTables(t *testing.T) *forgetful {
 	f := newForgetful(t)
-	for name, who := range map[string]string{"a": hashedOwner, "b": numberedOwner, "c": listedOwner} {
+	for name, who := range map[string]string{"a": hashedOwner, "b": numberedOwner,
+		"c": listedOwner} {
 		f.table(name, who)
 		f.add(name, "77@-3=1 5@-2=2 77.0@=3 @-1=4")
 	}
@@ -260,7 +261,8 @@ func TestErasureSurvivesAKillAtAnyPoint(t *testing.T) {
 		if i == 0 {
 			want = "1 2 3 4" // before the order
 		} else if left.Count() > 0 || f.Erasing() {
-			t.Errorf("state %d: %d hidden rows are left; unfinished: %v", i, left.Count(), f.Erasing())
+			t.Errorf("state %d: %d hidden rows are left; unfinished: %v", i, left.Count(),
+				f.Erasing())
 		}
 		for _, table := range []string{"a", "b", "c"} {
 			f.want(table, want)
@@ -320,7 +322,8 @@ func TestRowsFromBeforeTheOwnerColumnAreCounted(t *testing.T) {
 	grown.Columns = append(grown.Columns, schemas.Column{Name: "who", Owner: true})
 	grown.Complete()
 	f.ok(s.SetSchema(grown))
-	if got := f.erase("77").Tables[0]; got.Ownerless != 3 || got.Count != 0 || s.List()[0].Rows != 3 {
+	if got := f.erase("77").Tables[0]; got.Ownerless != 3 || got.Count != 0 ||
+		s.List()[0].Rows != 3 {
 		t.Errorf("%+v, want three rows without an owner", got)
 	}
 }
@@ -389,7 +392,8 @@ func TestErasureHoldsForEveryWayIn(t *testing.T) {
 	f.erase("77")
 	b := f.named("b")
 	got, err := b.Import(t.Context(), io.MultiReader(strings.NewReader(f.csv("77@-3=5"))), Source{})
-	if err != nil || got.Added != 0 || !strings.Contains(got.String(), "1 row of erased customers") {
+	if err != nil || got.Added != 0 ||
+		!strings.Contains(got.String(), "1 row of erased customers") {
 		t.Errorf("a pipe: %s, %v", got, err)
 	}
 	batch, err := b.Append(t.Context(), strings.NewReader(f.csv("77@-3=5 77.0@=5")), Source{}, "")
@@ -422,7 +426,8 @@ func TestImportUnderWayBringsNoErasedRows(t *testing.T) {
 	for _, id := range []string{"6", "77"} {
 		rows := f.csv(strings.Repeat("77@-3="+id+" ", 4000)) // more than a reader looks ahead
 		_, err := f.named("b").Import(t.Context(),
-			io.MultiReader(strings.NewReader(rows), atEnd(func() { f.erase(id) })), Source{Part: Held})
+			io.MultiReader(strings.NewReader(rows), atEnd(func() { f.erase(id) })),
+			Source{Part: Held})
 		if id == "6" {
 			f.ok(err)
 		} else {

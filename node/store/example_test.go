@@ -42,7 +42,8 @@ func Example() {
 	}
 
 	file := strings.NewReader("pages,bought\n3,no\n14,yes\n")
-	done, err := s.Import(context.Background(), file, store.Source{Name: "visits.csv", Part: store.Train})
+	done, err := s.Import(context.Background(), file,
+		store.Source{Name: "visits.csv", Part: store.Train})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -37,8 +37,8 @@ func TestFeedbackIsOneImport(t *testing.T) {
 		wantCount(t, s, Train, 5)
 		wantCount(t, s, Validation, 0)
 		list := s.List()
-		if i := list[1]; len(list) != 2 || i.ID != FeedbackID || i.File != "feedback" || i.Rows != 3 ||
-			i.Train != 3 || !i.Time.Equal(at.Add(2*time.Hour)) {
+		if i := list[1]; len(list) != 2 || i.ID != FeedbackID || i.File != "feedback" ||
+			i.Rows != 3 || i.Train != 3 || !i.Time.Equal(at.Add(2*time.Hour)) {
 			t.Errorf("the list is %+v", list)
 		}
 		s = reopen(t, s)
@@ -65,7 +65,8 @@ func TestBadFeedbackIsRefused(t *testing.T) {
 	}
 	nodetest.WantError(t, s.AddExample("", good, time.Now()), "no id")
 	nodetest.WantError(t, s.AddExample("p", good[1:], time.Now()), "4 values, want 5")
-	nodetest.WantError(t, s.AddExample("p", schemas.Row{1, 1, 0, 1, math.NaN()}, time.Now()), "column y")
+	nodetest.WantError(t, s.AddExample("p", schemas.Row{1, 1, 0, 1, math.NaN()}, time.Now()),
+		"column y")
 	wantNothing(t, s, 0)
 	addExample(t, s, "p", good)
 }
@@ -84,7 +85,8 @@ func TestAnsweredPredictionsAreKept(t *testing.T) {
 		}
 	}
 	raw(t, dir, func(btx *bbolt.Tx) error { return empty(btx, []byte("answered")) })
-	err := openTestStore(t, dir).AddExample("prediction-4711", schemas.Row{1, 1, 0, 1, 1}, time.Now())
+	err := openTestStore(t, dir).AddExample("prediction-4711", schemas.Row{1, 1, 0, 1, 1},
+		time.Now())
 	if !errors.Is(err, ErrAnswered) {
 		t.Errorf("answered twice: %v", err)
 	}

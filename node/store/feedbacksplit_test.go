@@ -19,7 +19,8 @@ func answerMany(t *testing.T, s *Store, from, to int, label float64, replace boo
 	t.Helper()
 	var all []Outcome
 	for i := from; i < to; i++ {
-		all = append(all, Outcome{ID: fmt.Sprint("p/", i), Rows: []schemas.Row{{1, float64(i), 0, 1, label}}})
+		all = append(all,
+			Outcome{ID: fmt.Sprint("p/", i), Rows: []schemas.Row{{1, float64(i), 0, 1, label}}})
 	}
 	_, err := s.AddOutcomes(all, replace, time.Now())
 	must(t, err)
@@ -46,7 +47,8 @@ func wantShares(t *testing.T, s *Store, want Shares) {
 	for _, c := range [][2]int{{got.Train, want.Train}, {got.Validation, want.Validation},
 		{got.Held, want.Held}} {
 		if off := 100*c[0]/got.Rows - c[1]; off < -4 || off > 4 || c[1] == 0 && c[0] > 0 {
-			t.Errorf("feedback has %d/%d/%d rows, want shares %v", got.Train, got.Validation, got.Held, want)
+			t.Errorf("feedback has %d/%d/%d rows, want shares %v", got.Train, got.Validation,
+				got.Held, want)
 			return
 		}
 	}
@@ -64,7 +66,8 @@ func TestFeedbackHasTheUsualShares(t *testing.T) {
 	} {
 		s := toyStore(t, t.TempDir(), 0)
 		for i, shares := range c.imports {
-			_, err := s.Import(t.Context(), strings.NewReader(nodetest.CSV(i+1)), Source{Shares: shares})
+			_, err := s.Import(t.Context(), strings.NewReader(nodetest.CSV(i+1)),
+				Source{Shares: shares})
 			must(t, err)
 		}
 		answerMany(t, s, 0, 500, 1, false)

@@ -54,13 +54,15 @@ func bothWays(t *testing.T, test func(*testing.T, func(*Store, io.Reader) (strin
 	t.Run("file", func(t *testing.T) {
 		test(t, func(s *Store, r io.Reader) (string, error) {
 			got, err := s.Import(t.Context(), r, Source{Name: "f"})
-			return fmt.Sprint(got.Added, got.Replaced, got.Unchanged, got.Skipped.NoOutcome, got.Grown), err
+			return fmt.Sprint(got.Added, got.Replaced, got.Unchanged, got.Skipped.NoOutcome,
+				got.Grown), err
 		})
 	})
 	t.Run("batch", func(t *testing.T) {
 		test(t, func(s *Store, r io.Reader) (string, error) {
 			got, err := s.Append(t.Context(), r, Source{Name: "f"}, "")
-			return fmt.Sprint(got.Added, got.Replaced, got.Unchanged, got.Skipped.NoOutcome, got.Grown), err
+			return fmt.Sprint(got.Added, got.Replaced, got.Unchanged, got.Skipped.NoOutcome,
+				got.Grown), err
 		})
 	})
 }
@@ -79,7 +81,8 @@ func TestRowsAndGrowthAreOneCommit(t *testing.T) {
 		for _, r := range []io.Reader{
 			strings.NewReader(file + "B,hats,many,1\n"),
 			strings.NewReader(file + "A,hats,1,1\n"),
-			io.MultiReader(strings.NewReader(file), readHook(func() error { return context.Canceled })),
+			io.MultiReader(strings.NewReader(file),
+				readHook(func() error { return context.Canceled })),
 		} {
 			if _, err := send(s, r); err == nil || s.Schema().Digest() != first {
 				t.Errorf("%v: %s", err, s.Schema().Encode())
@@ -102,12 +105,13 @@ func TestRowsAndGrowthAreOneCommit(t *testing.T) {
 // Both imports give their new category the number 1. The key's column grows, too.
 func TestImportsGrowATableAtOnce(t *testing.T) {
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {
-		s := growingStore(t, schemas.Column{Name: "id", Kind: schemas.ID, Categories: []string{"A", "B"},
-			Key: true})
+		s := growingStore(t, schemas.Column{Name: "id", Kind: schemas.ID,
+			Categories: []string{"A", "B"}, Key: true})
 		var other error
 		meanwhile := readHook(func() error {
 			if len(s.List()) == 0 {
-				_, other = send(s, strings.NewReader("id,kind,n,y\nC,hats,1,1\nD,Skis,30,1\nE,hats,3,1\n"))
+				_, other = send(s,
+					strings.NewReader("id,kind,n,y\nC,hats,1,1\nD,Skis,30,1\nE,hats,3,1\n"))
 			}
 			return io.EOF
 		})
@@ -124,7 +128,8 @@ func TestForgottenRowsGrowNothing(t *testing.T) {
 	bothWays(t, func(t *testing.T, send func(*Store, io.Reader) (string, error)) {
 		f := aging(t)
 		schema := growingStore(t, schemas.Column{Name: "at", Kind: schemas.Time},
-			schemas.Column{Name: "who", Kind: schemas.ID, Owner: true, Categories: []string{"a", "b"}}).Schema()
+			schemas.Column{Name: "who", Kind: schemas.ID, Owner: true,
+				Categories: []string{"a", "b"}}).Schema()
 		s, err := f.SetSchema("shop", schema)
 		must(t, err)
 		f.erase("anna")

@@ -13,10 +13,11 @@ import (
 // A customer's history has what other files and parts hold, whatever the order in which they came,
 // and loses what is deleted.
 func TestHistoriesReachOverFiles(t *testing.T) {
-	schema, err := schemas.ParseSchema([]byte(`{"name":"s","unit":"purchase","label":"item","columns":[` +
-		`{"name":"customer","kind":"id","min":1,"max":9,"owner":true},{"name":"at","kind":"time"},` +
-		`{"name":"history","kind":"sequence","length":3,"max":9,"of":"item","by":"customer"},` +
-		`{"name":"item","kind":"id","min":1,"max":9}]}`))
+	schema, err := schemas.ParseSchema(
+		[]byte(`{"name":"s","unit":"purchase","label":"item","columns":[` +
+			`{"name":"customer","kind":"id","min":1,"max":9,"owner":true},{"name":"at","kind":"time"},` +
+			`{"name":"history","kind":"sequence","length":3,"max":9,"of":"item","by":"customer"},` +
+			`{"name":"item","kind":"id","min":1,"max":9}]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,8 @@ func TestHistoriesReachOverFiles(t *testing.T) {
 	monday := add("monday.csv", Validation, "1,10,3\n")
 	add("wednesday.csv", Train, "1,30,8\n")
 	// somebody asked with a history, but without a customer
-	if err := s.AddExample("p", schemas.Row{math.NaN(), 40, 0, 1, 2, 4}, time.Unix(0, 0)); err != nil {
+	if err := s.AddExample("p", schemas.Row{math.NaN(), 40, 0, 1, 2, 4},
+		time.Unix(0, 0)); err != nil {
 		t.Fatal(err)
 	}
 	histories := func(part Part) string {

@@ -44,7 +44,8 @@ func TestSameFileAgainIsLeftAlone(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 0)
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 	s.db().SetNow(func() time.Time { return at })
-	csv := nodetest.CSV(20) + nodetest.CSV(20)[len(nodetest.Header):] // equal rows within a file stay
+	// equal rows within a file stay
+	csv := nodetest.CSV(20) + nodetest.CSV(20)[len(nodetest.Header):]
 	first, err := s.Import(t.Context(), strings.NewReader(csv), Source{Name: "a.csv", Part: Train})
 	if err != nil || first.Added != 40 || first.Already {
 		t.Fatalf("%+v, %v", first, err)
@@ -56,7 +57,8 @@ func TestSameFileAgainIsLeftAlone(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, again, err)
 		}
 		if text := again.String(); !strings.Contains(text,
-			"already imported at 2026-03-04T05:06:07Z as a.csv") || !strings.Contains(text, "0 rows added") {
+			"already imported at 2026-03-04T05:06:07Z as a.csv") ||
+			!strings.Contains(text, "0 rows added") {
 			t.Errorf("%s: %s", name, text)
 		}
 	}
@@ -151,13 +153,15 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 	}{
 		"gzip":       {zipped.String(), data.CSV{}, 7, 0},
 		"semicolons": {strings.ReplaceAll(nodetest.CSV(7), ",", ";"), data.CSV{}, 7, 0},
-		"decimal comma": {strings.ReplaceAll(strings.ReplaceAll(nodetest.CSV(7), ",", ";"), ".", ","),
+		"decimal comma": {strings.ReplaceAll(strings.ReplaceAll(nodetest.CSV(7), ",", ";"), ".",
+			","),
 			data.CSV{DecimalComma: true}, 7, 0},
 		"bad rows": {bad, data.CSV{SkipBad: 2}, 8, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := toyStore(t, t.TempDir(), 0)
-			done, err := s.Import(t.Context(), strings.NewReader(c.body), Source{Name: "a.csv", CSV: c.csv})
+			done, err := s.Import(t.Context(), strings.NewReader(c.body),
+				Source{Name: "a.csv", CSV: c.csv})
 			if err != nil || done.Added != c.rows || done.Skipped.Rows != c.skipped ||
 				s.List()[0].Skipped != c.skipped {
 				t.Errorf("%+v, %v", done, err)
@@ -183,11 +187,13 @@ func TestImportIDX(t *testing.T) {
 	if err := s.SetSchema(schema); err != nil {
 		t.Fatal(err)
 	}
-	images := "\x00\x00\x08\x03\x00\x00\x00\x02\x00\x00\x00\x02\x00\x00\x00\x02" + "\x00\x01\x02\x03\xff\xfe\xfd\xfc"
+	images := "\x00\x00\x08\x03\x00\x00\x00\x02\x00\x00\x00\x02\x00\x00\x00\x02" +
+		"\x00\x01\x02\x03\xff\xfe\xfd\xfc"
 	labels := "\x00\x00\x08\x01\x00\x00\x00\x02\x07\x03"
 	src := Source{Name: "train-images", Part: Train, Positive: 7}
 	for _, want := range []int{2, 0} {
-		done, err := s.ImportIDX(t.Context(), strings.NewReader(images), strings.NewReader(labels), src)
+		done, err := s.ImportIDX(t.Context(), strings.NewReader(images), strings.NewReader(labels),
+			src)
 		if err != nil || done.Added != want || done.Already != (want == 0) {
 			t.Errorf("%+v, %v", done, err)
 		}
@@ -196,7 +202,8 @@ func TestImportIDX(t *testing.T) {
 	if got, want := fmt.Sprint(rows, err), "[[0 1 2 3 1] [255 254 253 252 0]] <nil>"; got != want {
 		t.Errorf("rows are %s, want %s", got, want)
 	}
-	_, err = s.ImportIDX(t.Context(), strings.NewReader(images[:18]), strings.NewReader(labels), src)
+	_, err = s.ImportIDX(t.Context(), strings.NewReader(images[:18]), strings.NewReader(labels),
+		src)
 	nodetest.WantError(t, err, "train-images", "images", "ends within image 1 of 2")
 	wantNothing(t, s, 1)
 }
@@ -229,7 +236,8 @@ func TestLargeFileStreams(t *testing.T) {
 	tier.Limits.Require(t)
 	const size = 200 << 20
 	s := openTestStore(t, t.TempDir())
-	schema := nodetest.ParseSchema(t, `{"name":"wide","unit":"row","label":"y","ignore":["note"],"columns":[
+	schema := nodetest.ParseSchema(t,
+		`{"name":"wide","unit":"row","label":"y","ignore":["note"],"columns":[
 		{"name":"x","kind":"numeric","min":0,"max":1},{"name":"y","kind":"boolean"}]}`)
 	if err := s.SetSchema(schema); err != nil {
 		t.Fatal(err)
@@ -338,7 +346,8 @@ func TestImportOfOtherFormats(t *testing.T) {
 	for format, c := range map[data.Format]struct{ schema, file, want string }{
 		data.FormatJSONL: {`{"name":"events","unit":"purchase","label":"next","columns":[{"name":"user","kind":"id","min":1,"max":9},{"name":"at","kind":"time"},
 			{"name":"past","kind":"sequence","length":2,"max":99,"of":"next","by":"user"},{"name":"next","kind":"id","min":1,"max":99}]}`,
-			`{"user":3,"at":20,"next":41}` + "\n" + `{"user":3,"at":10,"next":40}` + "\n" + `{"user":4,"at":30,"next":41}`,
+			`{"user":3,"at":20,"next":41}` + "\n" + `{"user":3,"at":10,"next":40}` + "\n" +
+				`{"user":4,"at":30,"next":41}`,
 			"[[3 10 0 0 40] [3 20 0 40 41] [4 30 0 0 41]]"},
 		data.FormatText: {`{"name":"questions","unit":"question","label":"intent","columns":[{"name":"text","kind":"text","length":3,"buckets":10000,"words":2,"seed":7},
 			{"name":"intent","kind":"category","categories":["fee","card"]}]}`,

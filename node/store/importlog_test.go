@@ -60,7 +60,8 @@ func TestTheImportLogSeesEachWayIn(t *testing.T) {
 		{"cancelled", file(ended, f.csv("3@0=1")), "file 5, rows 5"},
 		{"dry runs", func() {
 			for _, text := range []string{"3@0=x", "3@0=1", "1@0=3", ""} {
-				_, _ = f.DryRun(t.Context(), "t", nil, strings.NewReader(f.csv(text)), nil, Source{})
+				_, _ = f.DryRun(t.Context(), "t", nil, strings.NewReader(f.csv(text)), nil,
+					Source{})
 			}
 		}, "file 5, rows 5"},
 		{"a bad row", rows("3@0=x"), "file 5, rows 5, bad rows 9"},
@@ -130,7 +131,8 @@ func TestBatchesWriteTheImportLogOnceAnHour(t *testing.T) {
 	for n := range 6 {
 		f.now = f.start.Add(time.Duration(n) * 20 * time.Minute)
 		before := s.db().Stats().Commits
-		_, err := s.Append(t.Context(), strings.NewReader(f.csv(fmt.Sprint(n+1, "@0=1"))), Source{}, "")
+		_, err := s.Append(t.Context(), strings.NewReader(f.csv(fmt.Sprint(n+1, "@0=1"))), Source{},
+			"")
 		must(t, err)
 		if commits := s.db().Stats().Commits - before; commits != 1 {
 			t.Errorf("batch %d takes %d commits", n, commits)

@@ -57,7 +57,8 @@ func pagesWritten(s *Store, calls int, call func(i int)) (pages int) {
 func TestSingleRowsWriteFewPages(t *testing.T) {
 	tier.Long.Require(t)
 	const rows = engine.JournalPages + 2
-	for name, more := range map[string][]schemas.Column{"plain": nil, "keyed": {orderKey, orderOwner}} {
+	for name, more := range map[string][]schemas.Column{"plain": nil,
+		"keyed": {orderKey, orderOwner}} {
 		s := ordersStore(t, more...)
 		importOrders(t, s, ordersFrom(1000, 9000), Source{})
 		for what, call := range map[string]func(int){
@@ -67,7 +68,8 @@ func TestSingleRowsWriteFewPages(t *testing.T) {
 			},
 		} {
 			if pages := pagesWritten(s, rows, call); pages > 2*rows {
-				t.Errorf("%s, %s: %d pages for %d, want at most two for each", name, what, pages, rows)
+				t.Errorf("%s, %s: %d pages for %d, want at most two for each", name, what, pages,
+					rows)
 			}
 		}
 		if s.db().Stats().UnsavedBlobs > 20 {
@@ -181,9 +183,10 @@ func TestWipedEndOfTheJournalIsDamage(t *testing.T) {
 		"all":         {func(b []byte) { clear(b) }, 7, true},
 		"last page":   {func(b []byte) { clear(b[6*pageBytes:][:pageBytes]) }, 1, true},
 		"from within": {func(b []byte) { clear(b[5*pageBytes+512:]) }, 2, true},
-		"erased":      {func(b []byte) { copy(b, bytes.Repeat([]byte{0xff}, 8*pageBytes)) }, 7, true},
-		"unused":      {func(b []byte) { clear(b[20*pageBytes:]) }, 0, false},
-		"cut":         {func(b []byte) { copy(b[6*pageBytes:], b[9*pageBytes:][:512]) }, 1, false},
+		"erased": {func(b []byte) { copy(b, bytes.Repeat([]byte{0xff}, 8*pageBytes)) }, 7,
+			true},
+		"unused": {func(b []byte) { clear(b[20*pageBytes:]) }, 0, false},
+		"cut":    {func(b []byte) { copy(b[6*pageBytes:], b[9*pageBytes:][:512]) }, 1, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := damagedCopy(t, dir, box, journalFile, c.how)

@@ -22,7 +22,8 @@ func (l *notedLedger) Inherit(b []byte) error {
 
 func TestNoRowIsRestoredBeforeItsLedger(t *testing.T) {
 	for _, tables := range [][]string{{"a"}, {"a", "b"}} {
-		from, s, l := newShop(t, tables...), newShop(t), &notedLedger{err: errors.New("disk is full")}
+		from, s, l := newShop(t, tables...), newShop(t),
+			&notedLedger{err: errors.New("disk is full")}
 		without := from.backup("")
 		from.SetLedger(l)
 		s.SetLedger(l)

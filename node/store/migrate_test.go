@@ -58,7 +58,8 @@ func TestReleasedStoresOpenWhole(t *testing.T) {
 		dir := unpack(t, fixture)
 		for name, want := range stores {
 			opened := []*Store{reopen(t, openTestStore(t, filepath.Join(dir, name)))}
-			if b, err := os.ReadFile(filepath.Join(dir, name+".backup")); err == nil && tier.Long.Enabled() {
+			if b, err := os.ReadFile(filepath.Join(dir, name+".backup")); err == nil &&
+				tier.Long.Enabled() {
 				opened = append(opened, openTestStore(t, t.TempDir())) // scrypt takes a second
 				_, err = opened[1].Restore(t.Context(), bytes.NewReader(b),
 					seal.Unlock{Passphrase: "a passphrase for tests"}, 0, nil)
@@ -66,7 +67,8 @@ func TestReleasedStoresOpenWhole(t *testing.T) {
 			}
 			for _, s := range opened {
 				if got := fmt.Sprintf("%.8x", sha256.Sum256([]byte(contents(t, s)))); got != want {
-					t.Errorf("%s of %s has the contents %s, want %s", s.db().Path(), fixture, got, want)
+					t.Errorf("%s of %s has the contents %s, want %s", s.db().Path(), fixture, got,
+						want)
 				}
 				wantNothing(t, s, len(s.List()))
 			}

@@ -81,7 +81,8 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 		if done > feedbackBlock {
 			return
 		}
-		if taken, err := s.AddOutcomes(last, true, time.Time{}); err != nil || taken.Corrected != 2 {
+		if taken, err := s.AddOutcomes(last, true, time.Time{}); err != nil ||
+			taken.Corrected != 2 {
 			t.Fatal(taken, err)
 		}
 		must(t, s.db().CollectGarbage())
@@ -90,7 +91,8 @@ func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
 		t.Errorf("damage %q, error %v", s.Damage(), err)
 	}
 	to := openTestStore(t, t.TempDir())
-	if _, err = to.Restore(t.Context(), &out, unlock, 0, nil); err != nil || contents(t, to) != want {
+	if _, err = to.Restore(t.Context(), &out, unlock, 0, nil); err != nil ||
+		contents(t, to) != want {
 		t.Errorf("the backup has another state, error %v", err)
 	}
 	wantCount(t, s, Train, 399)

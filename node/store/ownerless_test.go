@@ -36,7 +36,8 @@ func lateOwner(t *testing.T, file string) (*forgetful, *Store, func(file string)
 		return got
 	}
 	add(file)
-	schema.Ignore, schema.Columns = nil, append(schema.Columns, schemas.Column{Name: "who", Owner: true})
+	schema.Ignore, schema.Columns = nil, append(schema.Columns,
+		schemas.Column{Name: "who", Owner: true})
 	schema.Complete()
 	_, err = f.SetSchema("", schema)
 	f.ok(err)
@@ -46,7 +47,8 @@ func lateOwner(t *testing.T, file string) (*forgetful, *Store, func(file string)
 func (f *forgetful) wantOwner(id string, rows int, gaps string) {
 	f.t.Helper()
 	if o := f.owner(id); o.Count() != rows || strings.Join(o.Gaps(), ",") != gaps {
-		f.t.Errorf("%s has %d rows and the gaps %v, want %d and %q", id, o.Count(), o.Gaps(), rows, gaps)
+		f.t.Errorf("%s has %d rows and the gaps %v, want %d and %q", id, o.Count(), o.Gaps(), rows,
+			gaps)
 	}
 }
 

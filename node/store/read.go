@@ -29,8 +29,9 @@ func (s *Store) CountAs(schema *schemas.Schema, part Part) (int, error) {
 }
 
 // PrivateRows returns the rows that a private job trains on, in terms of a schema. Rows are split
-// by the digest of their file, so one row more would change the split of all others. An import with training
-// rows therefore counts whole, with its validation rows. Only keys can hold some of its rows back.
+// by the digest of their file, so one row more would change the split of all others. An import with
+// training rows therefore counts whole, with its validation rows. Only keys can hold some of its
+// rows back.
 func (s *Store) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	return s.table.PrivateRows(schema)
 }

@@ -21,7 +21,8 @@ func (s *Store) FileDamaged() bool { return s.table.FileDamaged() }
 // all rows of a block.
 func (s *Store) DamagedRows() (n int) { return s.table.DamagedRows() }
 
-// Damage describes the known damage and how to repair it. It returns an empty string if there is none.
+// Damage describes the known damage and how to repair it. It returns an empty string if there is
+// none.
 func (s *Store) Damage() string { return s.table.Damage() }
 
 // Repair reads all tables, or only the named one. It drops the blocks of rows that are damaged, and
@@ -82,7 +83,8 @@ func (t *Tables) rebuild(ctx context.Context, s *slot, r *Repair, dryRun bool) e
 	if s.store == nil && !errors.Is(s.err, engine.ErrDamaged) {
 		return s.err
 	}
-	return recovery.Rebuild(ctx, s.dir, engine.Config{Key: t.key.Sub("store"), Log: t.log}, t.policy, s.table(), r, dryRun,
+	return recovery.Rebuild(ctx, s.dir, engine.Config{Key: t.key.Sub("store"), Log: t.log},
+		t.policy, s.table(), r, dryRun,
 		func(path string) error { return t.swap(ctx, s, path) })
 }
 

@@ -83,10 +83,12 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 
 			lock, unlock := nodetest.LockPair(t)
 			var backup bytes.Buffer
-			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), engine.RepairHint, "--skip-damaged")
+			nodetest.WantError(t, f.Backup(t.Context(), "", &backup, lock), engine.RepairHint,
+				"--skip-damaged")
 			backup.Reset()
 			var lacks []Loss
-			f.ok(f.BackupSound(t.Context(), "", &backup, lock, func(l Loss) { lacks = append(lacks, l) }))
+			f.ok(f.BackupSound(t.Context(), "", &backup, lock,
+				func(l Loss) { lacks = append(lacks, l) }))
 			all, want := f.repaired(), []Loss{{"orders", id, "orders.csv", engine.MaxBlockRows}}
 			if !slices.Equal(lacks, want) || !slices.Equal(all[0].Lost, want) ||
 				all[0].Rows != engine.MaxBlockRows+9 || !all[1].Sound() {
@@ -98,7 +100,8 @@ func TestRepairDropsOnlyDamagedBlocks(t *testing.T) {
 			f.restart()
 			for _, s := range []*Store{f.named("orders"), elsewhere.named("orders")} {
 				wantAmong(t, s, before, engine.MaxBlockRows)
-				wantImported(t, importOrders(t, s, file, Source{}), engine.MaxBlockRows, 0, engine.MaxBlockRows+9, 0)
+				wantImported(t, importOrders(t, s, file, Source{}), engine.MaxBlockRows, 0,
+					engine.MaxBlockRows+9, 0)
 				wantAmong(t, s, before, 0)
 				if !importOrders(t, s, file, Source{}).Already {
 					t.Error("the file is imported a third time")
@@ -131,7 +134,8 @@ func TestRepairOfImagesAndTexts(t *testing.T) {
 			t.Errorf("%+v", all)
 		}
 		importCSV(t, s, Train, file)
-		if after, err := s.Rows(Train); err != nil || !slices.EqualFunc(before, after, func(a, b schemas.Row) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
+		if after, err := s.Rows(Train); err != nil || !slices.EqualFunc(before, after,
+			func(a, b schemas.Row) bool { return fmt.Sprint(a) == fmt.Sprint(b) }) {
 			t.Errorf("%s: %d rows, or others than before: %v", schema.Name, len(after), err)
 		}
 	}
@@ -301,7 +305,8 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 	tier.Long.Require(t)
 	seed := 3 + testseed.Of(t)
 	rng := randv2.New(randv2.NewPCG(seed, 0))
-	for _, imports := range []int{1, 12} { // with buckets inside their parent, and with branch pages
+	// with buckets inside their parent, and with branch pages
+	for _, imports := range []int{1, 12} {
 		dir, box, before := busyShop(t, imports)
 		sound, starts := usedPages(t, dir)
 		for i := range tier.Size(40) / 2 {
@@ -319,7 +324,8 @@ func TestRepairOfAnyFlippedBit(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				f := damagedCopy(t, dir, box, file, func(b []byte) { b[at] ^= 1 << bit })
 				all, err := f.Repair(t.Context(), "", false)
-				if err != nil || f.Damage() != "" || len(all[0].Lost) > 1 || len(all[0].Warnings) > 0 {
+				if err != nil || f.Damage() != "" || len(all[0].Lost) > 1 ||
+					len(all[0].Warnings) > 0 {
 					t.Fatalf("%v, %+v", err, all)
 				}
 				s := f.Main()

@@ -23,7 +23,8 @@ func TestRestoreSurvivesAFaultAtEachWrite(t *testing.T) {
 				return
 			}
 			wantCount(t, s, Train, 2501)
-			if err := s.AddExample("p", make(schemas.Row, 129), time.Now()); !errors.Is(err, ErrAnswered) {
+			if err := s.AddExample("p", make(schemas.Row, 129), time.Now()); !errors.Is(err,
+				ErrAnswered) {
 				t.Errorf("answered twice: %v", err)
 			}
 		})

@@ -13,7 +13,8 @@ import (
 func (t *Tables) node() retention.Node {
 	n := retention.Node{Policy: t.policy}
 	for _, s := range t.tables() {
-		n.Tables = append(n.Tables, retention.NamedTable{Name: s.name(), Table: s.table(), Err: s.err})
+		n.Tables = append(n.Tables, retention.NamedTable{Name: s.name(), Table: s.table(),
+			Err: s.err})
 	}
 	return n
 }
@@ -107,7 +108,8 @@ func (t *Tables) Expire(ctx context.Context, how Sweep) ([]Expiry, error) {
 	t.sweeping.Lock()
 	defer t.sweeping.Unlock()
 	last, _ := t.Expiries()
-	all, err := t.node().Expire(ctx, how, last, func(name string) bool { return t.named(name) != nil })
+	all, err := t.node().Expire(ctx, how, last,
+		func(name string) bool { return t.named(name) != nil })
 	t.swept.Store(&all)
 	return slices.Clone(all), err
 }

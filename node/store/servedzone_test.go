@@ -27,7 +27,8 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 	} {
 		f, other := newForgetful(t), timedSchema(t, "+03:00")
 		other.Name = "visits"
-		f.SetServed(func() []*schemas.Schema { return []*schemas.Schema{other, timedSchema(t, c.release)} })
+		f.SetServed(
+			func() []*schemas.Schema { return []*schemas.Schema{other, timedSchema(t, c.release)} })
 		const file = "at,price,back\n2025-12-01T12:00:00Z,1,1\n"
 		src := Source{Name: "day.csv", Part: Train, CSV: data.CSV{Zone: c.flag}}
 		schema := timedSchema(t, c.schema)
@@ -65,7 +66,8 @@ func TestAZoneThatAFileHasNotedMovesNoAnswers(t *testing.T) {
 	for release, want := range zones {
 		f := newForgetful(t)
 		if release != "no release" {
-			f.SetServed(func() []*schemas.Schema { return []*schemas.Schema{schema.WithZone(release)} })
+			f.SetServed(
+				func() []*schemas.Schema { return []*schemas.Schema{schema.WithZone(release)} })
 		}
 		s, err := f.SetSchema("", schema)
 		must(t, err)
@@ -89,7 +91,8 @@ func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
 		if !first {
 			wantOrder(t, s, data.CSV{}, "2025-12-01 21:00;1;1", "12-01 21:00", 1, 21)
 		}
-		_, err = s.Import(t.Context(), bytes.NewReader(file), Source{Name: "day.parquet", Part: Train})
+		_, err = s.Import(t.Context(), bytes.NewReader(file),
+			Source{Name: "day.parquet", Part: Train})
 		must(t, err)
 		rows, err := s.RowsAs(s.Schema(), Train)
 		must(t, err)

@@ -33,7 +33,8 @@ func (f *forgetful) shop(schema *schemas.Schema, text string) (*Store, Imported)
 	f.t.Helper()
 	s, err := f.SetSchema("", schema)
 	f.ok(err)
-	got, err := s.Import(f.t.Context(), strings.NewReader(text), Source{Name: "day.csv", Part: Train})
+	got, err := s.Import(f.t.Context(), strings.NewReader(text),
+		Source{Name: "day.csv", Part: Train})
 	f.ok(err)
 	return s, got
 }
@@ -82,14 +83,17 @@ func TestWhichJobsAGrowingTableFits(t *testing.T) {
 		want  string
 		edits []string
 	}{
-		{"", []string{`["card","cash"]`, `["bill","card"],"open":true`, "1000", `9e9,"longTail":true`}},
+		{"", []string{`["card","cash"]`, `["bill","card"],"open":true`, "1000",
+			`9e9,"longTail":true`}},
 		{"", []string{pay, "", `"boolean"}`, `"boolean"}` + pay}},
 		{"", []string{pay, ""}},
 		{"", withCoupon},
 		{"", []string{`"pay"`, `"payment"`, `["who"]`, `["pay"]`}},
-		{"column payment is missing, and the job does not know column pay", []string{`"pay"`, `"payment"`}},
+		{"column payment is missing, and the job does not know column pay",
+			[]string{`"pay"`, `"payment"`}},
 		{"column who is missing", withOwner},
-		{"column x is missing", []string{pay, pay + `,{"name":"x","kind":"boolean","required":true}`}},
+		{"column x is missing",
+			[]string{pay, pay + `,{"name":"x","kind":"boolean","required":true}`}},
 		{"column n is numeric, the job wants id", []string{`"numeric"`, `"id","min":1`}},
 		{"the label is y, the job wants n", []string{`"label":"y"`, `"label":"n"`}},
 	} {
@@ -134,7 +138,8 @@ func TestTableGainsAnOptionalColumn(t *testing.T) {
 			_, err := f.Main().Restore(t.Context(), &saved, unlock, 0, nil)
 			f.ok(err)
 			job := firstDraft(t, withCoupon...).WithoutKeys()
-			if rows, err := f.Main().RowsAs(job, Train); err != nil || fmt.Sprint(rows[3]) != "[3 NaN 0 1]" {
+			if rows, err := f.Main().RowsAs(job, Train); err != nil ||
+				fmt.Sprint(rows[3]) != "[3 NaN 0 1]" {
 				t.Fatalf("a new job reads %.60s, %v", fmt.Sprint(rows), err)
 			}
 
@@ -154,7 +159,8 @@ func TestGainedColumnIsShownAndErased(t *testing.T) {
 	newer := firstDraft(t, slices.Concat(withOwner, withCoupon)...)
 	f.shop(newer, "who,n,pay,y,coupon\nann,3,card,1,1\nbob,4,cash,1,0\n")
 	f.restart()
-	if shown := fmt.Sprintf("%+v", f.erase("ann").Tables); !strings.Contains(shown, "coupon:<nil>") ||
+	if shown := fmt.Sprintf("%+v", f.erase("ann").Tables); !strings.Contains(shown,
+		"coupon:<nil>") ||
 		!strings.Contains(shown, "coupon:true") {
 		t.Errorf("the owner sees %s", shown)
 	}
@@ -181,7 +187,8 @@ func TestSchemaToShareFollowsTheDraftsRules(t *testing.T) {
 		}
 	}
 	want("[card cash voucher kind 0 kind 1 kind 2 kind 3]")
-	f.ok(s.SetSchema(firstDraft(t, append(withOwner, `"cash"`, `"Barter"`)...))) // a person's choice
+	// a person's choice
+	f.ok(s.SetSchema(firstDraft(t, append(withOwner, `"cash"`, `"Barter"`)...)))
 	want("[card cash barter voucher kind 0 kind 1 kind 2 kind 3]")
 }
 

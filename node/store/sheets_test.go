@@ -94,8 +94,8 @@ func (s *sheetTable) want(name string, rows int, says string) Imported {
 	must(s.t, err)
 	said := fmt.Sprint(done, done.Skipped.Warnings, done.Overlap)
 	if got := s.stored(); got != rows || !strings.Contains(said, says) {
-		s.t.Fatalf("after sheet %q the table has %d rows, want %d and %q: %s", name, got, rows, says,
-			said)
+		s.t.Fatalf("after sheet %q the table has %d rows, want %d and %q: %s", name, got, rows,
+			says, said)
 	}
 	return done
 }
@@ -160,8 +160,8 @@ func TestEachSheetOfAWorkbookIsImportedOnce(t *testing.T) {
 				done, err = s.try(name)
 			}
 			if err != nil || s.stored() != len(want) || done.Added != len(want)-before {
-				s.t.Fatalf("%q, import %d: %v, %v; %d rows, want %d", order, i, done, err, s.stored(),
-					len(want))
+				s.t.Fatalf("%q, import %d: %v, %v; %d rows, want %d", order, i, done, err,
+					s.stored(), len(want))
 			}
 			if earlier && i == 0 {
 				s.forgetSheets()
@@ -394,9 +394,10 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 	t.Parallel()
 	s := newSheetTable(t, fourSheets)
 	s.Store = openTestStore(t, t.TempDir())
-	schema := &schemas.Schema{Name: "v", Unit: "row", Label: "y", Grow: true, Columns: []schemas.Column{
-		{Name: "y", Kind: schemas.Boolean}, {Name: "at", Kind: schemas.Time},
-		{Name: "hour", Part: schemas.PartHour, Of: "at"}}}
+	schema := &schemas.Schema{Name: "v", Unit: "row", Label: "y", Grow: true,
+		Columns: []schemas.Column{
+			{Name: "y", Kind: schemas.Boolean}, {Name: "at", Kind: schemas.Time},
+			{Name: "hour", Part: schemas.PartHour, Of: "at"}}}
 	schema.Complete()
 	must(t, s.SetSchema(schema))
 	s.want("a", 3, "")
@@ -412,9 +413,10 @@ func TestSharedRowsGetTheirOwners(t *testing.T) {
 // visitTable returns a table that grows, with a time and these keys.
 func visitTable(t *testing.T, keys ...string) *Store {
 	t.Helper()
-	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true, Columns: []schemas.Column{
-		{Name: "id", Kind: schemas.Numeric, Max: 99}, {Name: "at", Kind: schemas.Time},
-		{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "y", Kind: schemas.Boolean}}}
+	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true,
+		Columns: []schemas.Column{
+			{Name: "id", Kind: schemas.Numeric, Max: 99}, {Name: "at", Kind: schemas.Time},
+			{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "y", Kind: schemas.Boolean}}}
 	for _, key := range keys {
 		if key == "id" {
 			schema.Columns[0] = schemas.Column{Name: "id", Key: true}

@@ -73,7 +73,9 @@ func (sn *Snapshot) Read(i int, into *Batch) error { return sn.base.Read(i, into
 
 // Scan calls each for every row, in order, until it returns an error. Both arguments are valid only
 // during the call.
-func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error { return sn.base.Scan(each) }
+func (sn *Snapshot) Scan(each func(row schemas.Row, m *Meta) error) error {
+	return sn.base.Scan(each)
+}
 
 // CheckStableSplit returns ErrUnstableSplit if a private job cannot use the table.
 func (sn *Snapshot) CheckStableSplit() error { return table.CheckStableSplit(sn.base.State()) }

@@ -18,7 +18,8 @@ func sessionStore(b *testing.B) *Store {
 	s := openTestStore(b, b.TempDir())
 	must(b, s.SetSchema(schema))
 	_, err := s.Import(b.Context(), &sessionsReader{rest: append(bytes.Clone(header), '\n'),
-		line: body, left: int64(tier.Size(100_000)) * int64(len(body)) / 12_330}, Source{Name: "sessions.csv"})
+		line: body, left: int64(tier.Size(100_000)) * int64(len(body)) / 12_330},
+		Source{Name: "sessions.csv"})
 	must(b, err)
 	return s
 }

@@ -448,7 +448,8 @@ func TestFlippedBitsNeverPassSilently(t *testing.T) {
 		nodetest.WriteFile(t, path, b)
 		if err := survives(path, box, want); err != nil {
 			if errors.Is(err, errWrongRows) {
-				t.Errorf("seed %d, byte %d of page %d, bit %x: %v", seed, at%4096, at/4096, bit, err)
+				t.Errorf("seed %d, byte %d of page %d, bit %x: %v", seed, at%4096, at/4096, bit,
+					err)
 			}
 			refused++
 		}
@@ -492,7 +493,8 @@ func survives(path string, box *seal.Box, want []schemas.Row) error {
 		return err
 	}
 	again, err := s.Rows(Train)
-	if err != nil || len(again) != len(rows)+60 || fmt.Sprint(again[:len(rows)]) != fmt.Sprint(rows) {
+	if err != nil || len(again) != len(rows)+60 ||
+		fmt.Sprint(again[:len(rows)]) != fmt.Sprint(rows) {
 		return fmt.Errorf("%w after an import: %d, %v", errWrongRows, len(again), err)
 	}
 	return nil

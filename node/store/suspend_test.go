@@ -39,7 +39,8 @@ func TestARestoreHidesWhoIsSuspendedNow(t *testing.T) {
 	f.add("a", "77@-3=1 5@-2=2 6@-2=3")
 	f.ok(f.Suspend(t.Context(), []string{"77"}))
 	var backup bytes.Buffer
-	f.ok(f.Backup(t.Context(), "", &backup, seal.Lock{Passphrase: "many voices, one song", Work: 1}))
+	f.ok(f.Backup(t.Context(), "", &backup, seal.Lock{Passphrase: "many voices, one song",
+		Work: 1}))
 	for id, want := range map[string]string{"5": "1 3", "": "1 2 3"} {
 		_, err := f.Drop("a")
 		f.ok(err)

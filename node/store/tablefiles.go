@@ -40,8 +40,8 @@ func OpenTables(dir string, dataKey *seal.Box) (*Tables, error) {
 	return OpenTablesLogged(dir, dataKey, nil)
 }
 
-// OpenTablesLogged is OpenTables with a log, which may be nil. It tells of the progress when a store
-// of an earlier version is converted.
+// OpenTablesLogged is OpenTables with a log, which may be nil. It tells of the progress when a
+// store of an earlier version is converted.
 func OpenTablesLogged(dir string, dataKey *seal.Box, log *slog.Logger) (*Tables, error) {
 	unlock, err := lockDir(dir)
 	if err != nil {
@@ -125,8 +125,9 @@ func (t *Tables) openOther(dir string) error {
 	case has(dir, FileName):
 		return t.take(t.openSlot(dir))
 	case has(dir, KeysFileName): // the file may come back, and then needs them
-		return t.take(&slot{dir: dir, err: fmt.Errorf("%s is missing; put it back, or drop the table",
-			filepath.Join(dir, FileName))})
+		return t.take(&slot{dir: dir,
+			err: fmt.Errorf("%s is missing; put it back, or drop the table",
+				filepath.Join(dir, FileName))})
 	}
 	_ = os.Remove(dir) // only if it is empty
 	return nil
@@ -244,6 +245,7 @@ func noteMissingFirst(dir string) {
 	_, rows := os.Lstat(filepath.Join(dir, FileName))
 	_, keys := os.Lstat(filepath.Join(dir, KeysFileName))
 	if errors.Is(rows, fs.ErrNotExist) && keys == nil {
-		sealedfile.RecordRepair(dir, FileName, "was missing, so its table is gone; restore a backup, or import again")
+		sealedfile.RecordRepair(dir, FileName,
+			"was missing, so its table is gone; restore a backup, or import again")
 	}
 }

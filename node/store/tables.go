@@ -151,8 +151,8 @@ func (t *Tables) find(name string) (*slot, error) {
 	all := t.tables()
 	switch latest := t.named(*t.latest.Load()); {
 	case name != "":
-		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s", table.ShortName(name),
-			namesOf(all)), ErrNoTable)
+		return nil, usererr.WithKind(fmt.Errorf("there is no table %q; the node has: %s",
+			table.ShortName(name), namesOf(all)), ErrNoTable)
 	case len(all) == 0:
 		return nil, ErrNoSchema
 	case len(all) == 1:
@@ -161,7 +161,8 @@ func (t *Tables) find(name string) (*slot, error) {
 		!slices.ContainsFunc(all, func(s *slot) bool { return s != latest && s.hasRows() }):
 		return latest, nil
 	}
-	return nil, usererr.WithKind(fmt.Errorf("the node has several tables: %s", namesOf(all)), ErrWhichTable)
+	return nil, usererr.WithKind(fmt.Errorf("the node has several tables: %s", namesOf(all)),
+		ErrWhichTable)
 }
 
 // Main returns what Find does for an empty name, or else the store that Open would open. It is nil
@@ -230,7 +231,8 @@ func (s *slot) describe() Table {
 	return table
 }
 
-// Damage describes the known damage of all tables and how to repair it. It is empty if there is none.
+// Damage describes the known damage of all tables and how to repair it. It is empty if there is
+// none.
 func (t *Tables) Damage() string {
 	var texts []string
 	all := t.List()
@@ -311,7 +313,8 @@ func (t *Tables) target(name string, schema *schemas.Schema) (*slot, *schemas.Sc
 	empty := !slices.ContainsFunc(all, (*slot).hasRows)
 	if twins := twinsOf(schema, all); known == nil && name == "" && !empty && len(twins) > 0 {
 		return nil, nil, usererr.WithKind(fmt.Errorf(
-			"schema %s would start a new table with the columns of table %s", table.ShortName(schema.Name),
+			"schema %s would start a new table with the columns of table %s",
+			table.ShortName(schema.Name),
 			namesOf(twins)), ErrWhichTable)
 	}
 	return known, &renamed, nil
@@ -425,7 +428,8 @@ func (t *Tables) DropEmpty(ctx context.Context, name string) (Table, error) {
 	}
 	defer tx.Abort()
 	if len(tx.Imports()) > 0 {
-		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows", table.ShortName(tx.Schema().Name)), ErrHoldsRows)
+		return Table{}, usererr.WithKind(fmt.Errorf("table %s holds rows",
+			table.ShortName(tx.Schema().Name)), ErrHoldsRows)
 	}
 	return t.drop(t.named(tx.Schema().Name))
 }
@@ -437,8 +441,8 @@ func (t *Tables) drop(s *slot) (Table, error) {
 	}
 	t.replace([]*slot{s})
 	if err := t.destroy(s); err != nil {
-		return gone, fmt.Errorf("table %s is dropped; the next start removes its files: %w", gone.Name,
-			err)
+		return gone, fmt.Errorf("table %s is dropped; the next start removes its files: %w",
+			gone.Name, err)
 	}
 	return gone, nil
 }

@@ -97,7 +97,8 @@ func TestTextsAreStoredCompactlyAndComeBack(t *testing.T) {
 }
 
 func TestATableTakesNoDigest(t *testing.T) {
-	s := newForgetful(t).textTable(withEncoder+`,"dim":4,"digest":"`+toyEncoding.Digest+`"`, noOwner)
+	s := newForgetful(t).textTable(withEncoder+`,"dim":4,"digest":"`+toyEncoding.Digest+`"`,
+		noOwner)
 	if c := s.Schema().Columns[2]; c.Digest != "" || c.Dim != 0 || c.Encoder != "tiny" {
 		t.Errorf("the table has %+v", c)
 	}
@@ -153,7 +154,8 @@ func TestALongerExportGivesHashedRowsTheirTexts(t *testing.T) {
 	f := newForgetful(t)
 	var rows, texts []string
 	for i := range 120 {
-		rows, texts = append(rows, fmt.Sprintf("%d@0=w%d", i+1, i)), append(texts, fmt.Sprint("w", i))
+		rows, texts = append(rows, fmt.Sprintf("%d@0=w%d", i+1, i)), append(texts,
+			fmt.Sprint("w", i))
 	}
 	f.textTable(onlyHashes, noOwner)
 	f.add("a", strings.Join(rows[:100], " "))
@@ -218,7 +220,8 @@ func TestVectorsGoWithTheirRows(t *testing.T) {
 	cache(t, f.named("a"), "old erased long replaced stays deleted absent")
 	f.restart()
 	s := f.named("a")
-	wantVectors(t, s, "deleted erased long old replaced stays", vectorcache.Progress{Rows: 6, Cut: 1})
+	wantVectors(t, s, "deleted erased long old replaced stays",
+		vectorcache.Progress{Rows: 6, Cut: 1})
 	if o := f.owner("2").Tables[0]; !slices.Equal(o.Encoded, []string{"n"}) {
 		t.Errorf("shown: %+v", o)
 	}
@@ -290,7 +293,8 @@ func TestChanceDuplicatesOfHashedRowsAreNotLostInSilence(t *testing.T) {
 		warned := strings.Contains(fmt.Sprint(got.Skipped.Warnings), "2 rows of rows.csv")
 		if got.Replaced != c.replaced || got.Added != 600-c.replaced ||
 			hashed != c.stored-c.replaced || warned != (c.replaced > 0) {
-			t.Errorf("beside %d rows: %s, %d hashed, %q", c.stored, got, hashed, got.Skipped.Warnings)
+			t.Errorf("beside %d rows: %s, %d hashed, %q", c.stored, got, hashed,
+				got.Skipped.Warnings)
 		}
 	}
 }

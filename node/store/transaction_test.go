@@ -80,7 +80,8 @@ func listOf(t *testing.T, sn *Snapshot) (list []listed) {
 			inBlocks += sn.CountIn(i, part)
 		}
 		if sn.Count(part) != counts[part] || inBlocks != counts[part] {
-			t.Errorf("%d %s rows, counted as %d and %d", counts[part], part, sn.Count(part), inBlocks)
+			t.Errorf("%d %s rows, counted as %d and %d", counts[part], part, sn.Count(part),
+				inBlocks)
 		}
 	}
 	return list
@@ -135,7 +136,8 @@ func (m *listModel) step(tx *table.Tx, rng *rand.Rand) error {
 	switch x := rng.IntN(3); rng.IntN(6) {
 	case 0:
 		for k := range m.imports {
-			m.imports[k] = slices.DeleteFunc(m.imports[k], func(r listed) bool { return hit(r.income) })
+			m.imports[k] = slices.DeleteFunc(m.imports[k],
+				func(r listed) bool { return hit(r.income) })
 		}
 		if x == 0 {
 			tx.Destroy()
@@ -225,8 +227,10 @@ func TestChangesAgainstAList(t *testing.T) {
 func TestOlderBlocksAreWidened(t *testing.T) {
 	s := toyStore(t, t.TempDir(), 2)
 	grown := nodetest.Schema(t)
-	grown.Columns = append(grown.Columns, schemas.Column{Name: "order", Kind: schemas.Key, Key: true},
-		schemas.Column{Name: "customer", Kind: schemas.ID, Hashed: true, Owner: true, Min: 1, Max: 1e15})
+	grown.Columns = append(grown.Columns, schemas.Column{Name: "order", Kind: schemas.Key,
+		Key: true},
+		schemas.Column{Name: "customer", Kind: schemas.ID, Hashed: true, Owner: true, Min: 1,
+			Max: 1e15})
 	must(t, s.SetSchema(grown))
 	lock, unlock := nodetest.LockPair(t)
 	restored := openTestStore(t, t.TempDir())

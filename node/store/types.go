@@ -19,7 +19,8 @@ type (
 	Meta = engine.Meta
 	// Batch holds the rows of one block.
 	Batch = engine.Batch
-	// BlockVersion is equal for two blocks of an open store only if they show the same rows, as long as none are erased.
+	// BlockVersion is equal for two blocks of an open store only if they show the same rows, as
+	// long as none are erased.
 	BlockVersion = engine.BlockVersion
 	// Import describes an imported file, or all feedback.
 	Import = engine.Import

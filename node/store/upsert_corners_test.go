@@ -33,8 +33,8 @@ func TestCorrectionOfTwoPredictionsWithOneKeyKeepsTheRow(t *testing.T) {
 		s := ordersStore(t, orderKey)
 		must(t, s.AddExample("first", orderRow(t, s, 1, false), s.db().Now()))
 		rows := []schemas.Row{orderRow(t, s, 1, paid)}
-		_, err := s.AddOutcomes([]Outcome{{ID: "second", Rows: rows}, {ID: "first", Rows: rows}}, true,
-			s.db().Now())
+		_, err := s.AddOutcomes([]Outcome{{ID: "second", Rows: rows}, {ID: "first", Rows: rows}},
+			true, s.db().Now())
 		must(t, err)
 		if got, err := s.Rows(Train); err != nil || !slices.EqualFunc(got, rows, sameValues) {
 			t.Errorf("the table has %v, want %v: %v", got, rows, err)

@@ -70,8 +70,8 @@ func BenchmarkKeyed(b *testing.B) {
 		const batches = 500
 		defer watchHeap(b)()
 		for range batches {
-			got, err := s.Append(b.Context(), bytes.NewBufferString(ordersFrom(rows, rows+100)), Source{},
-				fmt.Sprint(rows))
+			got, err := s.Append(b.Context(), bytes.NewBufferString(ordersFrom(rows, rows+100)),
+				Source{}, fmt.Sprint(rows))
 			rows += 100
 			if err != nil || got.Added != 100 {
 				b.Fatal(got.Added, err)

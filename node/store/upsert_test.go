@@ -78,8 +78,8 @@ func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recogn
 	t.Helper()
 	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged ||
 		got.Recognised != recognised {
-		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added, replaced,
-			unchanged, recognised)
+		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added,
+			replaced, unchanged, recognised)
 	}
 }
 
@@ -131,7 +131,8 @@ func TestKeyedTableIsAMap(t *testing.T) {
 			restored, err := s.Restore(t.Context(), bytes.NewReader(file), unlock, 0, nil)
 			must(t, err)
 			for n, id := range from {
-				from[n] = restored[slices.IndexFunc(list, func(i Import) bool { return i.ID == id })].ID
+				from[n] = restored[slices.IndexFunc(list,
+					func(i Import) bool { return i.ID == id })].ID
 			}
 		case draw < 4 && len(s.List()) > 0:
 			gone, err := s.Delete(s.List()[chance.IntN(len(s.List()))].ID)
@@ -141,7 +142,8 @@ func TestKeyedTableIsAMap(t *testing.T) {
 		default:
 			numbers := chance.Perm(4000)[:1+chance.IntN(1500)]
 			total, part := chance.IntN(2), Parts()[chance.IntN(3)]
-			got, id := sendOrders(t, s, orderLines(numbers, func(int) int { return total }), part, draw > 7)
+			got, id := sendOrders(t, s, orderLines(numbers, func(int) int { return total }), part,
+				draw > 7)
 			var counts [3]int
 			if behind && slices.ContainsFunc(numbers, func(n int) bool { return first[n] == 0 }) {
 				now, behind = table.UnknownFirstSeen, false

@@ -66,7 +66,8 @@ func TestFullExportsAreValidatedByTheirChanges(t *testing.T) {
 func TestNewImagesAreValidatedByMostOfTheirPixels(t *testing.T) {
 	f := &till{newForgetful(t), rand.New(rand.NewPCG(1, 2))}
 	schema := &schemas.Schema{Name: "t", Unit: "image", Label: "ok", Image: []int{1, 3}, Grow: true,
-		Columns: []schemas.Column{{Name: "id", Kind: schemas.Key, Key: true}, {Name: "ok", Kind: schemas.Boolean}}}
+		Columns: []schemas.Column{{Name: "id", Kind: schemas.Key, Key: true},
+			{Name: "ok", Kind: schemas.Boolean}}}
 	schema.Complete()
 	_, err := f.SetSchema("t", schema)
 	f.ok(err)
@@ -84,7 +85,8 @@ func TestNewImagesAreValidatedByMostOfTheirPixels(t *testing.T) {
 	f.passes(export, false)
 	export += images(10, .01, 1)
 	f.passes(export, false)
-	f.refuses(export+images(10, .01, .01), "in the new rows, its numbers are about 100 times smaller")
+	f.refuses(export+images(10, .01, .01),
+		"in the new rows, its numbers are about 100 times smaller")
 }
 
 func TestConfirmedBatchSetsTheScale(t *testing.T) {

@@ -110,7 +110,8 @@ func TestUnitsAndDigitsAreRemembered(t *testing.T) {
 	f.passes(f.file(9, "4826300012345671", "$", 1), false)
 	f.passes(f.file(9, "4826300012345670", "", 1), false) // one id in ten ends so
 	f.restart()
-	f.refuses(f.file(9, "a", "¥", 1), "column amount: this value is in ¥, and earlier imports are in $")
+	f.refuses(f.file(9, "a", "¥", 1),
+		"column amount: this value is in ¥, and earlier imports are in $")
 	f.passes(f.file(9, "a", "¥", 1), true)
 	f.passes(f.file(9, "a", "¥", 1), false)
 

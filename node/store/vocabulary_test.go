@@ -157,7 +157,8 @@ func TestRowsUnderWayKeepABlankedWord(t *testing.T) {
 		s, _ := f.shop(firstDraft(t, withOwner...), annAndBob)
 		g := data.NewGrowth(s.Schema())
 		f.erase("ann")
-		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []schemas.Row{{7, 6, 2, 1}}}}, false, f.now)
+		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []schemas.Row{{7, 6, 2, 1}}}},
+			false, f.now)
 		f.ok(err)
 		wantWords(t, s, want)
 	})

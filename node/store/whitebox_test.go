@@ -30,7 +30,8 @@ func dataKey(t testing.TB, dir string) *seal.Box {
 // openFaulty is Open with a function that can make each durable write fail.
 func openFaulty(dir string, key *seal.Box, beforeWrite func() error) (*Store, error) {
 	key = key.Sub("store")
-	return open(dir, engine.Config{Key: key, BeforeWrite: beforeWrite}, table.NewPolicy(dir, key), nil)
+	return open(dir, engine.Config{Key: key, BeforeWrite: beforeWrite}, table.NewPolicy(dir, key),
+		nil)
 }
 
 // flipBlock flips a bit of a block's rows. The file's pages stay valid.

@@ -26,7 +26,8 @@ func BenchmarkSingleRows(b *testing.B) {
 		more []schemas.Column
 	}{{"plain", nil}, {"key,owner,time", []schemas.Column{orderKey, orderOwner, at}}} {
 		for _, held := range []int{0, tier.Size(1_000_000)} {
-			b.Run(fmt.Sprint(c.name, "/", held), func(b *testing.B) { singleRowsInto(b, c.more, held) })
+			b.Run(fmt.Sprint(c.name, "/", held),
+				func(b *testing.B) { singleRowsInto(b, c.more, held) })
 		}
 	}
 }
@@ -47,7 +48,8 @@ func singleRowsInto(b *testing.B, more []schemas.Column, held int) {
 		first := next
 		must(b, data.ReadCSV(strings.NewReader(file(rows)), "", s.Schema(),
 			func(line int, row schemas.Row) error {
-				all = append(all, Outcome{ID: fmt.Sprint(first, "/", line), Rows: []schemas.Row{row}})
+				all = append(all, Outcome{ID: fmt.Sprint(first, "/", line),
+					Rows: []schemas.Row{row}})
 				return nil
 			}))
 		_, err := s.AddOutcomes(all, false, time.Now())

@@ -10,8 +10,9 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Appender adds rows to the end of an import, as a part of a transaction. It fills the import's last
-// block before it starts another, so that many small commits make no more blocks than a large one.
+// Appender adds rows to the end of an import, as a part of a transaction. It fills the import's
+// last block before it starts another, so that many small commits make no more blocks than a large
+// one.
 type Appender struct {
 	tx     *Tx
 	Import *ImportRecord // the transaction's own; commit sets Order and the numbers of rows
@@ -29,8 +30,9 @@ const feedbackRows = 256
 // NewImport adds an import without rows. The store must have a schema.
 func (tx *Tx) NewImport(name string, shares Shares) *Appender {
 	digest := tx.schema.Digest()
-	return tx.AddImport(ImportRecord{Shares: shares, Import: Import{ID: tx.NewImportID(), File: name,
-		Schema: hex.EncodeToString(digest[:]), Time: tx.db.now().UTC().Truncate(time.Second)}})
+	return tx.AddImport(ImportRecord{Shares: shares,
+		Import: Import{ID: tx.NewImportID(), File: name,
+			Schema: hex.EncodeToString(digest[:]), Time: tx.db.now().UTC().Truncate(time.Second)}})
 }
 
 // AddImport adds an import with a given record, and without rows.
@@ -132,7 +134,8 @@ func WithFeedbackKey(m Meta, key FeedbackKey) Meta {
 // may be added afterwards.
 func (a *Appender) Close() error {
 	a.flush()
-	a.tx.appenders = slices.DeleteFunc(a.tx.appenders, func(other *Appender) bool { return other == a })
+	a.tx.appenders = slices.DeleteFunc(a.tx.appenders,
+		func(other *Appender) bool { return other == a })
 	return a.err
 }
 

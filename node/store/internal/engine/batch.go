@@ -36,7 +36,9 @@ type Batch struct {
 func (b *Batch) Len() int { return len(b.Meta) }
 
 // Row returns row i. It is valid until the next read into b.
-func (b *Batch) Row(i int) schemas.Row { return b.values[i*b.width : (i+1)*b.width : (i+1)*b.width] }
+func (b *Batch) Row(i int) schemas.Row {
+	return b.values[i*b.width : (i+1)*b.width : (i+1)*b.width]
+}
 
 // resize makes room for rows, whose contents are then undefined.
 func (b *Batch) resize(rows, width int) {

@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// maxFlippedBytes is the length of the longest bytes in which a flipped bit is searched for. The time
-// grows with its square: a page of the index of keys has 16 kB, and takes a second.
+// maxFlippedBytes is the length of the longest bytes in which a flipped bit is searched for. The
+// time grows with its square: a page of the index of keys has 16 kB, and takes a second.
 const maxFlippedBytes = 64 << 10
 
 // flipBack flips each bit of b in turn until sound returns true, and reports whether it did.

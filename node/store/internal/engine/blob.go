@@ -177,7 +177,8 @@ func (db *DB) collect(minimum int) error {
 		return nil
 	}
 	for ; len(ids) > 0; ids = db.takeGarbage(manyBlobs) {
-		if err := db.update(func(btx *bbolt.Tx) error { return deleteBlobs(btx, ids) }); err != nil {
+		err := db.update(func(btx *bbolt.Tx) error { return deleteBlobs(btx, ids) })
+		if err != nil {
 			db.retireUnused(ids)
 			return onlyIf(!diskspace.IsFull(err), err)
 		}

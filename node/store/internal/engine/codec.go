@@ -195,7 +195,8 @@ func (b *Batch) decodeMeta(r *canon.Reader) {
 
 // readColumn reads n numbers of a form into every step-th place of into.
 func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
-	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64}, form) {
+	if !slices.Contains([]uint64{formConstant, formByte, formShort, formFloat32, formFloat64},
+		form) {
 		r.Fail("an unknown form of a column")
 	}
 	size := n * int(form&0xf)
@@ -222,7 +223,8 @@ func readColumn(r *canon.Reader, form uint64, into []float64, n, step int) {
 		}
 	case formFloat32:
 		for i := range n {
-			into[i*step] = orMissing(float64(math.Float32frombits(binary.LittleEndian.Uint32(in[4*i:]))))
+			into[i*step] = orMissing(
+				float64(math.Float32frombits(binary.LittleEndian.Uint32(in[4*i:]))))
 		}
 	default:
 		for i := range n {

@@ -11,7 +11,8 @@ import (
 // Every number comes back with its bits, whichever form its column takes.
 func TestColumnsKeepEveryBit(t *testing.T) {
 	edges := []float64{0, math.Copysign(0, -1), 1, 254, 255, 256, 65534, 65535, 65536, -1, 0.5, 0.1,
-		1 << 24, 1<<24 + 1, 1e15, math.MaxFloat32, 1e39, 5e-324, math.NaN(), -math.NaN(), math.Inf(1)}
+		1 << 24, 1<<24 + 1, 1e15, math.MaxFloat32, 1e39, 5e-324, math.NaN(), -math.NaN(),
+		math.Inf(1)}
 	var out Batch
 	for _, x := range edges {
 		for _, y := range edges {
@@ -20,7 +21,9 @@ func TestColumnsKeepEveryBit(t *testing.T) {
 			in.add(schemas.Row{y, x}, Meta{Part: Train, feedbackKey: FeedbackKey{2}})
 			must(t, out.decode(in.encode(&Shape{}), 2, nil))
 			if !slices.Equal(in.Meta, out.Meta) || !slices.EqualFunc(in.values, out.values,
-				func(a, b float64) bool { return math.Float64bits(orMissing(a)) == math.Float64bits(b) }) {
+				func(a, b float64) bool {
+					return math.Float64bits(orMissing(a)) == math.Float64bits(b)
+				}) {
 				t.Fatalf("%v became %v, %+v", in.values, out.values, out.Meta)
 			}
 		}
@@ -33,6 +36,7 @@ func FuzzBlockOfImages(f *testing.F) {
 	f.Add(b.encode(&Shape{image: [2]int{1, 3}}))
 	f.Fuzz(func(_ *testing.T, plain []byte) {
 		_ = new(Batch).decode(plain, 4, nil)
-		_ = new(Batch).decode(plain, 5, &widening{places: []int{0, 3, 4, 1}, blank: make(schemas.Row, 5)})
+		_ = new(Batch).decode(plain, 5,
+			&widening{places: []int{0, 3, 4, 1}, blank: make(schemas.Row, 5)})
 	})
 }

@@ -18,8 +18,8 @@ import (
 var ErrKeyRemains = errors.New("the rows are removed; their key still exists, and the next start " +
 	"destroys it")
 
-// Commit makes the transaction visible and durable, and ends it. After an error other than ErrKeyRemains
-// nothing has changed.
+// Commit makes the transaction visible and durable, and ends it. After an error other than
+// ErrKeyRemains nothing has changed.
 func (tx *Tx) Commit() error {
 	defer tx.Abort()
 	if err := tx.Lock(context.Background()); err != nil || tx.dry != nil {
@@ -68,7 +68,8 @@ func (tx *Tx) wrappingKey(next *State) (*seal.Box, error) {
 	}
 	if tx.destroys {
 		next.key = next.key.next()
-		if err := tx.db.exclusively(func() error { return tx.db.keys.renew(next.key) }); err != nil {
+		err := tx.db.exclusively(func() error { return tx.db.keys.renew(next.key) })
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -138,7 +139,8 @@ func (tx *Tx) recount() error {
 			return errors.New("some rows have no import or no part")
 		}
 		r.addRows(b, 1)
-		if old := base.Block(place); old != nil && b.hidden > 0 && !bytes.Equal(b.marks, old.marks) {
+		if old := base.Block(place); old != nil && b.hidden > 0 &&
+			!bytes.Equal(b.marks, old.marks) {
 			tx.hides = true
 		}
 	}

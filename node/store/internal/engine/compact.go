@@ -54,7 +54,8 @@ func (db *DB) shrinkClosed() error {
 	if err != nil {
 		return nil
 	}
-	if errors.Join(next.Close(), old.Close()) != nil || osfile.Rename(db.newPath(), db.path) != nil {
+	if errors.Join(next.Close(), old.Close()) != nil ||
+		osfile.Rename(db.newPath(), db.path) != nil {
 		_ = os.Remove(db.newPath())
 	}
 	return db.open(false)

@@ -48,7 +48,8 @@ func (d *knownDamage) in(st *State) map[string]damagedRows {
 	for _, b := range st.Blocks {
 		bad := found[b.ImportID]
 		if d.blobs[b.body.id] {
-			found[b.ImportID] = damagedRows{cmp.Or(bad.first, before[b.ImportID]+1), bad.count + b.Len()}
+			found[b.ImportID] = damagedRows{cmp.Or(bad.first, before[b.ImportID]+1),
+				bad.count + b.Len()}
 		}
 		before[b.ImportID] += b.Len()
 	}
@@ -96,10 +97,12 @@ func (db *DB) Damage() string {
 	var texts []string
 	for _, r := range st.Imports {
 		if bad := found[r.ID]; bad.count == 1 {
-			texts = append(texts, fmt.Sprintf("row %d of import %s is damaged", bad.first, r.Public().ID))
+			texts = append(texts, fmt.Sprintf("row %d of import %s is damaged", bad.first,
+				r.Public().ID))
 		} else if bad.count > 1 {
-			texts = append(texts, fmt.Sprintf("%d rows of import %s are damaged, the first is row %d",
-				bad.count, r.Public().ID, bad.first))
+			texts = append(texts,
+				fmt.Sprintf("%d rows of import %s are damaged, the first is row %d",
+					bad.count, r.Public().ID, bad.first))
 		}
 	}
 	if len(texts) == 0 {
@@ -156,7 +159,8 @@ func (db *DB) checkDirectory() error {
 			return err
 		}
 		for e := range st.entries() {
-			if id := e.content().id; id != 0 && btx.Bucket(bucketBlobs).Bucket(numberKey(id)) == nil {
+			if id := e.content().id; id != 0 &&
+				btx.Bucket(bucketBlobs).Bucket(numberKey(id)) == nil {
 				return damagef("block %d is missing", id)
 			}
 		}
@@ -164,8 +168,9 @@ func (db *DB) checkDirectory() error {
 	})
 }
 
-// VerifyPages checks the file's pages as Open does, through a reader that may limit the rate. A page
-// that is written meanwhile may look damaged, so on damage it checks again while nobody can write.
+// VerifyPages checks the file's pages as Open does, through a reader that may limit the rate. A
+// page that is written meanwhile may look damaged, so on damage it checks again while nobody can
+// write.
 func (db *DB) VerifyPages(ctx context.Context, through func(io.ReaderAt) io.ReaderAt) error {
 	if checkPagesBy(db.path, through) == nil || ctx.Err() != nil {
 		return nil

@@ -20,8 +20,10 @@ func TestMissingContentsAreFound(t *testing.T) {
 		"no meta":        func(btx *bbolt.Tx) error { return btx.DeleteBucket(bucketMeta) },
 		"no rows":        func(btx *bbolt.Tx) error { return btx.DeleteBucket(bucketBlobs) },
 		"nothing at all": func(btx *bbolt.Tx) error { return dropAll(btx) },
-		"no root":        func(btx *bbolt.Tx) error { return btx.Bucket(bucketMeta).Delete(metaRoot) },
-		"no schema":      func(btx *bbolt.Tx) error { return btx.Bucket(bucketMeta).Delete(metaSchema) },
+		"no root": func(btx *bbolt.Tx) error {
+			return btx.Bucket(bucketMeta).Delete(metaRoot)
+		},
+		"no schema": func(btx *bbolt.Tx) error { return btx.Bucket(bucketMeta).Delete(metaSchema) },
 		"imports swapped": func(btx *bbolt.Tx) error {
 			return btx.Bucket(bucketDirectory).Put([]byte("iffffffff"), []byte("x"))
 		},
@@ -86,10 +88,11 @@ func TestMovedRowsAreFoundOut(t *testing.T) {
 		change func(btx *bbolt.Tx) error
 		says   []string
 	}{
-		"moved to another key":    {put(1, first), second},
-		"moved to another import": {put(2, other), []string{"row 2049 of import", "does not verify"}},
-		"one bit flipped":         {put(1, flipped), second},
-		"cut":                     {put(1, []byte("x")), second},
+		"moved to another key": {put(1, first), second},
+		"moved to another import": {put(2, other),
+			[]string{"row 2049 of import", "does not verify"}},
+		"one bit flipped": {put(1, flipped), second},
+		"cut":             {put(1, []byte("x")), second},
 		"dropped in the midst": {func(btx *bbolt.Tx) error {
 			return deleteBlobs(btx, []uint64{blocks[1].body.id})
 		}, []string{"block", "is missing", RepairHint}},
@@ -164,7 +167,8 @@ func TestCutStoreIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := len(c.seen) * int(c.size) // what follows is room for more
-	for _, n := range []int{0, 1, 64, 4095, 4096, 5000, 8192, 12288, used / 2, used - 4096, used - 1} {
+	for _, n := range []int{0, 1, 64, 4095, 4096, 5000, 8192, 12288, used / 2, used - 4096,
+		used - 1} {
 		nodetest.WriteFile(t, path, whole[:n])
 		_, err := openIn(dir)
 		nodetest.WantError(t, err, path, "the file is damaged", RepairHint)

@@ -139,8 +139,8 @@ func (db *DB) exclusively(f func() error) error {
 	})
 }
 
-// Close saves the journal, unless a transaction is under way, and releases the files. It leaves a broken
-// store open: closing would wait forever for the locks that bbolt still holds.
+// Close saves the journal, unless a transaction is under way, and releases the files. It leaves a
+// broken store open: closing would wait forever for the locks that bbolt still holds.
 func (db *DB) Close() error {
 	if tx := db.tryEdit(); tx != nil {
 		_ = tx.EndJournal() // otherwise the next Open does

@@ -12,8 +12,8 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// delta is a small transaction as the journal has it: whole records and values, and of each block only
-// the rows that differ.
+// delta is a small transaction as the journal has it: whole records and values, and of each block
+// only the rows that differ.
 type delta struct {
 	imports []*ImportRecord // as they are afterwards
 	blocks  []blockDelta
@@ -29,8 +29,8 @@ type blockDelta struct {
 	plain  []byte
 }
 
-// delta describes a transaction whose state is counted. ok is false if it removes a block or an import,
-// changes only marks, or changes the schema by more than growth.
+// delta describes a transaction whose state is counted. ok is false if it removes a block or an
+// import, changes only marks, or changes the schema by more than growth.
 func (tx *Tx) delta() (d *delta, ok bool) {
 	d = &delta{values: map[string][]byte{}, hints: tx.hints}
 	if tx.newSchema {

@@ -98,8 +98,8 @@ func (db *DB) loadSchema(btx *bbolt.Tx, st *State) error {
 	}
 	b, err := db.box.Open(metaPlace(metaSchema), sealed)
 	if err != nil {
-		return usererr.WithKind(fmt.Errorf("schema: %w: it is damaged, or was sealed under other keys than "+
-			"those beside the store", err), ErrDamaged)
+		return usererr.WithKind(fmt.Errorf("schema: %w: it is damaged, or was sealed under other "+
+			"keys than those beside the store", err), ErrDamaged)
 	}
 	if st.Schema, err = schemas.ParseSchema(b); err != nil {
 		return err
@@ -141,7 +141,8 @@ func (db *DB) loadDirectory(btx *bbolt.Tx, st *State) error {
 
 // sort orders the imports and values of a state that is not yet in use.
 func (st *State) sort() {
-	slices.SortFunc(st.Imports, func(a, b *ImportRecord) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortFunc(st.Imports,
+		func(a, b *ImportRecord) int { return cmp.Compare(a.Order, b.Order) })
 	slices.SortFunc(st.values, func(a, b *value) int { return compareName(a, b.name) })
 }
 

@@ -6,7 +6,8 @@
 //	tx, err := db.Edit(ctx)
 //	defer tx.Abort()
 //	tx.SetSchema(schema)
-//	_, err = tx.NewImport("a.csv", engine.DefaultShares()).Add(row, engine.Meta{Part: engine.Train})
+//	to := tx.NewImport("a.csv", engine.DefaultShares())
+//	_, err = to.Add(row, engine.Meta{Part: engine.Train})
 //	err = tx.Commit()
 //
 // Rows are stored in blocks, each sealed under a random key. A directory lists the blocks with

@@ -39,8 +39,8 @@ func (e *blockError) Error() string {
 	if e.count == 1 {
 		return fmt.Sprintf("row %d of import %s: %v; %s", e.first, e.id, e.err, RepairHint)
 	}
-	return fmt.Sprintf("rows %d to %d of import %s: %v; %s", e.first, e.first+e.count-1, e.id, e.err,
-		RepairHint)
+	return fmt.Sprintf("rows %d to %d of import %s: %v; %s", e.first, e.first+e.count-1, e.id,
+		e.err, RepairHint)
 }
 func (e *blockError) Unwrap() error { return e.err }
 
@@ -52,7 +52,8 @@ func IsBlockError(err error) bool { return errors.As(err, new(*blockError)) }
 const (
 	RepairHint       = "choir data repair keeps what is sound"
 	olderCopyHint    = "remove it, and restore a backup or import the data again"
-	newerVersionHint = "a newer choir wrote it; use that one, or restore a backup that this one made"
+	newerVersionHint = "a newer choir wrote it; use that one, or restore a backup that this " +
+		"one made"
 )
 
 // errRepairAdvised marks an error to which AdviseRepair has added its advice.

@@ -79,10 +79,12 @@ func (tx *Tx) FindFeedback(key FeedbackKey, rows *Rows) (int, error) {
 // RepairFeedbackIndex updates an index that lags behind the rows. The Tx must hold the lock.
 func (tx *Tx) RepairFeedbackIndex() error { return tx.db.repairFeedbackIndex() }
 
-// maxDroppedHints is the number of hints that one bbolt transaction removes. Each may cost a page of memory.
+// maxDroppedHints is the number of hints that one bbolt transaction removes. Each may cost a page
+// of memory.
 const maxDroppedHints = 512
 
-// dropHints removes hints with the commit, unless they are many: repairFeedbackIndex removes the rest.
+// dropHints removes hints with the commit, unless they are many: repairFeedbackIndex removes the
+// rest.
 func (tx *Tx) dropHints(answers ...FeedbackKey) {
 	for _, d := range answers {
 		if _, changed := tx.hints[d]; changed || len(tx.hints) < maxDroppedHints {
@@ -210,7 +212,8 @@ func (m *hintRepair) gather(sn *Snapshot) error {
 			return err
 		}
 		for i := range rows.Meta {
-			if d := rows.Meta[i].feedbackKey; d != (FeedbackKey{}) && d[0] >= m.from[0] && int(d[0]) < m.end {
+			if d := rows.Meta[i].feedbackKey; d != (FeedbackKey{}) && d[0] >= m.from[0] &&
+				int(d[0]) < m.end {
 				m.want = append(m.want, hint{d, b.Place})
 			}
 		}

@@ -132,7 +132,9 @@ func appendSmall(t testing.TB, db *DB, csv string) {
 }
 
 // addFeedback stores a row for each prediction that has none, and returns their number.
-func addFeedback(t testing.TB, db *DB, row schemas.Row, at int64, ids ...string) (added int, _ error) {
+func addFeedback(
+	t testing.TB, db *DB, row schemas.Row, at int64, ids ...string,
+) (added int, _ error) {
 	err := commitEdit(t, db, func(tx *Tx) error {
 		must(t, tx.RepairFeedbackIndex())
 		var to *Appender

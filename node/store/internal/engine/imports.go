@@ -41,8 +41,8 @@ type ImportRecord struct {
 	Hidden   int    `json:"hidden,omitempty"`   // rows, besides Rows
 	// the part of each row follows from its key alone, or in feedback from its prediction
 	ByKey bool `json:"by_key,omitempty"`
-	// Rows that damage took. The record stays even without rows: it gives those that come back their
-	// first day, and so keeps them from a second privacy budget.
+	// Rows that damage took. The record stays even without rows: it gives those that come back
+	// their first day, and so keeps them from a second privacy budget.
 	Lost int `json:"lost,omitempty"`
 	// it lacks rows of its sheet, because other imports of the workbook had them
 	Partial bool `json:"partial,omitempty"`
@@ -58,13 +58,14 @@ type ValidationResult struct {
 	Warnings []string       `json:"doubts,omitempty"`  // those with which its rows were stored
 	WarnedAt int64          `json:"doubted,omitempty"` // when, in seconds since 1970
 
-	Pending map[string]validate.Pending `json:"pending,omitempty"` // what would end Warnings, by column
+	// what would end Warnings, by column
+	Pending map[string]validate.Pending `json:"pending,omitempty"`
 	// one for each of Warnings; versions before protocol 5 store none
 	Codes []reasons.Warning `json:"doubt_codes,omitempty"`
 }
 
-// ReadSettings says with which settings a file was read. It is zero without any, and for the imports of
-// earlier releases. The sheet is known only once the file is open.
+// ReadSettings says with which settings a file was read. It is zero without any, and for the
+// imports of earlier releases. The sheet is known only once the file is open.
 type ReadSettings struct {
 	Settings string `json:"settings,omitempty"` // a digest, because they may name values
 	// a digest of the name of the sheet, if the file is a workbook with several
@@ -106,7 +107,9 @@ func (r *ImportRecord) addRows(b *Block, sign int) {
 }
 
 // clearCounts makes the record one without rows.
-func (r *ImportRecord) clearCounts() { r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0 }
+func (r *ImportRecord) clearCounts() {
+	r.Rows, r.Train, r.Validation, r.Held, r.Hidden = 0, 0, 0, 0, 0
+}
 
 // PartOf returns the part of row n of the file, counted from 1.
 func (r *ImportRecord) PartOf(n int) Part { return PartOfRow(r.Shares, r.Digest, n) }
@@ -133,7 +136,8 @@ func (r *ImportRecord) Public() Import {
 	return i
 }
 
-// EditImport returns the transaction's copy of a record, which the caller may edit; nil if there is none.
+// EditImport returns the transaction's copy of a record, which the caller may edit; nil if there is
+// none.
 func (tx *Tx) EditImport(id string) *ImportRecord {
 	if r, changed := tx.imports[id]; changed {
 		return r
@@ -147,8 +151,8 @@ func (tx *Tx) EditImport(id string) *ImportRecord {
 	return &own
 }
 
-// Imports returns the imports as the transaction has left them, oldest first. Their counts are those
-// before the transaction.
+// Imports returns the imports as the transaction has left them, oldest first. Their counts are
+// those before the transaction.
 func (tx *Tx) Imports() []*ImportRecord {
 	all := make([]*ImportRecord, 0, len(tx.base.state.Imports)+len(tx.added))
 	for _, r := range tx.base.state.Imports {

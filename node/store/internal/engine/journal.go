@@ -18,10 +18,10 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// A bbolt transaction writes a whole block again, and a dozen pages of bbolt's own. For rows that come
-// one at a time, that wears out flash. So a small transaction writes only what it changed, as one page
-// of a journal, and its blobs and entries stay in memory. The next ordinary commit is a checkpoint:
-// it saves them, and the journal starts again. After a crash, Open replays the journal.
+// A bbolt transaction writes a whole block again, and a dozen pages of bbolt's own. For rows that
+// come one at a time, that wears out flash. So a small transaction writes only what it changed, as
+// one page of a journal, and its blobs and entries stay in memory. The next ordinary commit is a
+// checkpoint: it saves them, and the journal starts again. After a crash, Open replays the journal.
 //
 // The journal's key follows from the wrapping key and from the root of the last checkpoint. Pages
 // from before that do not open, and a destruction reaches old copies of the journal, too.
@@ -102,8 +102,8 @@ func (db *DB) closeJournal() {
 	}
 }
 
-// keepsJournal reports whether there is a journal after the transaction's checkpoint. It starts one for
-// a small transaction.
+// keepsJournal reports whether there is a journal after the transaction's checkpoint. It starts one
+// for a small transaction.
 func (tx *Tx) keepsJournal() bool {
 	j := &tx.db.journal
 	if tx.small && j.file == nil && !j.marked {
@@ -214,7 +214,8 @@ func (db *DB) saveJournal(btx *bbolt.Tx, wrap *seal.Box, keep bool) (err error) 
 	if keep {
 		now = journalLayout
 	}
-	return errors.Join(err, putHints(btx, j.hints), btx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
+	return errors.Join(err, putHints(btx, j.hints),
+		btx.Bucket(bucketMeta).Put(metaLayout, []byte(now)))
 }
 
 // restartJournal follows a checkpoint, which has saved the state of a version. box is that of the

@@ -70,8 +70,8 @@ func openKeyFile(path string, box *seal.Box) (*keyFile, error) {
 	}
 	plain, err := k.box.Open([]byte("keys"), sealed)
 	if err != nil {
-		return k, usererr.WithKind(fmt.Errorf("%s: %w: it is damaged, or was sealed under other keys than "+
-			"those beside it", path, err), ErrDamaged)
+		return k, usererr.WithKind(fmt.Errorf("%s: %w: it is damaged, or was sealed under other "+
+			"keys than those beside it", path, err), ErrDamaged)
 	}
 	return k, k.decode(plain)
 }
@@ -127,7 +127,8 @@ func (k *keyFile) open(name string) (*seal.Box, error) {
 func (k *keyFile) hasLater(than keyName) bool {
 	for name := range k.keys {
 		store, generation, _ := strings.Cut(name, ".")
-		if n, _ := strconv.ParseUint(generation, 10, 64); store == than.store && n > than.generation {
+		if n, _ := strconv.ParseUint(generation, 10, 64); store == than.store &&
+			n > than.generation {
 			return true
 		}
 	}
@@ -202,7 +203,8 @@ func (k *keyFile) write(keys map[string][]byte) error {
 		defer before.Release()
 	}
 	if err := k.replace(k.box.Seal([]byte("keys"), w.Buf)); err != nil {
-		return errors.Join(usererr.WithKind(DiskError(err), errKeysUnchanged), shred.File(k.newPath()))
+		return errors.Join(usererr.WithKind(DiskError(err), errKeysUnchanged),
+			shred.File(k.newPath()))
 	}
 	if err := osfile.SyncDir(filepath.Dir(k.path)); err != nil {
 		return DiskError(err)

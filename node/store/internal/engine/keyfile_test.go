@@ -24,7 +24,8 @@ func TestValuesAreEncryptedAtRest(t *testing.T) {
 	dir := t.TempDir()
 	db := openTestDB(t, dir)
 	const planted, number = "planted-category-4711", 13579.246801357913
-	schema := nodetest.ParseSchema(t, `{"name":"secret","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","min":0,"max":1e6},
+	schema := nodetest.ParseSchema(t,
+		`{"name":"secret","unit":"row","label":"y","columns":[{"name":"x","kind":"numeric","min":0,"max":1e6},
 		{"name":"y","kind":"boolean"}],"ignore":["note"]}`)
 	setSchema(t, db, schema)
 	row := fmt.Sprintf("%v,1,%s\n", number, planted)
@@ -48,7 +49,8 @@ func TestValuesAreEncryptedAtRest(t *testing.T) {
 	db = openTestDB(t, dir)
 	importCSV(t, db, Train, "x,y,note\n"+strings.Repeat(row, 50)+"\n")
 	a, b := db.State().Blocks[0], db.State().Blocks[1]
-	if a.body.key == b.body.key || bytes.Equal(sealedBlock(t, db, a)[24:], sealedBlock(t, db, b)[24:]) {
+	if a.body.key == b.body.key ||
+		bytes.Equal(sealedBlock(t, db, a)[24:], sealedBlock(t, db, b)[24:]) {
 		t.Error("two blocks of equal rows are sealed alike")
 	}
 }

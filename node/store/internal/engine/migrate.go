@@ -32,7 +32,8 @@ import (
 //  3. Each further one moves some rows into blocks. Later blocks use the pages that it frees.
 //  4. The last one removes the old buckets, and destroys the old keys as a deletion does.
 //
-// After every bbolt transaction each row is in exactly one of the layouts, and the next start goes on.
+// After every bbolt transaction each row is in exactly one of the layouts, and the next start goes
+// on.
 const oldLayout = "2"
 
 var (
@@ -111,8 +112,8 @@ func (db migration) oldImportsIn(btx *bbolt.Tx) (imports []*oldImport, err error
 func (db migration) openOld(id string, sealed []byte) (*oldImport, error) {
 	box, err := db.keys.open(id)
 	if box == nil {
-		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file still "+
-			"has the import: it is an older copy; %s", id, olderCopyHint))
+		return nil, cmp.Or(err, fmt.Errorf("the key of import %s was destroyed, but this file "+
+			"still has the import: it is an older copy; %s", id, olderCopyHint))
 	}
 	plain, err := box.Open(oldRecordPlace(id), sealed)
 	if err != nil {
@@ -216,12 +217,12 @@ type importMigration struct {
 	keysStart int           // rows before those
 }
 
-// moveBytes is how much of the old rows one bbolt transaction moves. It bounds the free disk space that a
-// conversion needs.
+// moveBytes is how much of the old rows one bbolt transaction moves. It bounds the free disk space
+// that a conversion needs.
 const moveBytes = 1 << 20
 
-// step moves the next rows in one bbolt transaction. They keep their order, their part and their import's
-// id. Their arrival is the import's time, which for feedback is that of the newest row.
+// step moves the next rows in one bbolt transaction. They keep their order, their part and their
+// import's id. Their arrival is the import's time, which for feedback is that of the newest row.
 func (m *importMigration) step() error {
 	tx, err := m.db.Edit(context.Background())
 	if err != nil {
@@ -302,7 +303,8 @@ func (m *importMigration) add(to *Appender, n int, sealed []byte) error {
 	}
 	if m.Feedback {
 		if meta.feedbackKey = m.keys[n-1-m.keysStart]; meta.feedbackKey == (FeedbackKey{}) {
-			meta.feedbackKey = FeedbackKey(m.db.box.NewKey()) // it is lost; no prediction has this one
+			// it is lost; no prediction has this one
+			meta.feedbackKey = FeedbackKey(m.db.box.NewKey())
 		}
 	}
 	_, err = to.AddUnchecked(row, meta)

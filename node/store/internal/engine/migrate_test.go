@@ -87,7 +87,8 @@ func putOld(t *testing.T, btx *bbolt.Tx, r *ImportRecord, box *seal.Box, schema 
 	rows.FillPercent = 0.95
 	for n := 1; n <= r.Rows; n++ {
 		plain, err := schema.EncodeRow(oldRow(r, n))
-		must(t, errors.Join(err, rows.Put(numberKey(uint64(n)), box.Seal(oldRowPlace(r.ID, n), plain))))
+		must(t, errors.Join(err,
+			rows.Put(numberKey(uint64(n)), box.Seal(oldRowPlace(r.ID, n), plain))))
 		d := FeedbackKeyOf(fmt.Sprint(n))
 		if r.Feedback {
 			must(t, btx.Bucket(oldAnswers).Put(d[:], numberKey(uint64(n))))
@@ -188,7 +189,9 @@ func TestMigrationIsTold(t *testing.T) {
 // as it is.
 func TestMigrationOfADamagedStore(t *testing.T) {
 	o := makeOld(t, t.TempDir(), 9, 3)
-	rows := func(btx *bbolt.Tx) *bbolt.Bucket { return btx.Bucket(oldRows).Bucket([]byte("00000099")) }
+	rows := func(btx *bbolt.Tx) *bbolt.Bucket {
+		return btx.Bucket(oldRows).Bucket([]byte("00000099"))
+	}
 	raw(t, o.dir, func(btx *bbolt.Tx) error { return rows(btx).Delete(numberKey(4)) })
 	before := nodetest.ReadFiles(t, o.dir)
 	_, err := openIn(o.dir)

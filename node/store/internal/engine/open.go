@@ -128,15 +128,17 @@ func (db *DB) open(readOnly bool) error {
 
 func (db *DB) openFile(readOnly bool) (file *os.File, err error) {
 	err = db.catchDamage(func() error {
-		bolt, err := bbolt.Open(db.path, 0o600, &bbolt.Options{Timeout: time.Second, ReadOnly: readOnly,
-			OpenFile: func(name string, flag int, _ os.FileMode) (_ *os.File, err error) {
-				file, err = osfile.OpenFile(name, flag)
-				return file, err
-			}})
+		bolt, err := bbolt.Open(db.path, 0o600,
+			&bbolt.Options{Timeout: time.Second, ReadOnly: readOnly,
+				OpenFile: func(name string, flag int, _ os.FileMode) (_ *os.File, err error) {
+					file, err = osfile.OpenFile(name, flag)
+					return file, err
+				}})
 		if err != nil {
 			return err
 		}
-		if !isAt(file, db.path) { // another process replaced the file while this one waited for the lock
+		// another process replaced the file while this one waited for the lock
+		if !isAt(file, db.path) {
 			return errors.Join(ErrLocked, bolt.Close())
 		}
 		db.bolt.Store(bolt)
@@ -193,8 +195,9 @@ func (db *DB) prepare(fresh bool) error {
 	return nil
 }
 
-// upgradeLayout makes the buckets of this layout in a new store and in one of layout 2. It refuses a
-// store with missing buckets or of another version. missing is the error of a missing file of keys.
+// upgradeLayout makes the buckets of this layout in a new store and in one of layout 2. It refuses
+// a store with missing buckets or of another version. missing is the error of a missing file of
+// keys.
 func (db *DB) upgradeLayout(fresh bool, missing error) error {
 	found := ""
 	err := db.view(func(btx *bbolt.Tx) error {
@@ -279,11 +282,12 @@ func (db *DB) loadState(btx *bbolt.Tx, missing error) (err error) {
 	if db.keys.keys[st.key.String()] == nil {
 		switch {
 		case db.keys.hasLater(st.key):
-			return errors.New("rows were deleted, but this file still has them: it is an older copy; " +
-				olderCopyHint)
+			return errors.New(
+				"rows were deleted, but this file still has them: it is an older copy; " +
+					olderCopyHint)
 		case st.sum != 0 || btx.Bucket(oldImports) != nil:
-			return usererr.WithKind(cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the file that "+
-				"belongs to it", KeysFileName)), ErrDamaged)
+			return usererr.WithKind(cmp.Or(missing, fmt.Errorf("%s lacks its key: put back the "+
+				"file that belongs to it", KeysFileName)), ErrDamaged)
 		}
 		if err := db.keys.add(st.key); err != nil {
 			return err

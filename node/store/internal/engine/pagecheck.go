@@ -99,8 +99,8 @@ func newestMeta(f io.ReaderAt, length uint64) (c *pageChecker, root, free uint64
 			c = &pageChecker{f: f, size: size, seen: make([]bool, max(2, min(high, length/size)))}
 			root, free, newest = number(16), number(32), tx
 			if high < 3 || high > length/size {
-				c.metaDamage = damagef("it has %d bytes, want %d pages of %d; its end is missing", length,
-					high, size)
+				c.metaDamage = damagef("it has %d bytes, want %d pages of %d; its end is missing",
+					length, high, size)
 			} else if flipped {
 				c.metaDamage = damagef("a bit has flipped in page %d", at/size)
 			}

@@ -15,8 +15,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// damagedFile is a store's file that bbolt must not open. Its leaf pages are read one by one, without the
-// tree above them. What they hold is known by its form, and proven by its seal.
+// damagedFile is a store's file that bbolt must not open. Its leaf pages are read one by one,
+// without the tree above them. What they hold is known by its form, and proven by its seal.
 type damagedFile struct {
 	f     *os.File
 	size  int64 // of the file
@@ -149,7 +149,8 @@ func (r *scanResult) state() *State {
 type pageScanner struct {
 	*damagedFile
 	scanResult
-	fixesBits bool // whether it searches for flipped bits; free pages have too much that is outdated
+	// whether it searches for flipped bits; free pages have too much that is outdated
+	fixesBits bool
 
 	newRoot    bool // the leaf that is being read has the newest root so far
 	leafSchema []byte
@@ -160,7 +161,8 @@ func (w *damagedFile) scan(live []bool) *scanResult {
 	s := &pageScanner{damagedFile: w, fixesBits: live != nil}
 	s.entries = map[string]map[string][]byte{}
 	for id := int64(2); id < w.size/w.page; id++ {
-		if live != nil && (id >= int64(len(live)) || !live[id]) || !w.isLeaf(id*w.page, uint64(id)) {
+		if live != nil && (id >= int64(len(live)) || !live[id]) ||
+			!w.isLeaf(id*w.page, uint64(id)) {
 			continue
 		}
 		s.newRoot, s.leafSchema = false, nil
@@ -415,7 +417,8 @@ func (w *damagedFile) orphans(taken map[uint64]bool) (found []span) {
 			count(p) != 1 {
 			continue
 		}
-		if key, value := spansOf(id*w.page+pageHeader, p[pageHeader:]); key.n == 1 && !known[value] {
+		if key, value := spansOf(id*w.page+pageHeader, p[pageHeader:]); key.n == 1 &&
+			!known[value] {
 			found = append(found, value)
 		}
 	}

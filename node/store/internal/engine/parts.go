@@ -84,8 +84,8 @@ func CheckPart(p Part) error {
 	return fmt.Errorf("part %q, want train, validation or held", p)
 }
 
-// PartOfRow returns the part for row n of a file, counted from 1. It depends only on the file's digest,
-// n and the shares. So a file is always divided in the same way, and a row's values have no
+// PartOfRow returns the part for row n of a file, counted from 1. It depends only on the file's
+// digest, n and the shares. So a file is always divided in the same way, and a row's values have no
 // influence.
 func PartOfRow(s Shares, digest string, n int) Part {
 	text := append(make([]byte, 0, 128), "choir/split/v1|"...) // on the stack: it runs for each row

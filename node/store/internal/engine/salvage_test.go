@@ -61,8 +61,8 @@ func TestSalvageOfAFlippedElement(t *testing.T) {
 				w, err := openDamagedFile(path, box, keys)
 				must(t, err)
 				if found, _, whole := w.salvage(); !whole || found.layout != journalLayout {
-					t.Errorf("page %d of the tree, byte %d, bit %d: whole: %v, layout %q", i, at, bit,
-						whole, found.layout)
+					t.Errorf("page %d of the tree, byte %d, bit %d: whole: %v, layout %q", i, at,
+						bit, whole, found.layout)
 				}
 				must(t, w.f.Close())
 				overwrite(t, path, place, file[place:place+1])
@@ -108,10 +108,12 @@ func busyDB(t *testing.T) *DB {
 func TestSalvageReportsLostEntries(t *testing.T) {
 	db := busyDB(t)
 	st := db.State()
-	must(t, errors.Join(Hooks(db).CorruptEntry(st.Blocks[0]), Hooks(db).CorruptEntry(st.Imports[1])))
+	must(t, errors.Join(Hooks(db).CorruptEntry(st.Blocks[0]),
+		Hooks(db).CorruptEntry(st.Imports[1])))
 	s, err := Salvage(t.Context(), copyFiles(t, filepath.Dir(db.path)), Config{Key: db.box}, nil)
 	must(t, err)
-	if !s.Incomplete || s.JournalDamaged || !slices.Equal(s.Recreated, []string{st.Imports[1].ID}) ||
+	if !s.Incomplete || s.JournalDamaged ||
+		!slices.Equal(s.Recreated, []string{st.Imports[1].ID}) ||
 		len(s.Lost) != 1 || s.Lost[0].Import.ID != st.Imports[0].ID || s.Lost[0].Rows != 10 {
 		t.Errorf("%+v", s)
 	}

@@ -54,7 +54,8 @@ func maxStoreSize() int64 {
 // checkGrowth refuses rows of so many bytes if the store would pass its largest size.
 func (db *DB) checkGrowth(btx *bbolt.Tx, bytes int) error {
 	if btx.Size()-int64(btx.DB().Stats().FreeAlloc)+int64(bytes) > db.maxSize {
-		return fmt.Errorf("with these rows %w: a 32-bit program holds %d MiB", ErrTooLarge, db.maxSize>>20)
+		return fmt.Errorf("with these rows %w: a 32-bit program holds %d MiB", ErrTooLarge,
+			db.maxSize>>20)
 	}
 	return nil
 }
@@ -66,7 +67,9 @@ func isTooLarge(err error) bool {
 		strings.Contains(err.Error(), "mmap allocate error"))
 }
 
-// isSystemError reports whether an error of bbolt.Open comes from the machine, not from the file's bytes.
+// isSystemError reports whether an error of bbolt.Open comes from the machine, not from the file's
+// bytes.
 func isSystemError(err error) bool {
-	return errors.As(err, new(syscall.Errno)) || errors.Is(err, berrors.ErrTimeout) || isTooLarge(err)
+	return errors.As(err, new(syscall.Errno)) || errors.Is(err, berrors.ErrTimeout) ||
+		isTooLarge(err)
 }

@@ -17,7 +17,8 @@ import (
 // A sound store above 2 GiB opens on 64 bits. On 32 bits it is too large, and never damaged.
 func TestLargeStoreIsNotDamaged(t *testing.T) {
 	wantTooLarge := func(err error) {
-		if !errors.Is(err, ErrTooLarge) || strings.Contains(err.Error(), "remove") || !isSystemError(err) {
+		if !errors.Is(err, ErrTooLarge) || strings.Contains(err.Error(), "remove") ||
+			!isSystemError(err) {
 			t.Errorf("%v, want a store that is too large", err)
 		}
 	}

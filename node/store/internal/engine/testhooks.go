@@ -25,7 +25,9 @@ func (db TestHooks) SetBeforeWrite(f func() error) { db.beforeWrite = f }
 func (db TestHooks) SetNow(now func() time.Time) { db.now = now }
 
 // CorruptBlock lets edit change the sealed bytes of a block in the file.
-func (db TestHooks) CorruptBlock(b *Block, edit func([]byte)) error { return db.corrupt(b.body, edit) }
+func (db TestHooks) CorruptBlock(b *Block, edit func([]byte)) error {
+	return db.corrupt(b.body, edit)
+}
 
 // CorruptValue is CorruptBlock for a value. It ignores one that is stored in the directory.
 func (db TestHooks) CorruptValue(name string, edit func([]byte)) error {

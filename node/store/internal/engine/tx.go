@@ -60,8 +60,8 @@ const FlushBytes = 1 << 20
 // ErrNoBlock says that there is no block at a place.
 var ErrNoBlock = errors.New("there is no such block")
 
-// Edit starts a transaction that holds the edit lock until it ends. Other transactions wait to commit;
-// readers do not wait.
+// Edit starts a transaction that holds the edit lock until it ends. Other transactions wait to
+// commit; readers do not wait.
 func (db *DB) Edit(ctx context.Context) (*Tx, error) {
 	if err := db.lockEdits(ctx); err != nil {
 		return nil, err
@@ -86,8 +86,8 @@ func (db *DB) tryEdit() *Tx {
 	return tx
 }
 
-// Begin starts a transaction that lets others commit meanwhile. Until Lock it may only add imports and
-// rewrite their blocks. The schema can only grow while it is under way.
+// Begin starts a transaction that lets others commit meanwhile. Until Lock it may only add imports
+// and rewrite their blocks. The schema can only grow while it is under way.
 func (db *DB) Begin() *Tx {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -123,8 +123,9 @@ func (db *DB) HoldStaging(f func(open bool) error) error {
 func (db *DB) newTx() *Tx {
 	base := db.Pin()
 	return &Tx{db: db, base: base, schema: base.state.Schema, shape: base.state.Shape,
-		written: map[uint64]*Block{}, imports: map[string]*ImportRecord{}, values: map[string]*value{},
-		hints: map[FeedbackKey]uint64{}, ownBlobs: map[uint64]bool{}, pending: map[uint64][]byte{}}
+		written: map[uint64]*Block{}, imports: map[string]*ImportRecord{},
+		values: map[string]*value{}, hints: map[FeedbackKey]uint64{},
+		ownBlobs: map[uint64]bool{}, pending: map[uint64][]byte{}}
 }
 
 func (db *DB) lockEdits(ctx context.Context) error {
@@ -362,8 +363,8 @@ func (tx *Tx) flush(then func(btx *bbolt.Tx) error) error {
 	return nil
 }
 
-// Abort ends the transaction, and removes what it has written unless it was committed. If that fails, as
-// on a full disk, a later transaction or the next start removes it.
+// Abort ends the transaction, and removes what it has written unless it was committed. If that
+// fails, as on a full disk, a later transaction or the next start removes it.
 func (tx *Tx) Abort() {
 	if tx.done {
 		return

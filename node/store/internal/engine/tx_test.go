@@ -22,10 +22,12 @@ func TestRewriteSurvivesAFaultAtEachWrite(t *testing.T) {
 		return commitEdit(t, db, func(tx *Tx) error {
 			tx.Destroy()
 			n := 0
-			if err := dropRows(tx, func(schemas.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
+			if err := dropRows(tx,
+				func(schemas.Row, *Meta) bool { n++; return n%10 == 0 }); err != nil {
 				return err
 			}
-			_, err := tx.NewImport("new", DefaultShares()).Add(make(schemas.Row, 129), Meta{Part: Train})
+			_, err := tx.NewImport("new", DefaultShares()).Add(make(schemas.Row, 129),
+				Meta{Part: Train})
 			return errors.Join(err, tx.PutValue("value", make([]byte, 1000)))
 		})
 	}, func(after *DB, done bool) {

@@ -9,9 +9,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// value is some bytes that the store keeps under a name, beside its rows. A transaction writes values
-// and rows together. Backups carry all values, also those that this version does not know, except
-// those whose name starts with LocalPrefix.
+// value is some bytes that the store keeps under a name, beside its rows. A transaction writes
+// values and rows together. Backups carry all values, also those that this version does not know,
+// except those whose name starts with LocalPrefix.
 type value struct {
 	name   string
 	id     uint64 // of its slot, which must not show the name
@@ -107,7 +107,8 @@ func (tx *Tx) findValue(name string) *value {
 // PutValue sets a value to a copy of b.
 func (tx *Tx) PutValue(name string, b []byte) (err error) {
 	if len(b) > maxValue {
-		return fmt.Errorf("part %q of the store has %d bytes, want at most %d", name, len(b), maxValue)
+		return fmt.Errorf("part %q of the store has %d bytes, want at most %d", name, len(b),
+			maxValue)
 	}
 	v := &value{name: name, id: tx.db.lastBlob.Add(1)}
 	if len(b) <= inlineBytes || strings.HasPrefix(name, shapePrefix) { // reading rows needs shapes

@@ -9,8 +9,9 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// absentSets numbers the sets of columns that arriving rows do not have, because a replaced row keeps
-// its values there. A CSV file has one set; each JSON object may have its own. 0 is the empty set.
+// absentSets numbers the sets of columns that arriving rows do not have, because a replaced row
+// keeps its values there. A CSV file has one set; each JSON object may have its own. 0 is the empty
+// set.
 type absentSets struct {
 	shape   *engine.Shape
 	schema  *schemas.Schema

@@ -18,7 +18,8 @@ func TestSetsOfAbsentColumnsAreBounded(t *testing.T) {
 	a := &absentSets{shape: engine.ShapeOf(schema), schema: schema}
 	for bits := 1; bits < 1<<11; bits++ {
 		stored := slices.Repeat(schemas.Row{1}, schema.Values())
-		row, want := slices.Repeat(schemas.Row{2}, len(stored)), slices.Repeat(schemas.Row{2}, len(stored))
+		row, want := slices.Repeat(schemas.Row{2}, len(stored)), slices.Repeat(schemas.Row{2},
+			len(stored))
 		var columns []int
 		for k := range 11 {
 			if bits>>k&1 != 0 {

@@ -68,7 +68,8 @@ func (im *Importer) Append(
 		}
 	}
 	if err != nil {
-		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err), ErrNotImported)
+		return Appended{}, usererr.WithKind(fmt.Errorf("add rows to %s: %w", im.table.Path(), err),
+			ErrNotImported)
 	}
 	return b.Appended, nil
 }
@@ -113,7 +114,8 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 				return fmt.Errorf("%w: this table takes %d at once", ErrTooManyRows, limit)
 			}
 			b.rows, b.lines = append(b.rows, row), append(b.lines, line)
-			b.timings, b.absent = append(b.timings, b.src.timing()), append(b.absent, b.growth.Absent())
+			b.timings = append(b.timings, b.src.timing())
+			b.absent = append(b.absent, b.growth.Absent())
 			return nil
 		})
 	if err == nil {
@@ -131,7 +133,8 @@ func (b *batchWriter) importName() string {
 	if b.shares == engine.DefaultShares() {
 		return b.src.Name
 	}
-	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation, b.shares.Held)
+	return fmt.Sprintf("%s %d/%d/%d", b.src.Name, b.shares.Train, b.shares.Validation,
+		b.shares.Held)
 }
 
 func (b *batchWriter) store(ctx context.Context, im *Importer) error {
@@ -297,7 +300,8 @@ func (b *batchWriter) admit(tx *table.Tx) (err error) {
 			b.numbers = append(b.numbers, i+1)
 		}
 	}
-	b.rows, b.lines, b.Expired, b.Blocked = b.rows[:kept], b.lines[:kept], gate.Expired, gate.Blocked
+	b.rows, b.lines = b.rows[:kept], b.lines[:kept]
+	b.Expired, b.Blocked = gate.Expired, gate.Blocked
 	b.Grown, err = growSchema(tx, b.growth, b.rows)
 	b.Schema = tx.Schema()
 	return err

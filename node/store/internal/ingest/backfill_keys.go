@@ -41,22 +41,24 @@ func (u *upsert) backfillKeys(ctx context.Context, absent []string) (copies int,
 			break
 		}
 		var n int
-		n, err = u.backfillKeysOf(ctx, blocks, names, absent, func(row schemas.Row, _ *engine.Meta) bool {
-			own, keyless := lacks(row)
-			return keyless && string(own) == names
-		})
+		n, err = u.backfillKeysOf(ctx, blocks, names, absent,
+			func(row schemas.Row, _ *engine.Meta) bool {
+				own, keyless := lacks(row)
+				return keyless && string(own) == names
+			})
 		copies += n
 	}
 	return copies, err
 }
 
-// fewerNames orders the results of lacking, so that rows that say whose they are choose first.
+// fewerNames orders the results of missingIdentifiers, so that rows that say whose they are choose
+// first.
 func fewerNames(a, b string) int {
 	return cmp.Or(strings.Count(a, "\n")-strings.Count(b, "\n"), strings.Compare(a, b))
 }
 
-// missingIdentifiers returns a function that names the keys and owners that a row without a whole key lacks,
-// each between line ends. Its result is valid until the next call.
+// missingIdentifiers returns a function that names the keys and owners that a row without a whole
+// key lacks, each between line ends. Its result is valid until the next call.
 func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte, keyless bool) {
 	var columns []*schemas.Column
 	var places []int
@@ -78,15 +80,16 @@ func missingIdentifiers(schema *schemas.Schema) func(schemas.Row) (names []byte,
 	}
 }
 
-// namedIn returns a test for the columns in a result of lacking.
+// namedIn returns a test for the columns in a result of missingIdentifiers.
 func namedIn(names string) func(*schemas.Column) bool {
 	return func(c *schemas.Column) bool { return strings.Contains(names, "\n"+c.Name+"\n") }
 }
 
-// backfillKeysOf is recognise for the stored rows that lack the named columns. It leaves imports alone whose
-// rows may equal the arriving ones by chance.
+// backfillKeysOf is backfillKeys for the stored rows that lack the named columns. It leaves imports
+// alone whose rows may equal the arriving ones by chance.
 func (u *upsert) backfillKeysOf(
-	ctx context.Context, blocks []*engine.Block, names string, absent []string, counts table.Predicate,
+	ctx context.Context, blocks []*engine.Block, names string, absent []string,
+	counts table.Predicate,
 ) (copies int, err error) {
 	m := &rowMatcher{tx: u.tx, file: u.eachNewRow, absent: absent, blocks: blocks, includes: counts,
 		skips:  namedIn(names),

@@ -29,7 +29,8 @@ func (im *Importer) mayGainOwners(r *engine.Import) bool {
 	if len(owners) == 0 || r.Schema == hex.EncodeToString(digest[:]) {
 		return false
 	}
-	return importHasRow(sn, r.ID, func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
+	return importHasRow(sn, r.ID,
+		func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
 }
 
 // importHasRow reports whether an import has such a row, which may be hidden.
@@ -48,12 +49,14 @@ func importHasRow(sn *engine.Snapshot, id string, such table.Predicate) bool {
 	return false
 }
 
-// ownerBackfill gives stored rows the owners of equal rows in a file. They keep their import, split and
-// arrival. Rows that are equal but for their owners are interchangeable, so any pairing will do.
+// ownerBackfill gives stored rows the owners of equal rows in a file. They keep their import, split
+// and arrival. Rows that are equal but for their owners are interchangeable, so any pairing will
+// do.
 type ownerBackfill struct {
-	tx     *table.Tx
-	file   *stagedRows
-	old    *engine.ImportRecord // the earlier import of the same file, which alone is compared; may be nil
+	tx   *table.Tx
+	file *stagedRows
+	// the earlier import of the same file, which alone is compared; may be nil
+	old    *engine.ImportRecord
 	owners forget.Owners
 	absent []string // the columns that the file lacks
 	paired bitset   // the rows of the file that stored rows stand for
@@ -74,7 +77,8 @@ func (n *ownerBackfill) run(ctx context.Context) (recognised int, err error) {
 	lacks, kinds := missingIdentifiers(n.tx.Schema()), map[string]bool{}
 	err = n.tx.EachRow(ctx, blocks, func(_ *engine.Block, rows *engine.Rows, i int) error {
 		// Rows with all their owners count only for the same file. Those of another one overlap.
-		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) && !kinds[string(names)] {
+		if names, _ := lacks(rows.Row(i)); (n.old != nil || len(names) > 1) &&
+			!kinds[string(names)] {
 			kinds[string(names)] = true
 		}
 		return nil

@@ -18,7 +18,8 @@ import (
 // Rows from before a column kept its texts have only hashes, which no encoder can read. An import
 // gives them their texts. In a table with a key, upsert does that.
 
-// hashedTextsValue holds the names of the columns that began to keep texts while the table had rows.
+// hashedTextsValue holds the names of the columns that began to keep texts while the table had
+// rows.
 const hashedTextsValue = "hashed texts"
 
 // hashedColumns are those columns.
@@ -31,7 +32,9 @@ type hashedColumn struct {
 	hashes   schemas.Row    // buffer
 }
 
-func hashedColumnsOf(schema *schemas.Schema, value func(string) ([]byte, error)) (all hashedColumns) {
+func hashedColumnsOf(
+	schema *schemas.Schema, value func(string) ([]byte, error),
+) (all hashedColumns) {
 	var names []string
 	if b, _ := value(hashedTextsValue); json.Unmarshal(b, &names) != nil {
 		return nil
@@ -44,7 +47,8 @@ func hashedColumnsOf(schema *schemas.Schema, value func(string) ([]byte, error))
 		before.Keep, before.Encoder = false, ""
 		from, to := schema.Place(c.Name)
 		all = append(all, hashedColumn{c.Name, from, to, schemas.NewTerms(
-			&schemas.Schema{Columns: []schemas.Column{c}}, &schemas.Schema{Columns: []schemas.Column{before}}),
+			&schemas.Schema{Columns: []schemas.Column{c}},
+			&schemas.Schema{Columns: []schemas.Column{before}}),
 			make(schemas.Row, c.Length)})
 	}
 	return all
@@ -101,7 +105,8 @@ type hashedCounts struct {
 	known map[string]int // by the block's version
 }
 
-// HashedRows counts the rows that have only hashes in a column that keeps texts, and names these columns. See store.Store.HashedRows.
+// HashedRows counts the rows that have only hashes in a column that keeps texts, and names these
+// columns.
 func (im *Importer) HashedRows() (n int, columns []string) {
 	sn := im.table.Pin()
 	defer sn.Close()
@@ -143,10 +148,10 @@ func (im *Importer) mayGainTexts(r *engine.Import) bool {
 	return len(hashed) > 0 && importHasRow(sn, r.ID, hashed.lack)
 }
 
-// backfillTexts gives stored rows the texts of the file's rows that have the same hashes and values.
-// They keep their import, split and arrival. It marks those rows of the file, and returns their
-// number. If old is not nil, only that import is compared. Otherwise a few equal rows do not count:
-// a new row that is taken for a stored one is lost.
+// backfillTexts gives stored rows the texts of the file's rows that have the same hashes and
+// values. They keep their import, split and arrival. It marks those rows of the file, and returns
+// their number. If old is not nil, only that import is compared. Otherwise a few equal rows do not
+// count: a new row that is taken for a stored one is lost.
 func (f *fileWriter) backfillTexts(
 	ctx context.Context, old *engine.ImportRecord, absent []string, paired bitset,
 ) (int, error) {
@@ -158,7 +163,8 @@ func (f *fileWriter) backfillTexts(
 	}
 	blocks := slices.DeleteFunc(slices.Clone(tx.Base().InOrder()),
 		func(b *engine.Block) bool { return old != nil && b.ImportID != old.ID })
-	m := &rowMatcher{tx: tx, file: f.file.each, absent: absent, blocks: blocks, includes: hashed.lack,
+	m := &rowMatcher{tx: tx, file: f.file.each, absent: absent, blocks: blocks,
+		includes: hashed.lack,
 		trusts: func(v overlap.Verdict) bool {
 			return old != nil || v.Overlaps && v.Most || v.Distinct && v.Equal == f.file.rows
 		}}

@@ -26,7 +26,7 @@ type blockedRows struct {
 	rows stagedRows // in an import that is never committed; rows.to is nil before the first row
 
 	// Set by compare: the rows that equal a stored one, the blocks in which their copies may be,
-	// and the combinations of columns that possible copies lack, as lacking names them.
+	// and the combinations of columns that possible copies lack, as missingIdentifiers names them.
 	stored bitset
 	blocks []*engine.Block
 	kinds  map[string]bool
@@ -65,7 +65,8 @@ func (b *blockedRows) compare(
 	blocks := slices.DeleteFunc(slices.Clone(b.tx.Base().InOrder()),
 		func(one *engine.Block) bool { return sameFile && one.ImportID != old.ID })
 	owned, err := b.findKinds(ctx, blocks)
-	blocks = slices.DeleteFunc(blocks, func(one *engine.Block) bool { return !sameFile && owned[one.ImportID] })
+	blocks = slices.DeleteFunc(blocks,
+		func(one *engine.Block) bool { return !sameFile && owned[one.ImportID] })
 	if err != nil || len(b.kinds) == 0 || len(blocks) == 0 {
 		return err
 	}
@@ -76,10 +77,13 @@ func (b *blockedRows) compare(
 		return b.rows.each(func(n int, row schemas.Row) error { return each(admitted.rows+n, row) })
 	}
 	m := &rowMatcher{tx: b.tx, file: whole, absent: absent, blocks: blocks,
-		includes: func(_ schemas.Row, m *engine.Meta) bool { return m.Hidden&table.HiddenErased == 0 },
-		skips:    func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
-		trusts: func(v overlap.Verdict) bool { // as in naming.pair and upsert.adopt
-			return sameFile || v.Overlaps || v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
+		includes: func(_ schemas.Row, m *engine.Meta) bool {
+			return m.Hidden&table.HiddenErased == 0
+		},
+		skips: func(c *schemas.Column) bool { return c.Owner || c.Kind == schemas.Key },
+		trusts: func(v overlap.Verdict) bool { // as in the backfills
+			return sameFile || v.Overlaps ||
+				v.Distinct && (keyed || v.Equal == admitted.rows+b.rows.rows)
 		}}
 	b.stored = bitset{}
 	overlapped := map[string]bool{}
@@ -90,13 +94,16 @@ func (b *blockedRows) compare(
 		}
 		return nil
 	})
-	b.blocks = slices.DeleteFunc(blocks, func(one *engine.Block) bool { return !overlapped[one.ImportID] })
+	b.blocks = slices.DeleteFunc(blocks,
+		func(one *engine.Block) bool { return !overlapped[one.ImportID] })
 	return err
 }
 
 // findKinds notes which columns the stored rows lack that only their values can identify. It
 // returns the imports in which some row has its owners.
-func (b *blockedRows) findKinds(ctx context.Context, blocks []*engine.Block) (map[string]bool, error) {
+func (b *blockedRows) findKinds(
+	ctx context.Context, blocks []*engine.Block,
+) (map[string]bool, error) {
 	kindOf, owners := unidentified(b.tx.Schema()), forget.OwnersOf(b.tx.Schema())
 	owned := map[string]bool{}
 	b.kinds = map[string]bool{}
@@ -113,8 +120,8 @@ func (b *blockedRows) findKinds(ctx context.Context, blocks []*engine.Block) (ma
 	})
 }
 
-// unidentified returns a function that gives the result of lacking for a row with neither all its
-// owners nor a key, and "" for any other row.
+// unidentified returns a function that gives the result of missingIdentifiers for a row with
+// neither all its owners nor a key, and "" for any other row.
 func unidentified(schema *schemas.Schema) func(schemas.Row) string {
 	owners, lacks, keyed := forget.OwnersOf(schema), missingIdentifiers(schema), schema.Keyed()
 	return func(row schemas.Row) string {
@@ -146,7 +153,8 @@ func (b *blockedRows) destroyCopies(ctx context.Context, absent []string) (int, 
 	}
 	b.tx.Destroy()
 	b.tx.SetErasure(true)
-	_, err = pass.RemoveRows(func(_ schemas.Row, m *engine.Meta) bool { return m.Hidden&table.HiddenErased != 0 })
+	_, err = pass.RemoveRows(
+		func(_ schemas.Row, m *engine.Meta) bool { return m.Hidden&table.HiddenErased != 0 })
 	if err != nil {
 		return 0, err
 	}

@@ -46,7 +46,8 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 	return w
 }
 
-// hasNewSettings reports whether the source has settings that an import of the same bytes did not have.
+// hasNewSettings reports whether the source has settings that an import of the same bytes did not
+// have.
 func (src *Source) hasNewSettings(old *engine.ImportRecord) bool {
 	settings := src.readSettings().Settings
 	return settings != "" && settings != old.Settings
@@ -71,7 +72,8 @@ func repeatedImport(st *engine.State, digest string, src *Source) *engine.Import
 	return nil
 }
 
-// missesRowsOf reports whether an import has more rows than the file has found again or has left out.
+// missesRowsOf reports whether an import has more rows than the file has found again or has left
+// out.
 func (f *fileWriter) missesRowsOf(old *engine.ImportRecord, found int) bool {
 	return found+f.gate.Expired+f.gate.Blocked < old.Rows
 }
@@ -94,7 +96,9 @@ func (f *fileWriter) equalRows(
 		return nil, v, err
 	}
 	m := &rowMatcher{tx: tx, file: file, absent: absent, blocks: blocks, includes: everyRow,
-		skips:  func(column *schemas.Column) bool { return !filled[tx.Shape().Columns[column.Name][0]] },
+		skips: func(column *schemas.Column) bool {
+			return !filled[tx.Shape().Columns[column.Name][0]]
+		},
 		trusts: func(overlap.Verdict) bool { return true }}
 	pairs, found := bitset{}, 0
 	err = m.run(ctx, func(n, _ uint64) error {
@@ -110,14 +114,17 @@ func (f *fileWriter) equalRows(
 	return pairs, v, nil
 }
 
-// checkReimportedRows returns an error if the settings give a known file without keys other rows, which
-// cannot replace the stored ones. old may be nil.
-func (f *fileWriter) checkReimportedRows(ctx context.Context, old *engine.ImportRecord, read data.Skipped) error {
+// checkReimportedRows returns an error if the settings give a known file without keys other rows,
+// which cannot replace the stored ones. old may be nil.
+func (f *fileWriter) checkReimportedRows(
+	ctx context.Context, old *engine.ImportRecord, read data.Skipped,
+) error {
 	if old == nil || !f.src.hasNewSettings(old) {
 		return nil
 	}
 	_, v, err := f.equalRows(ctx, f.file.each, old, nil)
-	if err == nil && (f.missesRowsOf(old, v.Equal) || read.Rows < old.Skipped && v.Equal < f.file.rows) {
+	if err == nil &&
+		(f.missesRowsOf(old, v.Equal) || read.Rows < old.Skipped && v.Equal < f.file.rows) {
 		return f.reimportError(old, noKeyToReplace)
 	}
 	return err
@@ -125,8 +132,8 @@ func (f *fileWriter) checkReimportedRows(ctx context.Context, old *engine.Import
 
 const noKeyToReplace = "other rows, and the table has no key by which to replace them"
 
-// checkReimportedKeys returns an error if the settings, or what the table remembers, give a known file
-// other keys, so that its rows would stand beside those that they are to correct.
+// checkReimportedKeys returns an error if the settings, or what the table remembers, give a known
+// file other keys, so that its rows would stand beside those that they are to correct.
 func (f *fileWriter) checkReimportedKeys(old *engine.ImportRecord, done *Imported) error {
 	if old == nil || !old.ByKey || !f.src.hasNewSettings(old) && !f.keysDependOnFormat() {
 		return nil

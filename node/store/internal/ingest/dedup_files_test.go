@@ -16,9 +16,10 @@ import (
 // visitTable returns a table that grows, with a time and these keys.
 func visitTable(t *testing.T, keys ...string) *fixture {
 	t.Helper()
-	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true, Columns: []schemas.Column{
-		{Name: "id", Kind: schemas.Numeric, Max: 99}, {Name: "at", Kind: schemas.Time},
-		{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "y", Kind: schemas.Boolean}}}
+	schema := &schemas.Schema{Name: "visits", Unit: "row", Label: "y", Grow: true,
+		Columns: []schemas.Column{
+			{Name: "id", Kind: schemas.Numeric, Max: 99}, {Name: "at", Kind: schemas.Time},
+			{Name: "hour", Part: schemas.PartHour, Of: "at"}, {Name: "y", Kind: schemas.Boolean}}}
 	for _, key := range keys {
 		if key == "id" {
 			schema.Columns[0] = schemas.Column{Name: "id", Key: true}
@@ -117,9 +118,11 @@ func TestAKnownFileWithHarmlessFlagsIsAlreadyImported(t *testing.T) {
 	_, err := s.Import(t.Context(), file(), Source{})
 	must(t, err)
 	gained := *s.Schema()
-	gained.Columns = append(gained.Columns[:4:4], schemas.Column{Name: "n", Kind: schemas.Numeric, Max: 9})
+	gained.Columns = append(gained.Columns[:4:4], schemas.Column{Name: "n", Kind: schemas.Numeric,
+		Max: 9})
 	must(t, s.SetSchema(&gained))
-	if done, err := s.Import(t.Context(), file(), Source{CSV: dayFirst}); err != nil || !done.Already {
+	if done, err := s.Import(t.Context(), file(), Source{CSV: dayFirst}); err != nil ||
+		!done.Already {
 		t.Errorf("%v, %v", done, err)
 	}
 }
@@ -131,7 +134,8 @@ func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
 			s := visitTable(t, "id")
 			wantVisit(t, s, data.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
 			for _, wrong := range []string{"", "+02:00"} {
-				if _, err := visit(t, s, data.CSV{Zone: wrong}, 1, at); !errors.Is(err, validate.ErrRejected) {
+				if _, err := visit(t, s, data.CSV{Zone: wrong}, 1, at); !errors.Is(err,
+					validate.ErrRejected) {
 					t.Errorf("%s in zone %q: %v", at, wrong, err)
 				}
 			}

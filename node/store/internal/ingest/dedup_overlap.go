@@ -40,7 +40,8 @@ func checkOverlap(
 	if len(blocks) == 0 {
 		return "", nil
 	}
-	grown := slices.ContainsFunc(blocks, func(b *engine.Block) bool { return b.ShapeID != tx.Shape().ID })
+	grown := slices.ContainsFunc(blocks,
+		func(b *engine.Block) bool { return b.ShapeID != tx.Shape().ID })
 	m := &rowMatcher{tx: tx, file: file.each, absent: absent, blocks: blocks, includes: everyRow,
 		skips:  func(column *schemas.Column) bool { return column.Owner && grown },
 		trusts: func(v overlap.Verdict) bool { return v.Overlaps }}
@@ -66,8 +67,8 @@ func checkOverlap(
 	const hint = "; give the column that identifies a row key: true in the schema, " +
 		"or export only new rows"
 	if src.Overlap == OverlapRefuse {
-		return "", usererr.WithKind(errors.New(text+", and each copy of a row would cost privacy again"+hint),
-			ErrOverlap)
+		text += ", and each copy of a row would cost privacy again"
+		return "", usererr.WithKind(errors.New(text+hint), ErrOverlap)
 	}
 	return text + ", and count twice now" + hint, nil
 }

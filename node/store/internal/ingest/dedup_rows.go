@@ -76,7 +76,8 @@ func (m *rowMatcher) run(ctx context.Context, do func(n, stored uint64) error) (
 	pairs, err := m.pairByKind(ctx, gained, chosen, do)
 	for i, n := range pairs {
 		v := &m.verdicts[i]
-		v.Equal, v.Overlaps = max(v.Equal, n), v.Overlaps || loose[i].Overlaps && 2*n >= loose[i].Equal
+		v.Equal = max(v.Equal, n)
+		v.Overlaps = v.Overlaps || loose[i].Overlaps && 2*n >= loose[i].Equal
 	}
 	return err
 }
@@ -128,7 +129,9 @@ func (m *rowMatcher) pairByKind(
 	for _, kind := range slices.SortedFunc(maps.Keys(kinds.seen), fewerNames) {
 		if err == nil {
 			_, _, err = m.compare(ctx, strings.Split(kind, "\n"),
-				func(row schemas.Row, meta *engine.Meta) bool { return m.includes(row, meta) && kinds.of(row) == kind },
+				func(row schemas.Row, meta *engine.Meta) bool {
+					return m.includes(row, meta) && kinds.of(row) == kind
+				},
 				chosen, func(overlap.Verdict) bool { return false }, pair)
 		}
 	}

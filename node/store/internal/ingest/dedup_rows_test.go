@@ -125,7 +125,8 @@ func TestGainedColumnsTellRowsApart(t *testing.T) {
 	s = growingTable(t)
 	importCSV(t, s, engine.Train, "kind,n,y\nshoes,0.5,0\n")
 	gainColumn(t, s, lateCoupon)
-	importCSV(t, s, engine.Train, export("kind,n,y,coupon")+"shoes,1,0,\nshoes,1,0,5\nshoes,1,0,6\n")
+	importCSV(t, s, engine.Train,
+		export("kind,n,y,coupon")+"shoes,1,0,\nshoes,1,0,5\nshoes,1,0,6\n")
 	gainColumn(t, s, schemas.Column{Name: "who", Kind: schemas.ID, Min: 1, Max: 9, Owner: true})
 	file := strings.ReplaceAll(export("kind,n,y,coupon,who"), ",u", ",1") +
 		"shoes,1,0,7,7\nshoes,1,0,6,6\nshoes,1,0,5,5\nshoes,1,0,,4\n"
@@ -143,7 +144,8 @@ func TestAGuestsOrderByHTTPNeedsNoOwner(t *testing.T) {
 	_, err := send(`{"id":"A","who":"ann","kind":"shoes","n":1,"y":1}`)
 	must(t, err)
 	ann := columnOf(t, s, "who")[0]
-	got, err := send(`[{"id":"A","kind":"shoes","n":2,"y":1},{"id":"B","kind":"shoes","n":1,"y":1}]`)
+	got, err := send(
+		`[{"id":"A","kind":"shoes","n":2,"y":1},{"id":"B","kind":"shoes","n":1,"y":1}]`)
 	if err != nil || got.Added != 1 || got.Replaced != 1 || columnOf(t, s, "who")[0] != ann ||
 		!slices.Equal(got.Skipped.Absent, []string{"who"}) {
 		t.Errorf("%+v, %v", got, err)
@@ -168,7 +170,8 @@ func TestGuestsAreLeftOutOfALog(t *testing.T) {
 			t.Errorf("%s, %v", got, err)
 		}
 		r = strings.NewReader(`{"kind":"caps","n":1,"y":1}`)
-		if got, err := s.Append(t.Context(), r, Source{}, ""); err != nil || got.Skipped.NoOwner != 1 {
+		if got, err := s.Append(t.Context(), r, Source{}, ""); err != nil ||
+			got.Skipped.NoOwner != 1 {
 			t.Errorf("by HTTP: %+v, %v", got, err)
 		}
 		wantGrown(t, s, "[shoes] [shoes=2]")

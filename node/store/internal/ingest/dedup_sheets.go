@@ -56,7 +56,8 @@ func sheetFormatOf(read data.Skipped, schema *schemas.Schema) engine.SheetFormat
 	return engine.SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
 }
 
-// formatsDiffer reports whether one cell may have two values. Without a form, a sheet had no cell for it.
+// formatsDiffer reports whether one cell may have two values. Without a form, a sheet had no cell
+// for it.
 func formatsDiffer(a engine.SheetFormat, b engine.SheetFormat) bool {
 	other := func(a, b string) bool { return a != b && a != "" && b != "" }
 	return other(a.Numbers, b.Numbers) || other(a.Dates, b.Dates) || a.Zone != b.Zone ||
@@ -69,7 +70,8 @@ type sharedRows struct {
 	count   int                    // of rows
 	holders []*engine.ImportRecord // the imports that have them
 
-	foreign  int                    // of count, those in imports that are not known to be of this sheet
+	// of count, those in imports that are not known to be of this sheet
+	foreign  int
 	unsure   int                    // further rows that equal stored ones, perhaps by chance
 	disjoint []*engine.ImportRecord // the imports of which the sheet seems to lack rows
 	damaged  *engine.ImportRecord   // a holder that may be of this sheet, and has lost rows
@@ -161,8 +163,9 @@ func (f *fileWriter) mergeSheet(
 		added, err = f.mergeKeyless(ctx, nil, done)
 	}
 	if s.unsure > 0 && done.Overlap == "" {
-		done.Overlap = fmt.Sprintf("%s: other sheets have the values of %s of this one, perhaps by "+
-			"chance, and all are stored; %s", f.src.Name, format.Count(s.unsure, "row"), sharedRowsHint)
+		done.Overlap = fmt.Sprintf("%s: other sheets have the values of %s of this one, perhaps "+
+			"by chance, and all are stored; %s", f.src.Name, format.Count(s.unsure, "row"),
+			sharedRowsHint)
 	}
 	return added, nil, err
 }
@@ -182,7 +185,8 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 	}
 	if done.Added > 0 {
 		f.warnSheet("sheet %.40q has %s that import %s lacks, or has read in another way; to have "+
-			"them, %s", f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID, deleteFirstHint(old))
+			"them, %s", f.src.CSV.Review.Sheet, format.Count(done.Added, "row"), old.ID,
+			deleteFirstHint(old))
 	}
 	done.Added = 0
 	return true
@@ -191,8 +195,8 @@ func (f *fileWriter) repeatsCommand(s *sharedRows, done *Imported) bool {
 const sharedRowsHint = "if the sheets share rows, these count twice: delete the workbook's " +
 	"imports with choir data delete, and import only sheets that share none"
 
-// backfillSharedOwners gives the rows of some imports the owners that the sheet has for them. It returns the
-// number of these rows.
+// backfillSharedOwners gives the rows of some imports the owners that the sheet has for them. It
+// returns the number of these rows.
 func (f *fileWriter) backfillSharedOwners(
 	ctx context.Context, holders []*engine.ImportRecord, absent []string,
 ) (named int, err error) {
@@ -207,7 +211,8 @@ func (f *fileWriter) backfillSharedOwners(
 	return named, nil
 }
 
-// warnSharedRows says that rows are left out. Only equal values have shown them to be the same rows.
+// warnSharedRows says that rows are left out. Only equal values have shown them to be the same
+// rows.
 func (f *fileWriter) warnSharedRows(s *sharedRows) {
 	if s.foreign == 0 {
 		return
@@ -230,7 +235,8 @@ func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportReco
 	var apart []*engine.ImportRecord
 	for _, r := range f.workbookImports() {
 		switch {
-		case r.ByKey && done.Added > 0 && f.missesRowsOf(r, f.file.rows-done.Added) && f.keysDependOnFormat():
+		case r.ByKey && done.Added > 0 && f.missesRowsOf(r, f.file.rows-done.Added) &&
+			f.keysDependOnFormat():
 			apart = append(apart, r)
 		case r.Sheet == "":
 			repeats = r
@@ -239,26 +245,30 @@ func (f *fileWriter) checkKeyedSheet(done *Imported) (repeats *engine.ImportReco
 	return repeats, f.checkDisjoint(apart, f.src.readSettings().Settings != "")
 }
 
-// keysDependOnFormat reports whether a key has a time or a number, which can be read in several ways.
+// keysDependOnFormat reports whether a key has a time or a number, which can be read in several
+// ways.
 func (f *fileWriter) keysDependOnFormat() bool {
 	return slices.ContainsFunc(f.tx.Schema().Columns, func(c schemas.Column) bool {
 		return c.Key && (c.Kind == schemas.Time || c.Kind == schemas.Numeric)
 	})
 }
 
-// checkDisjoint is given the imports whose rows a new sheet does not seem to have. It may still have
-// them, if it reads them in another way. With strict, an import of an unknown sheet is an error.
+// checkDisjoint is given the imports whose rows a new sheet does not seem to have. It may still
+// have them, if it reads them in another way. With strict, an import of an unknown sheet is an
+// error.
 func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) error {
 	for _, r := range apart {
 		if r.Sheet == "" && strict && f.src.Overlap != OverlapAllow {
-			return usererr.WithKind(fmt.Errorf("%s was imported before as %s, from a sheet that is not known; "+
-				"sheet %.40q has other rows, or reads those in another way, and then they would count "+
-				"twice; to be sure, %s", f.src.Name, r.File, f.src.CSV.Review.Sheet, deleteFirstHint(r)),
+			return usererr.WithKind(fmt.Errorf("%s was imported before as %s, from a sheet that "+
+				"is not known; sheet %.40q has other rows, or reads those in another way, and "+
+				"then they would count twice; to be sure, %s", f.src.Name, r.File,
+				f.src.CSV.Review.Sheet, deleteFirstHint(r)),
 				ErrOverlap)
 		}
 	}
 	at := slices.IndexFunc(apart, func(r *engine.ImportRecord) bool {
-		return r.Sheet == "" || f.src.hasNewSettings(r) || formatsDiffer(r.Forms, f.file.to.Import.Forms)
+		return r.Sheet == "" || f.src.hasNewSettings(r) ||
+			formatsDiffer(r.Forms, f.file.to.Import.Forms)
 	})
 	if at >= 0 {
 		f.warnSheet("import %s may have read the workbook with other flags or in another zone, "+
@@ -268,7 +278,8 @@ func (f *fileWriter) checkDisjoint(apart []*engine.ImportRecord, strict bool) er
 }
 
 func deleteFirstHint(r *engine.ImportRecord) string {
-	return "run choir data delete " + r.ID + ", then import each sheet that you want with its --sheet"
+	return "run choir data delete " + r.ID +
+		", then import each sheet that you want with its --sheet"
 }
 
 func (f *fileWriter) warnSheet(text string, args ...any) {

@@ -23,7 +23,7 @@ func (im *Importer) Dialect() (d data.Dialect, err error) {
 	return d, json.Unmarshal(b, &d)
 }
 
-// SetDialect stores how the table's files are written. See store.Store.SetDialect.
+// SetDialect stores how the table's files are written.
 func (im *Importer) SetDialect(ctx context.Context, to data.Dialect) error {
 	tx, err := im.table.Edit(ctx)
 	if err != nil {
@@ -36,9 +36,9 @@ func (im *Importer) SetDialect(ctx context.Context, to data.Dialect) error {
 	return tx.Commit()
 }
 
-// formatOptions adds to the settings of a source what the table remembers. A file may bring its zone only
-// to an empty table: stored rows, and requests to their models, have their hours in the old one.
-// While a release is served, only a zone that a person has named counts, and UTC does not.
+// formatOptions adds to the settings of a source what the table remembers. A file may bring its
+// zone only to an empty table: stored rows, and requests to their models, have their hours in the
+// old one. While a release is served, only a zone that a person has named counts, and UTC does not.
 func (im *Importer) formatOptions(src *Source, served bool) (data.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
@@ -51,11 +51,15 @@ func (im *Importer) formatOptions(src *Source, served bool) (data.CSV, error) {
 	return how, err
 }
 
-func (im *Importer) takesFirstFile(src *Source) bool { return !src.batch && isEmpty(im.table.State()) }
+func (im *Importer) takesFirstFile(src *Source) bool {
+	return !src.batch && isEmpty(im.table.State())
+}
 
-// hasFileImport reports whether a file was imported. Feedback and batches may have brought rows before.
+// hasFileImport reports whether a file was imported. Feedback and batches may have brought rows
+// before.
 func hasFileImport(st *engine.State) bool {
-	return slices.ContainsFunc(st.Imports, func(r *engine.ImportRecord) bool { return !r.Feedback && !r.Open })
+	return slices.ContainsFunc(st.Imports,
+		func(r *engine.ImportRecord) bool { return !r.Feedback && !r.Open })
 }
 
 func isEmpty(st *engine.State) bool {
@@ -69,8 +73,8 @@ func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string
 		return []string{"the table's zone is now " + read.Zone +
 			"; imports, requests and feedback take hours and days in it; " +
 			"a release takes them so outside a node only if the job's schema has that zone too"}
-	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil && how.Zone != how.Earlier.Zone &&
-		hasTimeParts(schema):
+	case schema.Zone() == "" && how.Zone != "" && how.Earlier != nil &&
+		how.Zone != how.Earlier.Zone && hasTimeParts(schema):
 		return []string{fmt.Sprintf("the table has no zone, and takes hours and days as they are "+
 			"written; choir data schema --zone %s gives it one, also for requests", how.Zone)}
 	}

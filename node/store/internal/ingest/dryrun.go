@@ -16,7 +16,8 @@ type dryRun struct {
 	schema *schemas.Schema // the table would get it first; may be nil
 }
 
-// identifies reports whether the schema has a key, an owner or texts, which a known file could bring.
+// identifies reports whether the schema has a key, an owner or texts, which a known file could
+// bring.
 func (d *dryRun) identifies() bool {
 	return d != nil && d.schema != nil && slices.ContainsFunc(d.schema.Columns,
 		func(c schemas.Column) bool { return c.Key || c.Owner || c.KeepsText() })

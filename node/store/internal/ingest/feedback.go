@@ -44,7 +44,7 @@ type Taken struct {
 	Schema *schemas.Schema // of the rows above; nil unless they needed a growth
 }
 
-// GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil. See store.Store.GrowByOutcomes.
+// GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil.
 func (im *Importer) GrowByOutcomes(
 	g *data.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
@@ -200,7 +200,8 @@ func storedFeedback(tx *table.Tx, id string, rows *engine.Rows) (known []feedbac
 		if err != nil || i < 0 {
 			return known, err
 		}
-		known = append(known, feedbackRow{key, rows.Place(), slices.Clone(rows.Row(i)), rows.Meta[i]})
+		known = append(known, feedbackRow{key, rows.Place(), slices.Clone(rows.Row(i)),
+			rows.Meta[i]})
 	}
 }
 
@@ -313,7 +314,9 @@ func (p *feedbackPlan) write(to *engine.Appender, a feedbackRow) error {
 }
 
 // correctFeedback replaces and removes rows of a block by their feedback keys.
-func correctFeedback(tx *table.Tx, place uint64, edit map[engine.FeedbackKey]feedbackRow, rows *engine.Rows) error {
+func correctFeedback(
+	tx *table.Tx, place uint64, edit map[engine.FeedbackKey]feedbackRow, rows *engine.Rows,
+) error {
 	if err := tx.Read(place, rows); err != nil {
 		return err
 	}
@@ -349,7 +352,8 @@ func (o *Outcome) admit(gate *forget.Gate) (admitted bool) {
 	return admitted
 }
 
-// feedbackAppender returns the appender for the import that holds feedback, which it makes if need be.
+// feedbackAppender returns the appender for the import that holds feedback, which it makes if need
+// be.
 func feedbackAppender(tx *table.Tx) (a *engine.Appender) {
 	if r := tx.Base().Feedback(); r != nil {
 		a = tx.AppendTo(r.ID)
@@ -384,7 +388,8 @@ func usualShares(st *engine.State) engine.Shares {
 // an import. Without one it follows the outcome's id, so a basket stays together.
 func (p *feedbackPlan) partOf(id string, row schemas.Row, i int, known []feedbackRow) engine.Part {
 	at := p.schema.LabelPlace()
-	if k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] }); k >= 0 {
+	k := slices.IndexFunc(known, func(a feedbackRow) bool { return a.row[at] == row[at] })
+	if k >= 0 {
 		return known[k].meta.Part
 	}
 	if i < len(known) {

@@ -26,7 +26,8 @@ func newFeedbackKeys(tx *table.Tx) *feedbackKeys {
 	if tx.Schema() == nil {
 		return &feedbackKeys{}
 	}
-	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()), labels: map[keyindex.Key]float64{}}
+	return &feedbackKeys{tx: tx, keys: schemas.NewKeys(tx.Schema()),
+		labels: map[keyindex.Key]float64{}}
 }
 
 // keyOf returns the key of a row, if it has one, and opens the index for it.
@@ -107,7 +108,8 @@ func (f *feedbackKeys) elsewhere(
 		switch own, ok := table.RowKey(f.keys, row); {
 		case !ok || own != key:
 			continue
-		case slices.ContainsFunc(known, func(a feedbackRow) bool { return a.key == f.rows.FeedbackKey(i) }):
+		case slices.ContainsFunc(known,
+			func(a feedbackRow) bool { return a.key == f.rows.FeedbackKey(i) }):
 			return false, nil
 		case row[at] == label:
 			return true, nil

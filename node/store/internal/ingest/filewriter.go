@@ -48,7 +48,8 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 	}
 	from, growth := tx.Schema(), data.NewGrowth(tx.Schema())
 	tx.UseSchema(growth.Schema())
-	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(), part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
+	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(),
+		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
 		file: stagedRows{tx: tx, to: tx.NewImport(src.Name, shares)}}
 	if tx.Schema().Keyed() {
 		f.upsert, f.file.to.Import.ByKey = newUpsert(tx, &src), true
@@ -122,7 +123,8 @@ func (f *fileWriter) commit(
 	case unchanged && old != nil:
 		done = Imported{Import: old.Import, Already: true, Unchanged: done.Unchanged}
 		done.Skipped.Warnings = f.sheetWarnings
-		if f.src.hasNewSettings(old) { // the rows are the same, but the settings hold for later files
+		// the rows are the same, but the settings hold for later files
+		if f.src.hasNewSettings(old) {
 			done.Skipped.Dialect, done.Skipped.Notes = skipped.Dialect, skipped.Notes
 		}
 		return done, nil
@@ -150,7 +152,9 @@ func (f *fileWriter) commit(
 
 // merge merges the staged file into the table. It returns the import of the rows that it adds, and
 // the import that the file repeats. Either may be nil.
-func (f *fileWriter) merge(ctx context.Context, done *Imported) (added, old *engine.ImportRecord, err error) {
+func (f *fileWriter) merge(
+	ctx context.Context, done *Imported,
+) (added, old *engine.ImportRecord, err error) {
 	staged := f.file.to.Import
 	old = importOfFile(f.tx.Base(), staged.Digest, &f.src)
 	if err := f.blocked.compare(ctx, &f.file, old, done.Skipped.Absent); err != nil {
@@ -196,8 +200,9 @@ func (f *fileWriter) mergeKeyless(
 	}
 	if old == nil && filled > 0 {
 		done.Skipped.Warnings = append(done.Skipped.Warnings, fmt.Sprintf("stored rows with equal "+
-			"hashes and values got the texts of %s of %s; a new row that is equal by chance is among "+
-			"them, and was not added. Only a key, or the very file of the first import, tells them apart",
+			"hashes and values got the texts of %s of %s; a new row that is equal by chance is "+
+			"among them, and was not added. Only a key, or the very file of the first import, "+
+			"tells them apart",
 			format.Count(filled, "row"), f.src.Name))
 	}
 	staged, known := f.file.to.Import, n.paired.count()

@@ -17,8 +17,8 @@ import (
 // table's words meanwhile, and the gate may drop rows. So under the lock the rows that are left are
 // rebased onto the table's schema, and what they need is committed with them.
 
-// growSchema converts admitted rows that g has read to the table's schema, in place, and makes the transaction
-// grow that schema for them. The transaction must hold the lock.
+// growSchema converts admitted rows that g has read to the table's schema, in place, and makes the
+// transaction grow that schema for them. The transaction must hold the lock.
 func growSchema(tx *table.Tx, g *data.Growth, rows []schemas.Row) (data.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
@@ -28,7 +28,8 @@ func growSchema(tx *table.Tx, g *data.Growth, rows []schemas.Row) (data.Grown, e
 	})
 }
 
-// rebaseGrowth is grow for rows that each passes to adopt. It is not called if they need nothing new.
+// rebaseGrowth is growSchema for rows that each passes to adopt. It is not called if they need
+// nothing new.
 func rebaseGrowth(
 	tx *table.Tx, g *data.Growth, each func(adopt func(schemas.Row) error) error,
 ) (data.Grown, error) {

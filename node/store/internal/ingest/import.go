@@ -66,10 +66,12 @@ func (i Imported) String() string {
 		text += fmt.Sprintf(", %s left out", format.Count(i.Skipped.Rows, "bad row"))
 	}
 	if i.Skipped.NoOutcome > 0 {
-		text += fmt.Sprintf(", %s without an outcome left out", format.Count(i.Skipped.NoOutcome, "row"))
+		text += fmt.Sprintf(", %s without an outcome left out",
+			format.Count(i.Skipped.NoOutcome, "row"))
 	}
 	if i.Skipped.NoOwner > 0 {
-		text += fmt.Sprintf(", %s without an owner left out", format.Count(i.Skipped.NoOwner, "row"))
+		text += fmt.Sprintf(", %s without an owner left out",
+			format.Count(i.Skipped.NoOwner, "row"))
 	}
 	text += refusedRowsText(i.Expired, i.Blocked)
 	if i.Erased > 0 {
@@ -96,7 +98,8 @@ func (im *Importer) Import(ctx context.Context, r io.Reader, src Source) (Import
 
 func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Imported, error) {
 	settled := func(old *engine.Import) bool {
-		return old != nil && !im.mayGainOwners(old) && !im.mayGainTexts(old) && !src.dry.identifies()
+		return old != nil && !im.mayGainOwners(old) && !im.mayGainTexts(old) &&
+			!src.dry.identifies()
 	}
 	old, err := im.importedBefore(ctx, r, &src)
 	if err != nil || settled(old) {
@@ -115,7 +118,8 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 		return skipped, err
 	}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
-		old = repeatedImport(im.table.State(), in.digest(), &src) // a workbook is read whole before any row
+		// a workbook is read whole before any row
+		old = repeatedImport(im.table.State(), in.digest(), &src)
 	}
 	noOwners := old != nil && errors.Is(err, data.ErrMissingColumn)
 	if noOwners || err != nil && settled(old) {
@@ -124,7 +128,7 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 	return done, err
 }
 
-// ImportIDX adds images and labels in the format of MNIST. See store.Store.ImportIDX.
+// ImportIDX adds images and labels in the format of MNIST.
 func (im *Importer) ImportIDX(
 	ctx context.Context, images, labels io.Reader, src Source,
 ) (done Imported, err error) {
@@ -146,7 +150,9 @@ func (im *Importer) ImportIDX(
 // importedBefore looks for a file in the store by its digest, if the file can be read twice. With
 // keys the digest says nothing: rows of the file may have been replaced or deleted since. Nor does
 // it say which sheet of a workbook is meant.
-func (im *Importer) importedBefore(ctx context.Context, r io.Reader, src *Source) (*engine.Import, error) {
+func (im *Importer) importedBefore(
+	ctx context.Context, r io.Reader, src *Source,
+) (*engine.Import, error) {
 	file, ok := r.(io.ReadSeeker)
 	if !ok || table.KeyColumns(im.table.Schema()) != nil {
 		return nil, nil
@@ -171,10 +177,14 @@ func (im *Importer) importedBefore(ctx context.Context, r io.Reader, src *Source
 
 func (im *Importer) alreadyImported(old *engine.Import, src Source, err error) (Imported, error) {
 	if err != nil {
-		return Imported{},
-			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err), ErrNotImported)
+		return Imported{}, im.notImported(src, err)
 	}
 	return Imported{Import: *old, Already: true}, nil
+}
+
+func (im *Importer) notImported(src Source, err error) error {
+	err = fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err)
+	return usererr.WithKind(err, ErrNotImported)
 }
 
 // importRows writes rows in many transactions. The last one makes them visible.
@@ -184,8 +194,7 @@ func (im *Importer) importRows(
 ) (_ Imported, err error) {
 	f, err := im.beginImport(src)
 	if err != nil {
-		return Imported{},
-			usererr.WithKind(fmt.Errorf("import %s into %s: %w", src.Name, im.table.Path(), err), ErrNotImported)
+		return Imported{}, im.notImported(src, err)
 	}
 	defer f.close()
 	skipped, err := read(f.growth, f.add)
@@ -206,7 +215,8 @@ func (im *Importer) importRows(
 		err = im.table.SaveImportLog(ctx, func(tx *table.Tx) { tx.LogIdleFile(digest(), hasRows) })
 	}
 	if err != nil {
-		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", im.table.Path(), err), ErrNotImported)
+		return Imported{}, usererr.WithKind(fmt.Errorf("import into %s: %w", im.table.Path(), err),
+			ErrNotImported)
 	}
 	if !done.Already {
 		done.Expired, done.Blocked = f.gate.Expired, f.gate.Blocked
@@ -224,8 +234,9 @@ func noRows(schema *schemas.Schema, name string, skipped data.Skipped) error {
 		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), data.ErrStrict)
 		return usererr.WithKind(err, importlog.NoRows)
 	}
-	return usererr.WithKind(fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s",
-		name, skipped.Rows, skipped.First[0]), importlog.BadRows)
+	err := fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s", name,
+		skipped.Rows, skipped.First[0])
+	return usererr.WithKind(err, importlog.BadRows)
 }
 
 // logRefusal records the outcome of an import that was not taken. The import's result does not
@@ -242,7 +253,8 @@ func (im *Importer) logRefusal(ctx context.Context, src Source, done Imported, e
 
 func refusalKind(err error) importlog.Kind {
 	switch {
-	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrTooLarge), diskspace.IsFull(err):
+	case errors.Is(err, engine.ErrDiskFull), errors.Is(err, engine.ErrTooLarge),
+		diskspace.IsFull(err):
 		return importlog.DiskFull
 	case errors.Is(err, engine.ErrNotStored), errors.Is(err, engine.ErrDamaged):
 		return importlog.NotStored

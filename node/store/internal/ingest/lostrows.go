@@ -11,8 +11,9 @@ import (
 	"choir.example/node/store/internal/table"
 )
 
-// restoreLostRows gives an import without keys the rows of its file back that a repair has dropped. They get
-// the part and the arrival that they had. It returns the import and the number of these rows.
+// restoreLostRows gives an import without keys the rows of its file back that a repair has dropped.
+// They get the part and the arrival that they had. It returns the import and the number of these
+// rows.
 func restoreLostRows(
 	ctx context.Context, tx *table.Tx, file *stagedRows, old *engine.ImportRecord,
 ) (_ *engine.ImportRecord, added int, err error) {
@@ -24,7 +25,7 @@ func restoreLostRows(
 	return r, added, err
 }
 
-// appendLostRows is refill for the rows that the table lacks, of which there are so many.
+// appendLostRows is restoreLostRows for the rows that the table lacks, of which there are so many.
 func appendLostRows(
 	tx *table.Tx, file *stagedRows, old *engine.ImportRecord, lacks int, has func(n int) bool,
 ) (*engine.ImportRecord, error) {
@@ -48,10 +49,11 @@ func appendLostRows(
 	return to.Import, err
 }
 
-// findSurvivors reports which of so many arriving rows an import still has, and how many it lacks. Only
-// some of the stored rows count.
+// findSurvivors reports which of so many arriving rows an import still has, and how many it lacks.
+// Only some of the stored rows count.
 func findSurvivors(
-	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord, counts table.Predicate,
+	ctx context.Context, tx *table.Tx, each rowSource, rows int, of *engine.ImportRecord,
+	counts table.Predicate,
 ) (had []bool, lacks int, err error) {
 	blocks := tx.Base().BlocksOf(of.ID)
 	m := &rowMatcher{tx: tx, file: each, blocks: blocks, includes: counts,
@@ -64,8 +66,8 @@ func findSurvivors(
 	return had, lacks, err
 }
 
-// restoreLostRows stores those rows of a repeated batch that a repair has dropped. If there are none, the
-// batch stays one that was stored already.
+// restoreLostRows stores those rows of a repeated batch that a repair has dropped. If there are
+// none, the batch stays one that was stored already.
 func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err error) {
 	if tx.Base().FindImport(func(r *engine.ImportRecord) bool { return r.Lost > 0 }) == nil {
 		return nil
@@ -88,8 +90,8 @@ func (b *batchWriter) restoreLostRows(ctx context.Context, tx *table.Tx) (err er
 	return tx.Commit()
 }
 
-// addLost is refill without keys. The batch's rows are among those that arrived with its token,
-// which may have been noted a second later. They get the part and the arrival that they had.
+// addLost is restoreLostRows without keys. The batch's rows are among those that arrived with its
+// token, which may have been noted a second later. They get the part and the arrival that they had.
 func (b *batchWriter) addLost(ctx context.Context, tx *table.Tx) error {
 	own := b.findImport(tx)
 	if own == nil || own.Lost == 0 {

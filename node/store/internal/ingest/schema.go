@@ -41,7 +41,9 @@ func (im *Importer) SetSchema(schema *schemas.Schema) error {
 
 // planSchema returns the table's schema, and what SetSchema would change now. next is nil if that
 // is nothing, or if given is nil.
-func (im *Importer) planSchema(given *schemas.Schema) (held *schemas.Schema, next *schemaChange, _ error) {
+func (im *Importer) planSchema(
+	given *schemas.Schema,
+) (held *schemas.Schema, next *schemaChange, _ error) {
 	err := im.table.HoldStaging(func(importing bool) (err error) {
 		held = im.table.Schema()
 		if given != nil {
@@ -95,7 +97,9 @@ func (im *Importer) nextSchema(given *schemas.Schema, importing bool) (_ *schema
 }
 
 // successor returns the schema that a table with rows has after it was given one.
-func (im *Importer) successor(held, given *schemas.Schema, record *table.Declared) (*schemas.Schema, error) {
+func (im *Importer) successor(
+	held, given *schemas.Schema, record *table.Declared,
+) (*schemas.Schema, error) {
 	schema, older := given, held
 	if held.Grow || given.Grow || record != nil {
 		schema, older = given.Join(held)
@@ -111,16 +115,17 @@ func (im *Importer) successor(held, given *schemas.Schema, record *table.Declare
 func stageSchema(tx *table.Tx, next *schemaChange) (err error) {
 	err = tx.SetDeclared(next.declared)
 	if err == nil && next.schema != nil {
-		err = cmp.Or(tx.InvalidateKeyIndex(next.schema), noteAddedColumns(tx, next.schema), clearFileZone(tx, next.schema),
+		err = cmp.Or(tx.InvalidateKeyIndex(next.schema), noteAddedColumns(tx, next.schema),
+			clearFileZone(tx, next.schema),
 			useArrowZones(tx, next.schema), noteHashedColumns(tx, next.schema))
 		tx.SetSchema(next.schema)
 	}
 	return err
 }
 
-// addedColumnsValue holds the names of the columns that a table gained while it had rows, but for keys and
-// owners, and of those that a file without keys lacked. A later export may have such a column for
-// rows that were stored without it.
+// addedColumnsValue holds the names of the columns that a table gained while it had rows, but for
+// keys and owners, and of those that a file without keys lacked. A later export may have such a
+// column for rows that were stored without it.
 const addedColumnsValue = "gained columns"
 
 // addedColumns returns these names. Without a sound record all columns count as old.

@@ -91,7 +91,8 @@ func (in *Input) Read(b []byte) (int, error) {
 	n, err := in.r.Read(b)
 	in.sum.Write(b[:n])
 	in.done += int64(n)
-	if in.src.Progress != nil && (in.done-in.reported >= progressStep || err != nil && in.done > in.reported) {
+	if in.src.Progress != nil &&
+		(in.done-in.reported >= progressStep || err != nil && in.done > in.reported) {
 		in.reported = in.done
 		in.src.Progress(in.done, in.src.Size)
 	}

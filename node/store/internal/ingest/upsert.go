@@ -65,7 +65,8 @@ func newUpsert(tx *table.Tx, src *Source) *upsert {
 		times: forget.TimesOf(tx.Schema()), histories: forget.HistoriesOf(tx.Schema()),
 		timeChanges: newTimeChanges(tx.Schema(), tx.Shape()),
 		absent:      absentSets{shape: tx.Shape(), schema: tx.Schema()},
-		returning:   tx.NewSorter(), hasher: newRowHasher(tx.Schema(), func(*schemas.Column) bool { return true })}
+		returning:   tx.NewSorter(),
+		hasher:      newRowHasher(tx.Schema(), func(*schemas.Column) bool { return true })}
 }
 
 func (u *upsert) close() {
@@ -101,14 +102,15 @@ func (u *upsert) newRows() int {
 	return u.byKey.Len() - u.counts.replaced - u.counts.unchanged - u.counts.recognised
 }
 
-// match finds the arriving rows that the table has, and replaces the changed ones. The transaction must
-// hold the lock.
+// match finds the arriving rows that the table has, and replaces the changed ones. The transaction
+// must hold the lock.
 func (u *upsert) match(ctx context.Context) (err error) {
 	if u.index, err = u.tx.OpenKeyIndex(ctx); err != nil {
 		return err
 	}
 	u.corrections = newCorrections(u.tx)
-	known := u.tx.NewSorter() // place, key and number, hash of the content, first seen and absences
+	// place, key and number, hash of the content, first seen and absent set
+	known := u.tx.NewSorter()
 	defer known.Close()
 	if err := u.lookUp(known); err != nil {
 		return err
@@ -201,7 +203,8 @@ func (u *upsert) compare(group []sorter.Record, rows *engine.Rows) error {
 	}
 	for _, r := range group {
 		if _, n := table.SplitKey(r[1], r[2]); !u.isMatched(n) {
-			if err := u.returning.Add(sorter.Record{uint64(n), 0, uint64(int64(r[4]) >> 16)}); err != nil {
+			first := uint64(int64(r[4]) >> 16)
+			if err := u.returning.Add(sorter.Record{uint64(n), 0, first}); err != nil {
 				return err
 			}
 		}
@@ -228,7 +231,7 @@ type replacement struct {
 	place  uint64
 	i, n   int
 	row    schemas.Row
-	absent uint16 // see absences
+	absent uint16 // see absentSets
 }
 
 // full reports whether the rows of the pending replacements would take some 4 MiB.
@@ -319,7 +322,9 @@ func onlyFor(wanted bool, x int64) int64 {
 
 // mergeFile merges a staged file into the table. It returns the import of the rows that the table
 // did not have, nil if there are none. The transaction must hold the lock.
-func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported) (*engine.ImportRecord, error) {
+func (u *upsert) mergeFile(
+	ctx context.Context, file *stagedRows, done *Imported,
+) (*engine.ImportRecord, error) {
 	tx, staged := u.tx, file.to
 	u.row = file.row
 	if err := u.match(ctx); err != nil {
@@ -334,7 +339,8 @@ func (u *upsert) mergeFile(ctx context.Context, file *stagedRows, done *Imported
 	if copies += u.index.Copies; copies > 0 {
 		done.Overlap = fmt.Sprintf("%s stored more than once before the table had the key %s, "+
 			"and the copies still count; delete the earlier imports, and import their files again",
-			format.Plural(fmt.Sprint(copies), "row was", "rows were"), strings.Join(u.index.Columns, ", "))
+			format.Plural(fmt.Sprint(copies), "row was", "rows were"),
+			strings.Join(u.index.Columns, ", "))
 	}
 	if u.newRows() == 0 {
 		tx.DropImport(staged.Import.ID)

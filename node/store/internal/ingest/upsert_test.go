@@ -71,8 +71,8 @@ func wantImported(t *testing.T, got Imported, added, replaced, unchanged, recogn
 	t.Helper()
 	if got.Added != added || got.Replaced != replaced || got.Unchanged != unchanged ||
 		got.Recognised != recognised {
-		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added, replaced,
-			unchanged, recognised)
+		t.Fatalf("%s; want %d added, %d replaced, %d unchanged and %d recognised", got, added,
+			replaced, unchanged, recognised)
 	}
 }
 
@@ -120,7 +120,8 @@ func TestOverlappingExportsAreOneExport(t *testing.T) {
 		must(t, err)
 		b, err := once.Rows(part)
 		if err != nil || !slices.EqualFunc(a, b, slices.Equal) {
-			t.Errorf("%s: %d rows, but one export gives %d or others: %v", part, len(a), len(b), err)
+			t.Errorf("%s: %d rows, but one export gives %d or others: %v", part, len(a), len(b),
+				err)
 		}
 	}
 	if n, _ := daily.Count(engine.Validation); n < 650 || n > 790 { // 720 ± 3 deviations
@@ -168,7 +169,8 @@ func TestRowsFromBeforeTheKeyAreRecognised(t *testing.T) {
 		t.Error("old rows have changed their part or their first period")
 	}
 	rows, err := s.RowsAs(old, engine.Train)
-	if n, _ := s.CountAs(old, engine.Train); err != nil || len(rows) != n || n < 1200 || len(rows[0]) != 3 {
+	if n, _ := s.CountAs(old, engine.Train); err != nil || len(rows) != n || n < 1200 ||
+		len(rows[0]) != 3 {
 		t.Errorf("a job of the old schema gets %d of %d rows: %v", len(rows), n, err)
 	}
 	owned := ordersSchema(schemas.Column{Name: "customer", Owner: true, Required: true})
@@ -236,15 +238,18 @@ func TestOverlapWithoutKeyIsNamed(t *testing.T) {
 
 func TestGatheredHistoriesAreNoChange(t *testing.T) {
 	s := openFixture(t, t.TempDir())
-	schema := &schemas.Schema{Name: "log", Unit: "purchase", Label: "item", Columns: []schemas.Column{
-		{Name: "customer", Owner: true, Key: true}, {Name: "at", Kind: schemas.Time, Key: true},
-		{Name: "history", Kind: schemas.Sequence, Length: 3, Max: 9, Of: "item", By: "customer"},
-		{Name: "item", Kind: schemas.ID, Min: 1, Max: 9, Key: true}}}
+	schema := &schemas.Schema{Name: "log", Unit: "purchase", Label: "item",
+		Columns: []schemas.Column{
+			{Name: "customer", Owner: true, Key: true}, {Name: "at", Kind: schemas.Time, Key: true},
+			{Name: "history", Kind: schemas.Sequence, Length: 3, Max: 9, Of: "item",
+				By: "customer"},
+			{Name: "item", Kind: schemas.ID, Min: 1, Max: 9, Key: true}}}
 	schema.Complete()
 	must(t, s.SetSchema(schema))
 	const header = "customer,at,item\n"
 	importOrders(t, s, header+"ann,1,1\nann,2,2\n", Source{Part: engine.Train})
-	wantImported(t, importOrders(t, s, header+"ann,2,2\nann,2,3\n", Source{Part: engine.Train}), 1, 0, 1, 0)
+	wantImported(t, importOrders(t, s, header+"ann,2,2\nann,2,3\n", Source{Part: engine.Train}), 1,
+		0, 1, 0)
 	rows, err := s.RowsAs(schema.WithoutKeys(), engine.Train)
 	if err != nil || len(rows) != 3 || !slices.Equal(rows[2][2:], schemas.Row{0, 1, 2, 3}) {
 		t.Errorf("%v, %v", rows, err)
@@ -265,8 +270,8 @@ func TestBatchesAreSafeToRepeat(t *testing.T) {
 	send := func(file, token string, added int) {
 		t.Helper()
 		got, err := s.Append(t.Context(), strings.NewReader(file), Source{}, token)
-		if err != nil || got.Added != added || got.Already != (added == 0) || got.To != s.State().Revision ||
-			len(got.After) != added {
+		if err != nil || got.Added != added || got.Already != (added == 0) ||
+			got.To != s.State().Revision || len(got.After) != added {
 			t.Fatalf("%+v, want %d added: %v", got, added, err)
 		}
 	}

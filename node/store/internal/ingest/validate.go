@@ -26,8 +26,8 @@ func (src *Source) withoutTotals(skipped data.Skipped) data.Skipped {
 	return skipped
 }
 
-// validateMerged runs the checks that need to know which rows the file adds and replaces. It rejects
-// the file, or adds to its warnings.
+// validateMerged runs the checks that need to know which rows the file adds and replaces. It
+// rejects the file, or adds to its warnings.
 func (f *fileWriter) validateMerged(done *Imported) (err error) {
 	review, asIs := f.src.CSV.Review, f.src.CSV.AsIs
 	if review == nil {

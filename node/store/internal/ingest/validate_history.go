@@ -23,7 +23,8 @@ const (
 	warningLife = 7 * 24 * time.Hour
 )
 
-// columnHistory returns what the newest imports show of each column, and the number of rows that it read.
+// columnHistory returns what the newest imports show of each column, and the number of rows that it
+// read.
 func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read int) {
 	schema, all := sn.State().Schema, map[string]*validate.History{}
 	if schema == nil {
@@ -46,7 +47,8 @@ func columnHistory(sn *engine.Snapshot) (all map[string]*validate.History, read 
 			past.StartImport(r.Notes[name])
 		}
 		for _, b := range sample[r.ID] {
-			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
+			// damage must not stop an import
+			if len(numbers) == 0 || sn.ReadBlock(b, &rows) != nil {
 				continue
 			}
 			rows.DeleteFunc(func(i int) bool { return rows.Meta[i].Hidden != 0 })
@@ -72,9 +74,9 @@ func numberColumns(schema *schemas.Schema, sh *engine.Shape) map[string]int {
 	return all
 }
 
-// sampleBlocks chooses blocks by import: of the newest imports, and spread over all their rows, because a
-// file may be sorted. Of an import that never ends, only the newest rows count. The owner's last
-// confirmed file is always among them.
+// sampleBlocks chooses blocks by import: of the newest imports, and spread over all their rows,
+// because a file may be sorted. Of an import that never ends, only the newest rows count. The
+// owner's last confirmed file is always among them.
 func sampleBlocks(st *engine.State) map[string][]*engine.Block {
 	of := map[string][]*engine.Block{}
 	for _, b := range st.Blocks {
@@ -144,7 +146,8 @@ func newestTime(sn *engine.Snapshot) (newest time.Time, daily bool) {
 			break
 		}
 		if b.ImportID != owner {
-			daily, owner, left = slices.ContainsFunc(blockTimes(sn, b), otherDay), b.ImportID, left-1
+			daily = slices.ContainsFunc(blockTimes(sn, b), otherDay)
+			owner, left = b.ImportID, left-1
 		}
 	}
 	return newest, daily
@@ -156,7 +159,8 @@ func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
 	if schema == nil {
 		return nil
 	}
-	k := slices.IndexFunc(schema.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Time })
+	k := slices.IndexFunc(schema.Columns,
+		func(c schemas.Column) bool { return c.Kind == schemas.Time })
 	var rows engine.Rows
 	if k < 0 || sn.ReadBlock(b, &rows) != nil { // damage must not stop an import
 		return nil

@@ -178,17 +178,22 @@ func (u *upsert) validateKey() []validate.Warning {
 		return nil
 	}
 	if m.swapped == m.rows {
-		return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
-			Message: fmt.Sprintf("the file swaps day and month in %s", format.Count(m.rows, "stored row")),
-			Hint:    "say with --dates how it is written"}}
+		return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column,
+			Line: m.first + 1,
+			Message: fmt.Sprintf("the file swaps day and month in %s",
+				format.Count(m.rows, "stored row")),
+			Hint: "say with --dates how it is written"}}
 	}
 	key, have := strings.Join(u.index.Columns, ", "), "have"
 	if m.rows == 1 {
 		have = "has"
 	}
-	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column, Line: m.first + 1,
-		Message: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key (%s) may "+
-			"be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have, key),
+	return []validate.Warning{{Kind: validate.Keys, Level: validate.Likely, Column: m.column,
+		Line: m.first + 1,
+		Message: fmt.Sprintf("%d of the %s that the file replaces %s another time, so the key "+
+			"(%s) may be a row number", m.rows, format.Count(u.counts.replaced, "stored row"), have,
+			key),
 		Hint: "if its times or the stored ones are local times that name no zone, say which with " +
-			"--zone; if its keys start again, give key: true to a further column, such as " + m.column}}
+			"--zone; if its keys start again, give key: true to a further column, such as " +
+			m.column}}
 }

@@ -25,11 +25,13 @@ func TestAKeyThatStartsAgainIsFlagged(t *testing.T) {
 		return strings.NewReader(text)
 	}
 	for _, grow := range []bool{true, false} {
-		s := growingTable(t, schemas.Column{Name: "row", Key: true}, schemas.Column{Name: "at", Kind: schemas.Time})
+		s := growingTable(t, schemas.Column{Name: "row", Key: true},
+			schemas.Column{Name: "at", Kind: schemas.Time})
 		schema := *s.Schema()
 		schema.Grow = grow
 		must(t, s.SetSchema(&schema))
-		for _, sound := range []*strings.Reader{file(1, 0, "no"), file(1, 0, "yes"), file(2, 2, "yes")} {
+		for _, sound := range []*strings.Reader{file(1, 0, "no"), file(1, 0, "yes"),
+			file(2, 2, "yes")} {
 			done, err := s.Import(t.Context(), sound, Source{Name: "a.csv"})
 			if err != nil || len(done.Skipped.Warnings) > 0 {
 				t.Fatalf("new outcomes, or two corrected times: %+v, %v", done, err)
@@ -37,8 +39,10 @@ func TestAKeyThatStartsAgainIsFlagged(t *testing.T) {
 		}
 		before := s.State().Revision
 		done, err := s.Import(t.Context(), file(3, 10, "yes"), Source{Name: "b.csv"})
-		if said := fmt.Sprint(err, done.Skipped.Warnings); errors.Is(err, validate.ErrRejected) != grow ||
-			(s.State().Revision == before) != grow || !strings.Contains(said, "b.csv:2: column at: 10 of the 10") {
+		if said := fmt.Sprint(err,
+			done.Skipped.Warnings); errors.Is(err, validate.ErrRejected) != grow ||
+			(s.State().Revision == before) != grow ||
+			!strings.Contains(said, "b.csv:2: column at: 10 of the 10") {
 			t.Errorf("grow %v: %s", grow, said)
 		}
 		done, err = s.Import(t.Context(), file(4, 10, "yes"),

@@ -75,7 +75,8 @@ func confirmStoredWarnings(tx *table.Tx, review *validate.Review) {
 		if len(r.Warnings) == 0 {
 			continue
 		}
-		left, codes, settled := splitWarnings(r, numberColumns(tx.Schema(), tx.Shape()), review.Confirms)
+		left, codes, settled := splitWarnings(r, numberColumns(tx.Schema(), tx.Shape()),
+			review.Confirms)
 		notes := validate.Notes{}
 		for _, w := range settled {
 			note := r.Notes[w.Column]
@@ -109,7 +110,8 @@ func replaceWarnings(r *engine.ImportRecord, src *Source, now time.Time) {
 		d.Hint = ""
 		kept, codes = append(kept, d.Text(src.Name)), append(codes, d.ID())
 		if p, old := d.Pending, r.Pending[d.Column]; p.Rows > 0 {
-			if hasRecentWarnings(r, now) && old.Small == p.Small { // earlier batches are still wrong
+			// earlier batches are still wrong
+			if hasRecentWarnings(r, now) && old.Small == p.Small {
 				p.Rows, p.Mended = p.Rows+old.Rows, old.Mended
 			}
 			pending[d.Column] = p
@@ -162,7 +164,8 @@ func (b *batchWriter) confirms(tx *table.Tx) bool {
 // confirm clears the warnings about the batch's import, and lets later rows be like the batch.
 func (b *batchWriter) confirm(tx *table.Tx) error {
 	r, review := tx.EditImport(b.findImport(tx).ID), b.src.CSV.Review
-	r.ValidationResult = engine.ValidationResult{Notes: r.Notes.With(review.Notes, cmp.Or(b.firstStored, r.WarnedAt))}
+	r.ValidationResult = engine.ValidationResult{Notes: r.Notes.With(review.Notes,
+		cmp.Or(b.firstStored, r.WarnedAt))}
 	if err := tx.Commit(); err != nil {
 		return err
 	}
@@ -245,8 +248,8 @@ func (k *corrections) observe(place uint64, before, after schemas.Row) {
 	}
 }
 
-// countCorrection counts a corrected number, and clears the column's warning after the last. Older states
-// share the maps and the list, so it replaces them.
+// countCorrection counts a corrected number, and clears the column's warning after the last. Older
+// states share the maps and the list, so it replaces them.
 func countCorrection(r *engine.ImportRecord, column string, numbers map[string]int) {
 	r.Pending = maps.Clone(r.Pending)
 	p := r.Pending[column]

@@ -22,7 +22,8 @@ func TestStoredWarningsAreFoundByCode(t *testing.T) {
 	} {
 		texts, codes, matched := splitWarnings(&engine.ImportRecord{ValidationResult: r}, numbers,
 			func(w reasons.Warning) bool { return w == price })
-		if !slices.Equal(texts, r.Warnings[1:]) || !slices.Equal(codes, []reasons.Warning{weight}) ||
+		if !slices.Equal(texts, r.Warnings[1:]) ||
+			!slices.Equal(codes, []reasons.Warning{weight}) ||
 			!slices.Equal(matched, []reasons.Warning{price}) {
 			t.Errorf("%s: %q and %v remain, %v matched", name, texts, codes, matched)
 		}

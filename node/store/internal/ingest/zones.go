@@ -9,8 +9,8 @@ import (
 	"choir.example/internal/data/timezone"
 )
 
-// A node without a table predicts in the release's zone, and from then on in the table's. So a table
-// starts with the zone of the release, and gets another one only if a person names it.
+// A node without a table predicts in the release's zone, and from then on in the table's. So a
+// table starts with the zone of the release, and gets another one only if a person names it.
 
 // servedZone returns the zone of the first served release that takes hours or days from the times
 // of a table. ok is false if there is no such release.
@@ -48,7 +48,7 @@ func (im *Importer) withDefaultZone(held, given *schemas.Schema) *schemas.Schema
 
 // zoneMismatchNote says that a table reads times otherwise than a release does by itself.
 func zoneMismatchNote(table, release string) string {
-	return fmt.Sprintf("answers move: requests take hours and days in the table's zone (%s), not in "+
-		"that of the release in use (%s); choir data schema --zone changes the table's",
+	return fmt.Sprintf("answers move: requests take hours and days in the table's zone (%s), not "+
+		"in that of the release in use (%s); choir data schema --zone changes the table's",
 		cmp.Or(table, "none"), cmp.Or(release, "none"))
 }

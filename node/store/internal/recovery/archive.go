@@ -58,7 +58,8 @@ func WriteArchive(
 	}
 	for _, b := range backups { // no table may keep a customer whom a later one has lost
 		if err := b.sn.Err(); err != nil {
-			return fmt.Errorf("table %s: %w; start the backup again", table.ShortName(b.name()), err)
+			return fmt.Errorf("table %s: %w; start the backup again", table.ShortName(b.name()),
+				err)
 		}
 	}
 	if out.err != nil {

@@ -36,7 +36,8 @@ func importCSV(t testing.TB, s *fixture, part engine.Part, csv string) {
 // importAs imports into one part and returns the number of new rows.
 func importAs(t testing.TB, s *fixture, part engine.Part, csv, name string) (int, error) {
 	t.Helper()
-	done, err := s.Import(t.Context(), strings.NewReader(csv), ingest.Source{Name: name, Part: part})
+	done, err := s.Import(t.Context(), strings.NewReader(csv),
+		ingest.Source{Name: name, Part: part})
 	return done.Added, err
 }
 
@@ -76,5 +77,6 @@ func wantNothing(t *testing.T, s *fixture, imports int) {
 // flipBlock flips a bit of a block's rows. The file's pages stay valid.
 func flipBlock(t *testing.T, s *fixture, i int) {
 	t.Helper()
-	must(t, engine.Hooks(s.DB).CorruptBlock(s.State().Blocks[i], func(b []byte) { b[len(b)-1] ^= 1 }))
+	must(t, engine.Hooks(s.DB).CorruptBlock(s.State().Blocks[i],
+		func(b []byte) { b[len(b)-1] ^= 1 }))
 }

@@ -15,7 +15,8 @@ import (
 // be read into a new file, repairs that like any other, and passes its path to install, which puts
 // it in the place of the old one. live is the open table, or nil if it could not be opened.
 func Rebuild(
-	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table, r *Repair, dryRun bool,
+	ctx context.Context, dir string, cfg engine.Config, policy *table.Policy, live *table.Table,
+	r *Repair, dryRun bool,
 	install func(path string) error,
 ) (err error) {
 	var liveDB *engine.DB
@@ -29,8 +30,8 @@ func Rebuild(
 	}
 	salvaged, err := engine.Salvage(ctx, dir, cfg, liveDB)
 	if errors.Is(err, engine.ErrUnsalvageable) {
-		return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a backup "+
-			"or import the data again", filepath.Join(dir, engine.FileName), err, r.Table)
+		return fmt.Errorf("%s is beyond repair: %w; run choir data drop %s --yes, and restore a "+
+			"backup or import the data again", filepath.Join(dir, engine.FileName), err, r.Table)
 	} else if err != nil {
 		return err
 	}
@@ -60,16 +61,17 @@ func (r *Repair) noteSalvage(s *engine.Salvaged) {
 		r.noteLost(lost.Import, lost.Rows)
 	}
 	if s.Incomplete {
-		r.Warnings = append(r.Warnings, "a part of the directory is lost, so more rows may be gone "+
-			"than are counted here")
+		r.Warnings = append(r.Warnings, "a part of the directory is lost, so more rows may be "+
+			"gone than are counted here")
 	}
 	if s.JournalDamaged {
-		r.Warnings = append(r.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the newest "+
-			"batches and outcomes are lost; send them again", engine.JournalPages))
+		r.Warnings = append(r.Warnings, fmt.Sprintf("the journal is damaged: up to %d of the "+
+			"newest batches and outcomes are lost; send them again", engine.JournalPages))
 	}
 }
 
-// adoptSalvaged checks the schema of a salvaged table, and resets its key index if keys may be lost.
+// adoptSalvaged checks the schema of a salvaged table, and resets its key index if keys may be
+// lost.
 func adoptSalvaged(ctx context.Context, t *table.Table, s *engine.Salvaged, r *Repair) error {
 	tx, err := t.Edit(ctx)
 	if err != nil {

@@ -19,7 +19,8 @@ func TestRepairTableDropsADamagedBlock(t *testing.T) {
 	for _, dryRun := range []bool{true, false} {
 		var r Repair
 		must(t, RepairTable(t.Context(), s.Table, &r, dryRun))
-		if !slices.Equal(r.Lost, want) || r.Rows != engine.MaxBlockRows || (s.Damage() != "") != dryRun {
+		if !slices.Equal(r.Lost, want) || r.Rows != engine.MaxBlockRows ||
+			(s.Damage() != "") != dryRun {
 			t.Errorf("dry run %v: %+v; damage: %s", dryRun, r, s.Damage())
 		}
 	}

@@ -29,7 +29,8 @@ const (
 // Errors about a backup that cannot be read.
 var (
 	ErrDamagedBackup = errors.New("the backup is damaged or incomplete, or this is not a backup")
-	ErrNoBackup      = errors.New("this is not a backup of a store, or another version of choir made it")
+	ErrNoBackup      = errors.New(
+		"this is not a backup of a store, or another version of choir made it")
 )
 
 // RestoreTable restores the encrypted backup of one table into an empty one. ledger may be nil.
@@ -132,7 +133,8 @@ func (r *Restore) read(plain io.Reader) error {
 		return err
 	}
 	if _, err := in.ReadByte(); !errors.Is(err, io.EOF) {
-		return errors.Join(errors.New("there is data after the end of the backup"), backupError(err))
+		return errors.Join(errors.New("there is data after the end of the backup"),
+			backupError(err))
 	}
 	return r.Lock()
 }
@@ -151,8 +153,9 @@ func (r *Restore) Lock() error {
 // streamReader reads the stream of a table.
 type streamReader struct {
 	*Restore
-	old          bool                   // the stream is of the first version
-	lenient      *schemas.Schema        // the backup's, without required values: rows may be older than a column
+	old bool // the stream is of the first version
+	// the backup's, without required values: rows may be older than a column
+	lenient      *schemas.Schema
 	imports      []*engine.ImportRecord // so far
 	to           *engine.Appender       // the import to which rows belong
 	want         int                    // its number of rows, by its record
@@ -275,7 +278,8 @@ func (re *streamReader) takeBlock(body []byte) error {
 	}
 	if r.Err() != nil || block.Place <= re.last || block.Place > math.MaxInt64 ||
 		tx.Changed(block.Place) || block.Decode(tx.Shape(), rows) != nil {
-		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got, re.to.Import.File)
+		return fmt.Errorf("the rows after row %d of import %s are malformed", re.got,
+			re.to.Import.File)
 	}
 	for i, m := range rows.Meta {
 		re.got++
@@ -322,7 +326,8 @@ func (re *streamReader) checkImport() error {
 		return fmt.Errorf("import %s has %d rows in the backup, want %d", re.to.Import.File, re.got,
 			re.want)
 	case re.to.Import.Feedback && re.feedbackRows != re.got:
-		return fmt.Errorf("the backup has %d rows of feedback for %d predictions", re.got, re.feedbackRows)
+		return fmt.Errorf("the backup has %d rows of feedback for %d predictions", re.got,
+			re.feedbackRows)
 	case !re.to.Import.Feedback && re.feedbackRows > 0:
 		return fmt.Errorf("import %s answers predictions, but is no feedback", re.to.Import.File)
 	}

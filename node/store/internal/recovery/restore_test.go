@@ -51,7 +51,8 @@ func TestMalformedBackupIsRefused(t *testing.T) {
 		"no schema":          {[]frame{start[1]}, "in the wrong place"},
 		"only an end":        {[]frame{{frameEnd, []byte{0}}}, "has no schema"},
 		"a bad schema":       {[]frame{{frameSchema, []byte(`{"name":"x"}`)}}, "name and unit"},
-		"a bad record":       {[]frame{start[0], {frameImport, []byte("x")}}, "import 1 of the backup"},
+		"a bad record": {[]frame{start[0], {frameImport, []byte("x")}},
+			"import 1 of the backup"},
 		"a bad row": {[]frame{start[0], start[1], {frameRow, row[1:]}},
 			"row 1 of import a does not fit"},
 		"feedback unknown": {[]frame{start[0], {frameImport, feedback}, start[2],
@@ -160,7 +161,8 @@ func TestMalformedBlocksAreRefused(t *testing.T) {
 		{[]any{frameValue, []byte("\x07shape/0")}, "wrong place"},
 		{[]any{frameImport, file, frameBlock, good[:len(good)-1]}, "malformed"},
 		{[]any{frameImport, file, frameBlock, blockFrame(0, row, train)}, "malformed"},
-		{[]any{frameImport, file, frameBlock, good, frameImport, file, frameBlock, good}, "malformed"},
+		{[]any{frameImport, file, frameBlock, good, frameImport, file, frameBlock, good},
+			"malformed"},
 		{[]any{frameImport, file, frameBlock, blockFrame(1, row, engine.Meta{})}, "does not fit"},
 		{[]any{frameImport, file, frameBlock, blockFrame(1, schemas.Row{1, 1, 3, 1, 1}, train)},
 			"row 1 of import a does not fit"},
@@ -184,7 +186,8 @@ func TestOldBackupIsRestored(t *testing.T) {
 		frames = append(frames, frameRow, row)
 	}
 	d := engine.FeedbackKeyOf("p")
-	frames = append(frames, frameImport, []byte(`{"rows":1,"shares":{"train":100},"feedback":true}`),
+	frames = append(frames, frameImport,
+		[]byte(`{"rows":1,"shares":{"train":100},"feedback":true}`),
 		frameRow, row, frameFeedbackKey, d[:], frameEnd, []byte{51})
 	s := openFixture(t, t.TempDir())
 	must(t, restoreStream(s, oldBackupMagic, streamOf(t, frames...)))
@@ -193,12 +196,14 @@ func TestOldBackupIsRestored(t *testing.T) {
 	var rows engine.Rows
 	must(t, sn.ReadBlock(sn.State().Blocks[0], &rows))
 	for i, m := range rows.Meta[:50] {
-		if m.Part != engine.PartOfRow(engine.DefaultShares(), "aa", i+1) || m.Arrived != 1767323045 {
+		if m.Part != engine.PartOfRow(engine.DefaultShares(), "aa", i+1) ||
+			m.Arrived != 1767323045 {
 			t.Errorf("row %d has %+v", i+1, m)
 		}
 	}
 	again := []ingest.Outcome{{ID: "p", Rows: []schemas.Row{{1, 1, 0, 1, 1}}}}
-	if _, err := s.GrowByOutcomes(nil, again, false, time.Now()); !errors.Is(err, ingest.ErrAnswered) {
+	if _, err := s.GrowByOutcomes(nil, again, false, time.Now()); !errors.Is(err,
+		ingest.ErrAnswered) {
 		t.Errorf("answered twice: %v", err)
 	}
 }
@@ -212,7 +217,8 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 	var plain bytes.Buffer
 	writePlainBackup(t, s, &plain)
 	must(t, restoreStream(to, "", plain.Bytes()))
-	if len(to.State().ValueNames("a")) != 1 || len(to.State().ValueNames(engine.LocalPrefix+"a")) != 0 {
+	if len(to.State().ValueNames("a")) != 1 ||
+		len(to.State().ValueNames(engine.LocalPrefix+"a")) != 0 {
 		t.Errorf("restored %q", to.State().ValueNames(""))
 	}
 }
@@ -220,7 +226,8 @@ func TestBackupLeavesOutLocalValues(t *testing.T) {
 // Whatever a backup holds, reading it does not panic, and what it accepts can be read again.
 func FuzzBackupStream(f *testing.F) {
 	f.Add(streamOf(f, frameValue, []byte("\x01ab"), frameImport, []byte(`{"file":"a","rows":1}`),
-		frameBlock, blockFrame(1, schemas.Row{1, 0.1, 0, 1, 1}, engine.Meta{Part: engine.Train}), frameEnd, []byte{1}))
+		frameBlock, blockFrame(1, schemas.Row{1, 0.1, 0, 1, 1}, engine.Meta{Part: engine.Train}),
+		frameEnd, []byte{1}))
 	s := openFixture(f, f.TempDir())
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		for _, old := range []bool{false, true} {

@@ -45,7 +45,8 @@ func Scrub(ctx context.Context, t *table.Table) error {
 func scrubDirectory(t *table.Table, pace *slowReader) error {
 	for _, name := range t.State().ValueNames("") {
 		b, err := t.Value(name)
-		if errors.Is(err, engine.ErrDamaged) && strings.HasPrefix(name, table.VectorsPrefix) { // they come back
+		// they come back
+		if errors.Is(err, engine.ErrDamaged) && strings.HasPrefix(name, table.VectorsPrefix) {
 			err = dropValue(pace.ctx, t, name)
 		}
 		if err := errors.Join(err, pace.wait(len(b))); err != nil {

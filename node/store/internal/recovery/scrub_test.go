@@ -33,7 +33,8 @@ func TestScrubCountsDamagedRows(t *testing.T) {
 func TestScrubFindsADamagedDirectory(t *testing.T) {
 	s := toyTable(t, t.TempDir(), 5)
 	must(t, engine.Hooks(s.DB).CorruptEntry(s.State().Blocks[0]))
-	if err := Scrub(t.Context(), s.Table); err != nil || !strings.Contains(s.Damage(), engine.RepairHint) {
+	if err := Scrub(t.Context(), s.Table); err != nil ||
+		!strings.Contains(s.Damage(), engine.RepairHint) {
 		t.Errorf("%v, %q", err, s.Damage())
 	}
 	lock, _ := nodetest.LockPair(t)

@@ -29,7 +29,8 @@ func (n Node) TombstoneOf(o *Owned) *Tombstone { return n.tombstoneOf(o.who) }
 
 // FinishErasures hides and destroys the rows of unfinished erasures.
 func (n Node) FinishErasures(ctx context.Context, orders forget.Tombstones) error {
-	hidden := n.hideOrdered(ctx, orders) == nil // if not, destroying may succeed, or names the cause
+	// if not, destroying may succeed, or names the cause
+	hidden := n.hideOrdered(ctx, orders) == nil
 	if err := n.destroyOrdered(ctx, orders, hidden); err != nil {
 		return fmt.Errorf("the erasure is ordered but not finished; the node tries again at its "+
 			"start and every hour: %w", err)
@@ -112,7 +113,8 @@ func (n Node) Lift(id string, earlier bool) (*Tombstone, error) {
 func (n Node) EraseOwnerless(ctx context.Context) error {
 	return n.passOwned(ctx, func(pass *table.RowPass) error {
 		owners := forget.OwnersOf(pass.Schema())
-		_, err := pass.DestroyRows(func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
+		_, err := pass.DestroyRows(
+			func(row schemas.Row, _ *engine.Meta) bool { return owners.Lacks(row) })
 		return err
 	})
 }

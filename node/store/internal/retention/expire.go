@@ -68,8 +68,8 @@ func (n Node) Expire(
 	return all, errors.Join(failed, n.Policy.SaveExpiry(state))
 }
 
-// unknownKeepTable returns a name in Keep.Tables that no table has, if it may be a misspelling that was
-// meant to keep this table's rows for longer.
+// unknownKeepTable returns a name in Keep.Tables that no table has, if it may be a misspelling that
+// was meant to keep this table's rows for longer.
 func unknownKeepTable(k *table.Keep, of string, exists func(string) bool) string {
 	if _, own := k.Tables[of]; own {
 		return ""
@@ -148,7 +148,8 @@ func (e *tableSweep) count(pass *table.RowPass) error {
 	e.revision, e.oldest = e.source.State().Revision, e.Node
 	return pass.Scan(func(_ *engine.Block, row schemas.Row, m *engine.Meta) {
 		at := born(row, m)
-		e.oldest, e.misHidden = min(e.oldest, at), e.misHidden || at < hide != (m.Hidden&table.HiddenExpired != 0)
+		e.oldest = min(e.oldest, at)
+		e.misHidden = e.misHidden || at < hide != (m.Hidden&table.HiddenExpired != 0)
 		if at >= hide {
 			e.Rows++
 		} else {
@@ -194,15 +195,16 @@ func (e *tableSweep) why() string {
 		return fmt.Sprintf("the clock jumped to %s, or the node was off; running time confirms "+
 			"only %s%s", now, time.Unix(e.Clock.Confirmed, 0).UTC().Format(time.RFC3339), hint)
 	case held && e.unknownTable != "":
-		return fmt.Sprintf("keep_tables names %q, which is no table, so %s%s", e.unknownTable, wait, hint)
+		return fmt.Sprintf("keep_tables names %q, which is no table, so %s%s", e.unknownTable, wait,
+			hint)
 	case held:
 		return "most of the table would go, so " + wait + hint
 	}
 	return "the running node destroys them at its next sweep; choir data expire --yes does so now"
 }
 
-// RecoverClock replaces a lost confirmed time by that of the oldest import. Starting from scratch would
-// confirm the machine's clock, even if it has just jumped.
+// RecoverClock replaces a lost confirmed time by that of the oldest import. Starting from scratch
+// would confirm the machine's clock, even if it has just jumped.
 func (n Node) RecoverClock() {
 	if !n.Policy.ClockLost() {
 		return

@@ -20,8 +20,8 @@ type Owned struct {
 	Tables []OwnedRows `json:"tables"` // all tables with an owner column, sorted by name
 	// names of the tables without an owner column, whose rows cannot be found
 	Unowned []string `json:"tables_without_owner"`
-	// names of the tables with an owner column that is hashed to so few values that owners share them.
-	// That column is not searched
+	// names of the tables with an owner column that is hashed to so few values that owners share
+	// them. That column is not searched
 	Colliding []string `json:"tables_with_colliding_owners,omitempty"`
 	// remembered rows of predictions that lack an owner
 	OwnerlessPredictions int `json:"ownerless_predictions,omitempty"`
@@ -32,8 +32,8 @@ type Owned struct {
 	// inputs of predictions that are remembered for feedback, by model
 	Predictions []OwnedRows `json:"predictions"`
 	Tombstone   *Tombstone  `json:"tombstone,omitempty"` // nil if the owner was never erased
-	// the releases that have learnt from the node since it has the rows, oldest first. The node fills
-	// them in, or says why it cannot
+	// the releases that have learnt from the node since it has the rows, oldest first. The node
+	// fills them in, or says why it cannot
 	Releases        []OwnedRelease `json:"releases,omitempty"`
 	ReleasesUnknown string         `json:"releases_unknown,omitempty"`
 	// releases that may have, since they may be copies of models whose weights the audit log lacks
@@ -63,7 +63,8 @@ type OwnedRows struct {
 	Encoded []string `json:"encoded,omitempty"`
 	// when the table first had one of the rows that rounds read; zero if all are held out
 	Since time.Time `json:"since,omitzero"`
-	// rows of the table with an empty owner column, such as those from before it had an owner column
+	// rows of the table with an empty owner column, such as those from before it had an owner
+	// column
 	Ownerless int        `json:"ownerless"`
 	Rows      []OwnedRow `json:"rows,omitempty"`  // empty after an erasure
 	Error     string     `json:"error,omitempty"` // why some or all of the table was not searched
@@ -137,15 +138,16 @@ func CheckOwners(schema, held *schemas.Schema) error {
 	}
 	for _, c := range collidingOwners(schema) {
 		if !slices.ContainsFunc(had, func(old schemas.Column) bool { return old.Name == c.Name }) {
-			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so an erasure "+
-				"could not tell customers apart; remove its min and max from the schema", table.ShortName(c.Name),
+			return fmt.Errorf("owner column %s is hashed to the numbers %.0f to %.0f, so an "+
+				"erasure could not tell customers apart; remove its min and max from the schema",
+				table.ShortName(c.Name),
 				c.Min, c.Max)
 		}
 	}
 	return nil
 }
 
-// FindOwner searches all tables for the rows of an id, hidden ones too. See store.Tables.FindOwner.
+// FindOwner searches all tables for the rows of an id, hidden ones too.
 func (n Node) FindOwner(ctx context.Context, id string, values bool) (*Owned, error) {
 	who, err := forget.Named(id)
 	if err != nil {
@@ -205,8 +207,8 @@ func (o *Owned) search(pass *table.RowPass, found *OwnedRows, values bool, now i
 		}
 		o.latest = max(o.latest, times.Latest(row, m.Arrived, now))
 		if values {
-			found.Rows = append(found.Rows, OwnedRow{From: pass.Base().Import(b.ImportID).File, Part: m.Part,
-				Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,
+			found.Rows = append(found.Rows, OwnedRow{From: pass.Base().Import(b.ImportID).File,
+				Part: m.Part, Arrived: time.Unix(m.Arrived, 0).UTC(), Hidden: m.Hidden != 0,
 				Values: describer.Values(row)})
 		}
 	})
@@ -277,7 +279,7 @@ func (n Node) tombstoneOf(who forget.Person) *Tombstone {
 	return stone
 }
 
-// FindOwnerless counts the rows that lack an owner, in the tables that have an owner column. See store.Tables.FindOwnerless.
+// FindOwnerless counts the rows that lack an owner, in the tables that have an owner column.
 func (n Node) FindOwnerless(ctx context.Context) (*Owned, error) {
 	o := &Owned{Nobody: true}
 	return o, n.searchAll(ctx, o, false)

@@ -37,7 +37,8 @@ func newNode(t *testing.T, names ...string) Node {
 		must(t, err)
 		t.Cleanup(func() { _ = db.Close() })
 		tx := db.Begin()
-		tx.SetSchema(nodetest.ParseSchema(t, `{"name":"`+name+`","unit":"row","label":"y","columns":[
+		tx.SetSchema(nodetest.ParseSchema(t,
+			`{"name":"`+name+`","unit":"row","label":"y","columns":[
 			{"name":"who","kind":"id","owner":true,"min":1,"max":9},
 			{"name":"x","kind":"boolean"},{"name":"y","kind":"boolean"}]}`))
 		to := tx.NewImport("a.csv", engine.DefaultShares())

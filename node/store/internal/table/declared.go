@@ -62,7 +62,8 @@ func (d *Declared) Equal(other *Declared) bool {
 	return d == other || d != nil && other != nil && slices.Equal(d.Digests, other.Digests)
 }
 
-// Declares reports whether a table that has grown has been given a job's schema by its owner, or the job leaves out no row that fits what the owner has given, and needs no wider range of ids. See store.Store.Declares.
+// Declares reports whether a table that has grown has been given a job's schema by its owner, or
+// the job leaves out no row that fits what the owner has given, and needs no wider range of ids.
 func (t *Table) Declares(job *schemas.Schema) bool {
 	own, d := t.Schema(), t.Declared()
 	switch {
@@ -86,7 +87,7 @@ func widensIDs(job, set *schemas.Schema) bool {
 	})
 }
 
-// DeclaredSchema returns the table's schema with only the words and ranges that people have set. See store.Store.DeclaredSchema.
+// DeclaredSchema returns the table's schema with only the words and ranges that people have set.
 func (t *Table) DeclaredSchema() *schemas.Schema {
 	own, d := t.Schema(), t.Declared()
 	if own == nil || d == nil {
@@ -108,7 +109,8 @@ func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
 	return set
 }
 
-// SchemaToShare returns the table's schema without the rare and personal values that came with its rows; see data.ToShare. See store.Store.SchemaToShare.
+// SchemaToShare returns the table's schema without the rare and personal values that came with its
+// rows; see data.ToShare.
 func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	sn := t.Pin()
 	defer sn.Close()

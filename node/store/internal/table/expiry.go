@@ -16,8 +16,8 @@ import (
 type Keep struct {
 	All    time.Duration            // 0: for ever
 	Tables map[string]time.Duration // by name, in place of All
-	// Now is the node's time, which others may have told it. It hides rows. Machine is the machine's
-	// own clock. Rows are destroyed only if it agrees, or by running time.
+	// Now is the node's time, which others may have told it. It hides rows. Machine is the
+	// machine's own clock. Rows are destroyed only if it agrees, or by running time.
 	Now, Machine func() time.Time
 }
 

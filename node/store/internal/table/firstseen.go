@@ -52,8 +52,9 @@ func (tx *Tx) catchUpEnd(now int64) (int64, error) {
 	if len(b) == 8 {
 		return int64(binary.BigEndian.Uint64(b)), nil
 	}
-	tx.table.Log().Warn("rows with new keys may have been here before the restore, so jobs with a window "+
-		"leave out those of the next 24 hours; import now what the backup lacks", "table", tx.Schema().Name)
+	tx.table.Log().Warn("rows with new keys may have been here before the restore, so jobs with "+
+		"a window leave out those of the next 24 hours; import now what the backup lacks", "table",
+		tx.Schema().Name)
 	until := now + daySeconds
 	return until, tx.PutValue(catchUpName, binary.BigEndian.AppendUint64(nil, uint64(until)))
 }

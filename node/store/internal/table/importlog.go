@@ -22,7 +22,7 @@ func (t *Table) ImportLog() importlog.Record {
 	return t.importLogFrom(encoded, sn.State())
 }
 
-// NoteRefusal records that a file for this table was refused before it reached Import. See store.Store.NoteRefusal.
+// NoteRefusal records that a file for this table was refused before it reached Import.
 func (t *Table) NoteRefusal(ctx context.Context, kind importlog.Kind) error {
 	if !kind.IsKnown() {
 		return errors.New("note a refused import: its kind is unknown")
@@ -84,8 +84,8 @@ func (t *Table) SaveImportLog(ctx context.Context, note func(*Tx)) error {
 	return tx.Commit()
 }
 
-// editImportLog writes the record, if the edit or an unsaved refusal changes it. The transaction holds
-// the edit lock.
+// editImportLog writes the record, if the edit or an unsaved refusal changes it. The transaction
+// holds the edit lock.
 func (tx *Tx) editImportLog(edit func(*importlog.Record)) {
 	old, _ := tx.Value(importLogName)
 	r := tx.table.importLogFrom(old, tx.Base())

@@ -96,7 +96,8 @@ func (tx *Tx) RepairKeyIndex(ctx context.Context) (*IndexRepair, error) {
 	}
 	var cover keyCoverage
 	b, _ := tx.Value(keyCoverageName) // RepairValue has removed a damaged one
-	covered := json.Unmarshal(b, &cover) == nil && slices.Equal(cover.Columns, KeyColumns(tx.Schema()))
+	covered := json.Unmarshal(b, &cover) == nil &&
+		slices.Equal(cover.Columns, KeyColumns(tx.Schema()))
 	if tx.Schema().Keyed() {
 		keys := schemas.NewKeys(tx.Schema())
 		err = tx.EachRow(ctx, tx.Blocks(), func(b *engine.Block, rows *engine.Rows, i int) error {

@@ -19,7 +19,8 @@ import (
 // back keeps its first period. The index holds no other values of a row.
 const (
 	keyIndexName = "keys"
-	// keyCoverageName holds a keyCoverage. It is missing or empty until the stored rows are in the index.
+	// keyCoverageName holds a keyCoverage. It is missing or empty until the stored rows are in the
+	// index.
 	keyCoverageName = "keys/cover"
 )
 
@@ -99,8 +100,8 @@ func (tx *Tx) invalidateCopies() error {
 	return tx.PutValue(keyCoverageName, nil)
 }
 
-// OpenKeyIndex opens the index of a table with a key. If the key is new, it first adds the stored rows
-// that have one. The index must be closed.
+// OpenKeyIndex opens the index of a table with a key. If the key is new, it first adds the stored
+// rows that have one. The index must be closed.
 func (tx *Tx) OpenKeyIndex(ctx context.Context) (*KeyIndex, error) {
 	index, err := keyindex.Open(indexValues{tx}, keyIndexName)
 	if err != nil {
@@ -139,14 +140,15 @@ func (x *KeyIndex) Find(key keyindex.Key) (keyindex.Entry, bool, error) {
 
 func (x *KeyIndex) indexStoredRows(ctx context.Context) error {
 	x.keyCoverage = keyCoverage{Columns: x.keys.Columns()}
-	err := x.tx.EachRow(ctx, x.tx.Base().InOrder(), func(b *engine.Block, rows *engine.Rows, i int) error {
-		key, ok := RowKey(x.keys, rows.Row(i))
-		if !ok {
-			x.Keyless = max(x.Keyless, b.Place)
-			return nil
-		}
-		return x.Note(key, b.Place, rows.Meta[i].FirstSeen)
-	})
+	err := x.tx.EachRow(ctx, x.tx.Base().InOrder(),
+		func(b *engine.Block, rows *engine.Rows, i int) error {
+			key, ok := RowKey(x.keys, rows.Row(i))
+			if !ok {
+				x.Keyless = max(x.Keyless, b.Place)
+				return nil
+			}
+			return x.Note(key, b.Place, rows.Meta[i].FirstSeen)
+		})
 	if err == nil {
 		err = x.Flush()
 	}
@@ -180,9 +182,11 @@ func (x *KeyIndex) Flush() error {
 	})
 }
 
-// Append appends a row with a key that the table does not have. first is when the key was first seen,
-// 0 for a new one. Unless m names a part, it follows from the key.
-func (x *KeyIndex) Append(a *engine.Appender, row schemas.Row, m engine.Meta) (place uint64, err error) {
+// Append appends a row with a key that the table does not have. m.FirstSeen is
+// 0 for a new key. Unless m names a part, it follows from the key.
+func (x *KeyIndex) Append(
+	a *engine.Appender, row schemas.Row, m engine.Meta,
+) (place uint64, err error) {
 	key, _ := RowKey(x.keys, row)
 	if m.Part == "" {
 		m.Part = engine.PartOfHash(a.Import.Shares, key.High)

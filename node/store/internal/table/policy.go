@@ -127,7 +127,7 @@ func (p *Policy) Arrival(now time.Time) time.Time {
 }
 
 func tombstonesLost(err error, file sealedfile.Mirrored) error {
-	return usererr.WithKind(fmt.Errorf("%w, so the node does not know who was erased: it takes no rows and "+
-		"does not train; stop the node, remove %s, run choir data erase for each customer who was "+
-		"erased here, and start it", err, file.Paths()), engine.ErrNotStored)
+	return usererr.WithKind(fmt.Errorf("%w, so the node does not know who was erased: it takes "+
+		"no rows and does not train; stop the node, remove %s, run choir data erase for each "+
+		"customer who was erased here, and start it", err, file.Paths()), engine.ErrNotStored)
 }

@@ -30,7 +30,7 @@ func TrainsPrivately(st *engine.State, b *engine.Block) bool {
 	return st.Import(b.ImportID).Shares.Train > 0
 }
 
-// PrivateRows returns the rows that a private job trains on, in terms of a schema. See store.Store.PrivateRows.
+// PrivateRows returns the rows that a private job trains on, in terms of a schema.
 func (t *Table) PrivateRows(schema *schemas.Schema) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()

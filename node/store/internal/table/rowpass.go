@@ -21,8 +21,8 @@ const (
 // Predicate selects rows.
 type Predicate func(row schemas.Row, m *engine.Meta) bool
 
-// RowPass passes over the rows of a transaction, hidden ones too. It goes on behind a damaged block, so
-// that damage keeps no other row from being forgotten.
+// RowPass passes over the rows of a transaction, hidden ones too. It goes on behind a damaged
+// block, so that damage keeps no other row from being forgotten.
 type RowPass struct {
 	*Tx
 	ctx         context.Context
@@ -49,7 +49,9 @@ func (t *Table) Pass(ctx context.Context, f func(*RowPass) error) error {
 }
 
 // EachBlock calls f with each of some blocks and its rows.
-func (pass *RowPass) EachBlock(blocks []*engine.Block, f func(b *engine.Block, rows *engine.Rows) error) error {
+func (pass *RowPass) EachBlock(
+	blocks []*engine.Block, f func(b *engine.Block, rows *engine.Rows) error,
+) error {
 	var rows engine.Rows
 	for _, b := range blocks {
 		if err := pass.ctx.Err(); err != nil {
@@ -90,8 +92,8 @@ func (pass *RowPass) historiesWith(gone Predicate) (*forget.Histories, error) {
 	})
 }
 
-// blankHistories empties the histories of rows, except those with a bit of Meta.Hidden, and reports whether
-// it changed one.
+// blankHistories empties the histories of rows, except those with a bit of Meta.Hidden, and reports
+// whether it changed one.
 func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8) (changed bool) {
 	for i := range rows.Len() {
 		changed = rows.Meta[i].Hidden&except == 0 && histories.Blank(rows.Row(i)) || changed
@@ -99,8 +101,8 @@ func blankHistories(histories *forget.Histories, rows *engine.Rows, except uint8
 	return changed
 }
 
-// setHidden sets a bit of Meta.Hidden in some rows, clears it in all others, and reports whether that
-// changed one.
+// setHidden sets a bit of Meta.Hidden in some rows, clears it in all others, and reports whether
+// that changed one.
 func setHidden(rows *engine.Rows, bit uint8, hidden Predicate) (flipped bool) {
 	for i := range rows.Meta {
 		if m := &rows.Meta[i]; hidden(rows.Row(i), m) != (m.Hidden&bit != 0) {

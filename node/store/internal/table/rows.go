@@ -9,7 +9,7 @@ import (
 	"choir.example/node/store/internal/engine"
 )
 
-// Rows decrypts all rows of a part, in the order of import. See store.Store.Rows.
+// Rows decrypts all rows of a part, in the order of import.
 func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -18,13 +18,16 @@ func (t *Table) Rows(part engine.Part) ([]schemas.Row, error) {
 
 // rowsIn returns the rows of a part in a schema; terms is nil for the store's own. It converts rows
 // before it gathers histories, so that these hold the newest known items, as in predictions.
-func (t *Table) rowsIn(sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part) ([]schemas.Row, error) {
+func (t *Table) rowsIn(
+	sn *engine.Snapshot, schema *schemas.Schema, terms *schemas.Terms, part engine.Part,
+) ([]schemas.Row, error) {
 	gathers := schema != nil && schema.Gathers()
 	var mine []bool
 	err := engine.CheckPart(part)
 	var rows []schemas.Row
 	if err == nil {
-		rows, err = copyRows(sn, func(b *engine.Block) bool { return gathers || b.CountIn(part) > 0 },
+		rows, err = copyRows(sn,
+			func(b *engine.Block) bool { return gathers || b.CountIn(part) > 0 },
 			func(m *engine.Meta) bool {
 				if m.Part == part || gathers {
 					mine = append(mine, m.Part == part)
@@ -114,7 +117,8 @@ func (t *Table) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Ter
 	return schemas.NewTerms(own, schema), nil
 }
 
-// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see Misfit and data.Terms. See store.Store.RowsAs.
+// RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
+// Misfit and data.Terms.
 func (t *Table) RowsAs(schema *schemas.Schema, part engine.Part) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -125,7 +129,7 @@ func (t *Table) RowsAs(schema *schemas.Schema, part engine.Part) ([]schemas.Row,
 	return t.rowsIn(sn, schema, terms, part)
 }
 
-// CountAs returns the number of rows that RowsAs returns. See store.Store.CountAs.
+// CountAs returns the number of rows that RowsAs returns.
 func (t *Table) CountAs(schema *schemas.Schema, part engine.Part) (int, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -176,7 +180,8 @@ func (t *Table) NewestHoldings(schema *schemas.Schema, limit int) (*schemas.Hold
 	}
 	skip := 0
 	if limit > 0 {
-		skip = sn.State().Count(engine.Train) + sn.State().Count(engine.Validation) + sn.State().Count(engine.Held) - limit
+		skip = sn.State().Count(engine.Train) + sn.State().Count(engine.Validation) +
+			sn.State().Count(engine.Held) - limit
 	}
 	if err := sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 		if skip--; skip < 0 {

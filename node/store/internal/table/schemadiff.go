@@ -11,7 +11,8 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// SchemaDifference describes the first difference between a node's schema and the one that a job or store wants. See store.SchemaDifference.
+// SchemaDifference describes the first difference between a node's schema and the one that a job or
+// store wants.
 func SchemaDifference(own, want *schemas.Schema, who string) string {
 	held := ColumnsByName(own)
 	for i := range want.Columns {
@@ -20,13 +21,15 @@ func SchemaDifference(own, want *schemas.Schema, who string) string {
 			return fmt.Sprintf("column %s is missing", ShortName(c.Name))
 		}
 		if !held[c.Name].Covers(c) {
-			return fmt.Sprintf("column %s %s", ShortName(c.Name), columnDifference(held[c.Name], c, who))
+			return fmt.Sprintf("column %s %s", ShortName(c.Name),
+				columnDifference(held[c.Name], c, who))
 		}
 		delete(held, c.Name)
 	}
 	for i := range own.Columns {
 		if name := own.Columns[i].Name; held[name] != nil && !mayBeAdded(own, held[name]) {
-			return fmt.Sprintf("column %s is not among the %s's, and is not optional", ShortName(name), who)
+			return fmt.Sprintf("column %s is not among the %s's, and is not optional",
+				ShortName(name), who)
 		}
 	}
 	return cmp.Or(rowDifference(own, want, who), "its columns are in another order")
@@ -45,11 +48,14 @@ func ColumnsByName(s *schemas.Schema) map[string]*schemas.Column {
 func rowDifference(own, want *schemas.Schema, who string) string {
 	switch {
 	case own.Label != want.Label:
-		return fmt.Sprintf("the label is %s, the %s wants %s", ShortName(own.Label), who, ShortName(want.Label))
+		return fmt.Sprintf("the label is %s, the %s wants %s", ShortName(own.Label), who,
+			ShortName(want.Label))
 	case own.Name != want.Name:
-		return fmt.Sprintf("its name is %s, the %s wants %s", ShortName(own.Name), who, ShortName(want.Name))
+		return fmt.Sprintf("its name is %s, the %s wants %s", ShortName(own.Name), who,
+			ShortName(want.Name))
 	case own.Unit != want.Unit:
-		return fmt.Sprintf("a row is a %s, the %s wants a %s", ShortName(own.Unit), who, ShortName(want.Unit))
+		return fmt.Sprintf("a row is a %s, the %s wants a %s", ShortName(own.Unit), who,
+			ShortName(want.Unit))
 	case !slices.Equal(own.Image, want.Image):
 		return fmt.Sprintf("its images are %v, the %s wants %v", own.Image, who, want.Image)
 	}

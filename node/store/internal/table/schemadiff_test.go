@@ -14,20 +14,32 @@ import (
 func TestSchemaDifference(t *testing.T) {
 	long := strings.Repeat("ü", 300)
 	for want, change := range map[string]func(s *schemas.Schema){
-		"column age is missing":                                func(s *schemas.Schema) { s.Columns = s.Columns[1:] },
-		"column age is boolean, the job wants numeric":         func(s *schemas.Schema) { s.Columns[0] = schemas.Column{Name: "age", Kind: schemas.Boolean} },
-		"column colour lacks green, which the job wants":       func(s *schemas.Schema) { s.Columns[2].Categories = []string{"red", "pink", "blue", "grey"} },
-		"column age goes from 0 to 99, the job wants 0 to 120": func(s *schemas.Schema) { s.Columns[0].Max = 99 },
-		"column income has longTail false, the job wants true": func(s *schemas.Schema) { s.Columns[1].LongTail = false },
-		"the label is member, the job wants y":                 func(s *schemas.Schema) { s.Label = "member" },
-		"its name is toys, the job wants toy":                  func(s *schemas.Schema) { s.Name = "toys" },
-		"a row is a child, the job wants a row":                func(s *schemas.Schema) { s.Unit = "child" },
+		"column age is missing": func(s *schemas.Schema) {
+			s.Columns = s.Columns[1:]
+		},
+		"column age is boolean, the job wants numeric": func(s *schemas.Schema) {
+			s.Columns[0] = schemas.Column{Name: "age", Kind: schemas.Boolean}
+		},
+		"column colour lacks green, which the job wants": func(s *schemas.Schema) {
+			s.Columns[2].Categories = []string{"red", "pink", "blue", "grey"}
+		},
+		"column age goes from 0 to 99, the job wants 0 to 120": func(s *schemas.Schema) {
+			s.Columns[0].Max = 99
+		},
+		"column income has longTail false, the job wants true": func(s *schemas.Schema) {
+			s.Columns[1].LongTail = false
+		},
+		"the label is member, the job wants y":  func(s *schemas.Schema) { s.Label = "member" },
+		"its name is toys, the job wants toy":   func(s *schemas.Schema) { s.Name = "toys" },
+		"a row is a child, the job wants a row": func(s *schemas.Schema) { s.Unit = "child" },
 		"column colour is id, the job wants category": func(s *schemas.Schema) {
 			// and what has grown is not named
-			s.Columns[0].Max, s.Columns[2] = 200, schemas.Column{Name: "colour", Kind: schemas.ID, Min: 1, Max: 3}
+			s.Columns[0].Max, s.Columns[2] = 200, schemas.Column{Name: "colour", Kind: schemas.ID,
+				Min: 1, Max: 3}
 		},
 		"column zip is not among the job's, and is not optional": func(s *schemas.Schema) {
-			s.Columns = append(s.Columns, schemas.Column{Name: "zip", Kind: schemas.Boolean, Required: true})
+			s.Columns = append(s.Columns, schemas.Column{Name: "zip", Kind: schemas.Boolean,
+				Required: true})
 		},
 		"its columns are in another order": func(s *schemas.Schema) {
 			s.Columns[0],

@@ -7,7 +7,7 @@ import (
 	"choir.example/internal/data/schemas"
 )
 
-// Misfit says why a table's rows cannot serve a job or a model. See store.Misfit.
+// Misfit says why a table's rows cannot serve a job or a model.
 func Misfit(own, job *schemas.Schema) string {
 	switch hashed := hashedWhereNeeded(own, job); {
 	case hashed != "":
@@ -41,9 +41,11 @@ func growingMisfit(own, job *schemas.Schema) string {
 		return rowDifference(own, job, "job")
 	}
 	for _, c := range own.Columns {
-		if held[c.Name] != nil && c.Feature() && c.Of == "" && !slices.Contains(job.Ignore, c.Name) {
+		if held[c.Name] != nil && c.Feature() && c.Of == "" &&
+			!slices.Contains(job.Ignore, c.Name) {
 			return fmt.Sprintf("column %s is missing, and the job does not know column %s; "+
-				"if they are not the same, add the first to the table", ShortName(absent), ShortName(c.Name))
+				"if they are not the same, add the first to the table", ShortName(absent),
+				ShortName(c.Name))
 		}
 	}
 	if shared == 0 {
@@ -56,7 +58,8 @@ func growingMisfit(own, job *schemas.Schema) string {
 // times group and order rows, for histories and for privacy, so a table must have them.
 func mayBeAbsent(c *schemas.Column) bool {
 	return !c.Required &&
-		slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Category, schemas.Boolean, schemas.Text}, c.Kind)
+		slices.Contains([]schemas.Kind{schemas.Numeric, schemas.Category, schemas.Boolean,
+			schemas.Text}, c.Kind)
 }
 
 // meaningDifference describes how a column differs from a job's that is not alike.
@@ -81,8 +84,8 @@ func hashedWhereNeeded(own, job *schemas.Schema) string {
 		if want.KeepsText() && slices.ContainsFunc(own.Columns, func(c schemas.Column) bool {
 			return c.Name == want.Name && c.Kind == schemas.Text && !c.KeepsText()
 		}) {
-			return "column " + ShortName(want.Name) + " has only hashes of its texts; give it keep: true " +
-				"with choir data schema, and import the files again"
+			return "column " + ShortName(want.Name) + " has only hashes of its texts; give it " +
+				"keep: true with choir data schema, and import the files again"
 		}
 	}
 	return ""

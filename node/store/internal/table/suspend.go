@@ -48,7 +48,8 @@ func (t *Table) hideOwners(ctx context.Context, bit uint8, owners forget.Tombsto
 	})
 }
 
-// orStillSuspended adds to a choice the rows that must stay suspended after Policy.Suspend with keep.
+// orStillSuspended adds to a choice the rows that must stay suspended after Policy.Suspend with
+// keep.
 func (t *Table) orStillSuspended(bit uint8, hidden Predicate) Predicate {
 	if !t.policy.keepSuspended.Load() {
 		return hidden
@@ -88,7 +89,8 @@ func (tx *Tx) hideSuspended() error {
 	return errors.Join(err, pass.unread)
 }
 
-// HideErasedAndSuspended hides the rows of a table that was closed while owners were suspended or erased.
+// HideErasedAndSuspended hides the rows of a table that was closed while owners were suspended or
+// erased.
 func (t *Table) HideErasedAndSuspended(ctx context.Context) (err error) {
 	if t.Schema() == nil || len(forget.OwnersOf(t.Schema())) == 0 {
 		return nil

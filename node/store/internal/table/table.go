@@ -37,7 +37,7 @@ func (t *Table) List() []engine.Import {
 // ErrNoImport says that the store does not have an import.
 var ErrNoImport = errors.New("there is no such import")
 
-// Delete destroys an import: its rows, its record and their keys. See store.Store.Delete.
+// Delete destroys an import: its rows, its record and their keys.
 func (t *Table) Delete(id string) (engine.Import, error) {
 	tx, err := t.Edit(context.Background())
 	if err != nil {
@@ -60,8 +60,8 @@ func (t *Table) Delete(id string) (engine.Import, error) {
 	return r.Public(), nil
 }
 
-// findImport returns an import by its id or a unique prefix of at least 4 characters, nil if there is
-// none.
+// findImport returns an import by its id or a unique prefix of at least 4 characters, nil if there
+// is none.
 func findImport(st *engine.State, id string) *engine.ImportRecord {
 	if id == engine.FeedbackID {
 		return st.Feedback()

@@ -10,12 +10,14 @@ import (
 	"choir.example/node/store/internal/forget"
 )
 
-// Forgotten rows must not come back. New rows pass a gate, and every commit calls enforceTombstones.
+// Forgotten rows must not come back. New rows pass a gate, and every commit calls
+// enforceTombstones.
 
 // TombstonesValue is the name under which each table of a backup has the node's tombstones.
 const TombstonesValue = "tombstones"
 
-// NewGate returns the gate for a transaction's new rows. Only the confirmed time makes a row too old.
+// NewGate returns the gate for a transaction's new rows. Only the confirmed time makes a row too
+// old.
 func (tx *Tx) NewGate() *forget.Gate {
 	tx.gated = true
 	_, cutoff := tx.table.policy.Moment(0).Cutoffs(tx.Schema().Name)
@@ -28,8 +30,9 @@ func ErasedBy(schema *schemas.Schema, stones forget.Tombstones) Predicate {
 	return func(row schemas.Row, m *engine.Meta) bool { return matcher.Erased(row, m.Arrived) }
 }
 
-// enforceTombstones runs before a transaction commits, under the edit lock. An erasure that is ordered later
-// waits for that lock. One that was ordered while the transaction ran without it may have missed rows.
+// enforceTombstones runs before a transaction commits, under the edit lock. An erasure that is
+// ordered later waits for that lock. One that was ordered while the transaction ran without it may
+// have missed rows.
 func (tx *Tx) enforceTombstones() error {
 	now := tx.table.policy.tombstones.Load()
 	lost := tx.table.policy.lostTombstones
@@ -42,12 +45,14 @@ func (tx *Tx) enforceTombstones() error {
 		return nil
 	}
 	erased := ErasedBy(tx.Schema(), now.NotAppliedTo(*tx.tombstones))
-	own := slices.DeleteFunc(tx.Blocks(), func(b *engine.Block) bool { return !tx.Changed(b.Place) })
+	own := slices.DeleteFunc(tx.Blocks(),
+		func(b *engine.Block) bool { return !tx.Changed(b.Place) })
 	pass := tx.NewPass(context.Background())
 	err := pass.EachBlock(own, func(_ *engine.Block, rows *engine.Rows) error {
 		for i := range rows.Meta {
 			if m := &rows.Meta[i]; m.Hidden&HiddenErased == 0 && erased(rows.Row(i), m) {
-				return errors.New("a customer of these rows was erased in the meantime; import them again")
+				return errors.New(
+					"a customer of these rows was erased in the meantime; import them again")
 			}
 		}
 		return nil
@@ -77,7 +82,8 @@ func (tx *Tx) restoreTombstones(own forget.Tombstones) error {
 			return err
 		}
 		if n > 0 {
-			tx.table.Log().Info("rows of erased customers were not restored", "table", tx.Schema().Name, "rows", n)
+			tx.table.Log().Info("rows of erased customers were not restored", "table",
+				tx.Schema().Name, "rows", n)
 		}
 	}
 	if len(backup) == 0 {

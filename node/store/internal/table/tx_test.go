@@ -138,7 +138,8 @@ func TestKeyIndexOutlivesRows(t *testing.T) {
 func TestImportLogIsWrittenOnceAnHour(t *testing.T) {
 	table, writes := openTable(t), 0
 	for n := range 6 {
-		engine.Hooks(table.DB).SetNow(func() time.Time { return time.Date(2026, 3, 4, 12, 20*n, 0, 0, time.UTC) })
+		engine.Hooks(table.DB).SetNow(
+			func() time.Time { return time.Date(2026, 3, 4, 12, 20*n, 0, 0, time.UTC) })
 		edit(t, table, func(tx *Tx) {
 			tx.LogRows()
 			if tx.HasWrites() {

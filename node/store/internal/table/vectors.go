@@ -39,7 +39,9 @@ func placePrefix(encoding string, place uint64) string {
 
 // vectorsOf returns the name of the value with a block's vectors, or "". whole says that they are
 // up to date.
-func vectorsOf(st *engine.State, encoding string, b *engine.Block) (name string, whole bool, cut int) {
+func vectorsOf(
+	st *engine.State, encoding string, b *engine.Block,
+) (name string, whole bool, cut int) {
 	prefix := placePrefix(encoding, b.Place)
 	names := st.ValueNames(prefix)
 	if len(names) == 0 {
@@ -91,7 +93,8 @@ func (tx *Tx) keepVectors(of []vectorcache.Encoding) {
 		prefixes = append(prefixes, encodingPrefix(e))
 	}
 	for _, name := range tx.Base().ValueNames(VectorsPrefix) {
-		if !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) }) {
+		if !slices.ContainsFunc(prefixes,
+			func(p string) bool { return strings.HasPrefix(name, p) }) {
 			tx.RemoveValue(name)
 		}
 	}
@@ -113,7 +116,9 @@ func Unencoded(st *engine.State, e vectorcache.Encoding) (blocks []int, p vector
 }
 
 // Vectors returns the current vectors at the place of a block. whole says that none are missing.
-func (t *Table) Vectors(of *engine.Block, e vectorcache.Encoding) (_ vectorcache.Block, whole bool) {
+func (t *Table) Vectors(
+	of *engine.Block, e vectorcache.Encoding,
+) (_ vectorcache.Block, whole bool) {
 	now := t.Pin()
 	defer now.Close()
 	name, whole, _ := vectorsOf(now.State(), encodingPrefix(e), of)
@@ -178,12 +183,14 @@ func (tx *Tx) putVectors(
 			version = "0"
 		}
 	}
-	return tx.PutValue(fmt.Sprintf("%s%s/%d", placePrefix(prefix, b.Place), version, cut), kept.Encode())
+	return tx.PutValue(fmt.Sprintf("%s%s/%d", placePrefix(prefix, b.Place), version, cut),
+		kept.Encode())
 }
 
-// pruneVectors runs before a transaction commits. It removes the vectors of blocks that are gone. If the
-// change destroys rows, it removes every vector whose text is gone, whichever transaction took that.
-// Vectors never keep rows from being destroyed: where it cannot prune them, it drops them.
+// pruneVectors runs before a transaction commits. It removes the vectors of blocks that are gone.
+// If the change destroys rows, it removes every vector whose text is gone, whichever transaction
+// took that. Vectors never keep rows from being destroyed: where it cannot prune them, it drops
+// them.
 func (tx *Tx) pruneVectors() {
 	base, dropped := tx.Base(), tx.Dropped()
 	if !engine.KeepsTexts(base.Schema) || !tx.Destroys() && len(dropped) == 0 {

@@ -12,8 +12,8 @@ import (
 // errAllUsed ends a search for unused words early.
 var errAllUsed = errors.New("all words are in use")
 
-// PruneVocabulary blanks those words of a growing schema that came with rows, and that no row of the
-// change has any more: one may be a person's name. No number gets another meaning, so no row
+// PruneVocabulary blanks those words of a growing schema that came with rows, and that no row of
+// the change has any more: one may be a person's name. No number gets another meaning, so no row
 // changes, and an older schema that a repair finds still reads the rows rightly. All words stay
 // while a block cannot be read. A table without Grow keeps its lists, because they decide which
 // files and jobs it takes.
@@ -46,8 +46,8 @@ func (tx *Tx) PruneVocabulary(ctx context.Context) error {
 	return nil
 }
 
-// pruneVocabularyIfRoom is PruneVocabulary for a transaction that must make room on a full disk. The words then
-// wait for the next one.
+// pruneVocabularyIfRoom is PruneVocabulary for a transaction that must make room on a full disk.
+// The words then wait for the next one.
 func (tx *Tx) pruneVocabularyIfRoom(ctx context.Context) error {
 	if tx.table.CheckSpace(engine.FlushBytes) != nil {
 		return nil
