@@ -149,9 +149,9 @@ var dataPackages = []string{
 	"internal/data/readers", "internal/data/infer", "internal/data/samples", "model/data",
 }
 
-// highestData names the last of dataPackages that the packages in a tree may reach; the longest name
-// that fits applies. So code that needs only a schema links no readers, and coordinators no decoders
-// for Parquet and xlsx.
+// highestData names the last of dataPackages that the packages in a tree may reach; the longest
+// name that fits applies. So code that needs only a schema links no readers, and coordinators no
+// decoders for Parquet and xlsx.
 var highestData = map[string]string{
 	"coordinator":                "internal/data/readers/parse",
 	"coordinator/state":          "internal/data/validate",
@@ -166,6 +166,10 @@ var highestData = map[string]string{
 	storeEngine:                  "internal/data/validate",
 	"web":                        "internal/data/schemas",
 }
+
+// wrapperUsers may import model/data, because public structs have its Format and Options.
+var wrapperUsers = []string{"cmd/choir/internal/tableimport", "node", "node/inference",
+	"node/store/internal/ingest", "simulate/dataset"}
 
 // contained says which packages may import a third party, by prefix of its import path.
 var contained = map[string][]string{
@@ -311,6 +315,9 @@ func TestDirectImports(t *testing.T) {
 			case under(path, "examples") && slices.Contains(strings.Split(imported, "/"), "internal"),
 				path == "cmd/libchoir" && imported != "node/mobile":
 				t.Errorf("%s imports %s, which is not meant for other programs", path, imported)
+			case imported == "model/data" && !under(path, "examples") &&
+				!slices.Contains(wrapperUsers, path):
+				t.Errorf("%s imports model/data; import the packages in internal/data", path)
 			case path == commands+"/modelcmd" && imported == commands+"/jobcmd": // a push is a job
 			case under(path, "cmd/choir/internal") && under(imported, commands):
 				t.Errorf("%s imports the commands of %s", path, imported)

@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -22,7 +23,7 @@ func timedSchema(t *testing.T, zone string) *schemas.Schema {
 }
 
 // importOrder imports one row, and returns the notes.
-func importOrder(t *testing.T, s *Store, how data.CSV, row string) (string, error) {
+func importOrder(t *testing.T, s *Store, how readers.CSV, row string) (string, error) {
 	t.Helper()
 	got, err := s.Import(t.Context(), strings.NewReader("at;price;back\n"+row+"\n"),
 		Source{Name: "day.csv", Part: Train, CSV: how})
@@ -30,15 +31,18 @@ func importOrder(t *testing.T, s *Store, how data.CSV, row string) (string, erro
 }
 
 // wantOrder imports one row, and checks its stored time, price and hour.
-func wantOrder(t *testing.T, s *Store, how data.CSV, row, at string, price, hour float64) string {
+func wantOrder(
+	t *testing.T, s *Store, how readers.CSV, row, at string, price, hour float64,
+) string {
 	t.Helper()
 	notes, err := importOrder(t, s, how, row)
 	must(t, err)
 	rows, err := s.RowsAs(s.Schema(), Train)
 	must(t, err)
 	last := rows[len(rows)-1]
-	if data.TimeOf(last[0]).Format("01-02 15:04") != at || last[1] != price || last[3] != hour {
-		t.Errorf("%s is stored as %v at %v", row, last, data.TimeOf(last[0]))
+	if schemas.StoredTime(last[0]).Format("01-02 15:04") != at || last[1] != price ||
+		last[3] != hour {
+		t.Errorf("%s is stored as %v at %v", row, last, schemas.StoredTime(last[0]))
 	}
 	return notes
 }
@@ -49,12 +53,12 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 	s := openTestStore(t, dir)
 	must(t, s.SetSchema(timedSchema(t, "")))
 	before, _ := s.Dialect()
-	_, err := importOrder(t, s, data.CSV{Dates: schemas.DatesMonthFirst, Zone: "Asia/Tokyo"},
+	_, err := importOrder(t, s, readers.CSV{Dates: schemas.DatesMonthFirst, Zone: "Asia/Tokyo"},
 		"x;1;1")
 	if d, _ := s.Dialect(); err == nil || d != before || s.Schema().Zone() != "" {
 		t.Errorf("after the error %v it remembers %v and zone %q", err, d, s.Schema().Zone())
 	}
-	how := data.CSV{Numbers: data.NumbersGroupedByPoint, Zone: "Europe/Berlin",
+	how := readers.CSV{Numbers: dialects.NumbersGroupedByPoint, Zone: "Europe/Berlin",
 		Missing: "not known,not applicable,never asked"} // too long for the directory
 	notes := wantOrder(t, s, how, "21.11.2025 20:00;1.249;1", "11-21 19:00", 1249, 20)
 	if !strings.Contains(notes, "zone is now Europe/Berlin") ||
@@ -68,7 +72,7 @@ func TestTableRemembersItsFilesAfterRestartAndRestore(t *testing.T) {
 	must(t, s.Close())
 	for _, s := range []*Store{openTestStore(t, dir), restored} {
 		must(t, s.SetSchema(timedSchema(t, "")))
-		notes := wantOrder(t, s, data.CSV{}, "03.12.2025 08:00;2.500;0", "12-03 07:00", 2500, 8)
+		notes := wantOrder(t, s, readers.CSV{}, "03.12.2025 08:00;2.500;0", "12-03 07:00", 2500, 8)
 		if notes != "" {
 			t.Errorf("nothing is new, but the import says %q", notes)
 		}
@@ -79,11 +83,12 @@ func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
 	t.Parallel()
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(timedSchema(t, "Asia/Tokyo"))) // as another shop has drafted it
-	wantOrder(t, s, data.CSV{Zone: "Europe/Berlin"}, "2025-12-01 20:00;1;1", "12-01 19:00", 1, 20)
+	wantOrder(t, s, readers.CSV{Zone: "Europe/Berlin"}, "2025-12-01 20:00;1;1",
+		"12-01 19:00", 1, 20)
 	must(t, s.SetSchema(timedSchema(t, "Europe/London")))
-	wantOrder(t, s, data.CSV{}, "2025-12-01 20:00;2;1", "12-01 20:00", 2, 20)
-	wantOrder(t, s, data.CSV{Zone: "+08:00"}, "2025-12-01 20:00;3;1", "12-01 12:00", 3, 12)
-	wantOrder(t, s, data.CSV{}, "2025-12-01 20:00;4;1", "12-01 12:00", 4, 12)
+	wantOrder(t, s, readers.CSV{}, "2025-12-01 20:00;2;1", "12-01 20:00", 2, 20)
+	wantOrder(t, s, readers.CSV{Zone: "+08:00"}, "2025-12-01 20:00;3;1", "12-01 12:00", 3, 12)
+	wantOrder(t, s, readers.CSV{}, "2025-12-01 20:00;4;1", "12-01 12:00", 4, 12)
 	if zone := s.Schema().Zone(); zone != "Europe/London" {
 		t.Errorf("the table's zone is %s", zone)
 	}
@@ -92,9 +97,9 @@ func TestOnlyAFirstImportOrASchemaChangesTheZone(t *testing.T) {
 // Earlier releases made tables without a zone, and took hours as they were written.
 func TestImportsLeaveTheZoneOfATableWithRows(t *testing.T) {
 	t.Parallel()
-	s, tokyo := openTestStore(t, t.TempDir()), data.CSV{Zone: "Asia/Tokyo"}
+	s, tokyo := openTestStore(t, t.TempDir()), readers.CSV{Zone: "Asia/Tokyo"}
 	must(t, s.SetSchema(timedSchema(t, "")))
-	wantOrder(t, s, data.CSV{}, "2025-12-01T12:00:00Z;1;1", "12-01 12:00", 1, 12)
+	wantOrder(t, s, readers.CSV{}, "2025-12-01T12:00:00Z;1;1", "12-01 12:00", 1, 12)
 	notes := wantOrder(t, s, tokyo, "2025-12-01 20:00;2;1", "12-01 11:00", 2, 20)
 	if !strings.Contains(notes, "choir data schema --zone Asia/Tokyo") {
 		t.Errorf("the import says %q", notes)

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
 )
@@ -119,7 +119,7 @@ func TestFeedbackKeepsItsPart(t *testing.T) {
 }
 
 func purchases(t *testing.T, keyed bool) *Store {
-	schema := (&data.Purchases{Items: make([]string, 5)}).Schema(1)
+	schema := (&samples.Purchases{Items: make([]string, 5)}).Schema(1)
 	schema.LabelColumn().Categories = nil
 	schema.Columns[0].Key, schema.LabelColumn().Key = keyed, keyed
 	s := openTestStore(t, t.TempDir())

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -170,7 +170,7 @@ func TestOpenOutcomesAndAbsentColumnsLeaveStoredRows(t *testing.T) {
 			t.Error("an empty file is a day without rows")
 		}
 		_, err := send(ordersStore(t), strings.NewReader(ordersFrom(0, 0)))
-		if !errors.Is(err, data.ErrStrict) {
+		if !errors.Is(err, growth.ErrStrict) {
 			t.Errorf("no rows, without grow: %v", err)
 		}
 	})

@@ -7,14 +7,15 @@ import (
 	"io"
 	"time"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 // SetSchema sets the schema of the store's rows. A store with rows accepts only the same schema or
 // one that has grown from it. Known categories then keep their numbers. A table with Grow also
-// accepts a schema that has less than the table, and keeps the rest; see data.Schema.Join. A
+// accepts a schema that has less than the table, and keeps the rest; see schemas.Schema.Join. A
 // schema without a zone keeps that of the table, or takes that of a served release.
 func (s *Store) SetSchema(schema *schemas.Schema) error { return s.importer.SetSchema(schema) }
 
@@ -76,17 +77,17 @@ func (s *Store) AddOutcomes(outcomes []Outcome, replace bool, at time.Time) (Tak
 // GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil. The
 // table grows only if rows are stored, and not by those that are expired or blocked.
 func (s *Store) GrowByOutcomes(
-	g *data.Growth, outcomes []Outcome, replace bool, at time.Time,
+	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
 	return s.importer.GrowByOutcomes(g, outcomes, replace, at)
 }
 
 // Dialect returns how the table's earlier files were written.
-func (s *Store) Dialect() (d data.Dialect, err error) { return s.importer.Dialect() }
+func (s *Store) Dialect() (d dialects.Dialect, err error) { return s.importer.Dialect() }
 
 // SetDialect stores how the table's files are written. It is for a file that was converted before
 // its import; see Source.Unrelated.
-func (s *Store) SetDialect(ctx context.Context, to data.Dialect) error {
+func (s *Store) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	return s.importer.SetDialect(ctx, to)
 }
 

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
 	"choir.example/model/data"
@@ -147,16 +148,16 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 	bad := nodetest.CSV(5) + "x,1,red,1,1\n1,1,red\n" + nodetest.CSV(3)[len(nodetest.Header):]
 	for name, c := range map[string]struct {
 		body    string
-		csv     data.CSV
+		csv     readers.CSV
 		rows    int
 		skipped int
 	}{
-		"gzip":       {zipped.String(), data.CSV{}, 7, 0},
-		"semicolons": {strings.ReplaceAll(nodetest.CSV(7), ",", ";"), data.CSV{}, 7, 0},
+		"gzip":       {zipped.String(), readers.CSV{}, 7, 0},
+		"semicolons": {strings.ReplaceAll(nodetest.CSV(7), ",", ";"), readers.CSV{}, 7, 0},
 		"decimal comma": {strings.ReplaceAll(strings.ReplaceAll(nodetest.CSV(7), ",", ";"), ".",
 			","),
-			data.CSV{DecimalComma: true}, 7, 0},
-		"bad rows": {bad, data.CSV{SkipBad: 2}, 8, 2},
+			readers.CSV{DecimalComma: true}, 7, 0},
+		"bad rows": {bad, readers.CSV{SkipBad: 2}, 8, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := toyStore(t, t.TempDir(), 0)
@@ -173,13 +174,13 @@ func TestImportReadsWhatPeopleHave(t *testing.T) {
 	}
 	s := toyStore(t, t.TempDir(), 0)
 	_, err := s.Import(t.Context(), strings.NewReader(bad),
-		Source{Name: "a.csv", CSV: data.CSV{SkipBad: 1}})
+		Source{Name: "a.csv", CSV: readers.CSV{SkipBad: 1}})
 	nodetest.WantError(t, err, "a.csv:8", "more than 1 row is bad")
 	wantNothing(t, s, 0)
 }
 
 func TestImportIDX(t *testing.T) {
-	schema, err := data.PixelSchema("digits", 4, "seven")
+	schema, err := readers.PixelSchema("digits", 4, "seven")
 	if err != nil {
 		t.Fatal(err)
 	}

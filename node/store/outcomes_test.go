@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
 // Random baskets, corrections and restarts give the rows of a list that is changed likewise.
 func TestOutcomesAgainstAList(t *testing.T) {
-	schema := (&data.Purchases{Items: make([]string, 5)}).Schema(1)
+	schema := (&samples.Purchases{Items: make([]string, 5)}).Schema(1)
 	schema.LabelColumn().Categories = nil
 	s := openTestStore(t, t.TempDir())
 	if err := s.SetSchema(schema); err != nil {
@@ -61,7 +61,7 @@ func TestOutcomesAgainstAList(t *testing.T) {
 
 // A backup reads in pieces, between which a basket may shrink. It has the basket as it was.
 func TestBasketShrinksBetweenTwoPieces(t *testing.T) {
-	schema := (&data.Purchases{Items: make([]string, 5)}).Schema(1)
+	schema := (&samples.Purchases{Items: make([]string, 5)}).Schema(1)
 	schema.LabelColumn().Categories = nil
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(schema))

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 )
 
 func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
@@ -30,7 +30,7 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 		f.SetServed(
 			func() []*schemas.Schema { return []*schemas.Schema{other, timedSchema(t, c.release)} })
 		const file = "at,price,back\n2025-12-01T12:00:00Z,1,1\n"
-		src := Source{Name: "day.csv", Part: Train, CSV: data.CSV{Zone: c.flag}}
+		src := Source{Name: "day.csv", Part: Train, CSV: readers.CSV{Zone: c.flag}}
 		schema := timedSchema(t, c.schema)
 		dry, err := f.DryRun(t.Context(), "", schema, strings.NewReader(file), nil, src)
 		must(t, err)
@@ -50,7 +50,7 @@ func TestAFirstImportMovesAnswersOnlyIfAsked(t *testing.T) {
 				t.Errorf("%+v: the import says %q", c, notes)
 			}
 		}
-		notes, err := importOrder(t, s, data.CSV{}, "2025-12-02T12:00:00Z;1;1")
+		notes, err := importOrder(t, s, readers.CSV{}, "2025-12-02T12:00:00Z;1;1")
 		if err != nil || strings.Contains(notes, "answers move") {
 			t.Errorf("%+v: the next night says %q, %v", c, notes, err)
 		}
@@ -89,7 +89,7 @@ func TestATableWithoutAZoneTakesParquetHoursAsWritten(t *testing.T) {
 		s, err := f.SetSchema("", schema)
 		must(t, err)
 		if !first {
-			wantOrder(t, s, data.CSV{}, "2025-12-01 21:00;1;1", "12-01 21:00", 1, 21)
+			wantOrder(t, s, readers.CSV{}, "2025-12-01 21:00;1;1", "12-01 21:00", 1, 21)
 		}
 		_, err = s.Import(t.Context(), bytes.NewReader(file),
 			Source{Name: "day.parquet", Part: Train})
@@ -112,7 +112,7 @@ func TestTheFirstFileSaysThatAnswersMoveAlsoAfterOtherRows(t *testing.T) {
 		Source{}, "")
 	must(t, err)
 	for night, row := range []string{"2025-12-02T12:00:00Z;1;1", "2025-12-03T12:00:00Z;1;1"} {
-		notes, err := importOrder(t, s, data.CSV{}, row)
+		notes, err := importOrder(t, s, readers.CSV{}, row)
 		if err != nil || strings.Contains(notes, "answers move") != (night == 0) {
 			t.Errorf("night %d says %q, %v", night, notes, err)
 		}
@@ -125,5 +125,5 @@ func TestASchemaWithoutAZoneKeepsThatOfAnEmptyTable(t *testing.T) {
 	s := openTestStore(t, t.TempDir())
 	must(t, s.SetSchema(timedSchema(t, "Asia/Tokyo")))
 	must(t, s.SetSchema(timedSchema(t, "")))
-	wantOrder(t, s, data.CSV{}, "2025-12-01T12:00:00Z;1;1", "12-01 12:00", 1, 21)
+	wantOrder(t, s, readers.CSV{}, "2025-12-01T12:00:00Z;1;1", "12-01 12:00", 1, 21)
 }

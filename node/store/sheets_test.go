@@ -13,9 +13,10 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
 )
@@ -215,8 +216,8 @@ func TestAKnownWorkbookIsOpenedToFindItsSheet(t *testing.T) {
 	_, err = s.try("d")
 	nodetest.WantError(t, err, `no sheet "d"`)
 
-	must(t, s.SetDialect(t.Context(), data.Dialect{}))
-	s.src.CSV = data.CSV{} // now its dates cannot be read
+	must(t, s.SetDialect(t.Context(), dialects.Dialect{}))
+	s.src.CSV = readers.CSV{} // now its dates cannot be read
 	s.want("a", 4, "already")
 	if _, err := s.try("b"); !errors.Is(err, schemas.ErrDates) {
 		t.Errorf("a new sheet that cannot be read: %v", err)
@@ -266,7 +267,7 @@ func TestAnImportOfAnUnknownSheet(t *testing.T) {
 		s.forgetSheets()
 		s.src.Overlap = OverlapAllow
 		s.want("a", 3, "already")
-		s.src.CSV = data.CSV{}
+		s.src.CSV = readers.CSV{}
 		if done := s.want("b", 5, "2 rows added"); (done.Skipped.Warnings == nil) != (keys != nil) {
 			t.Errorf("key %v: %q", keys, done.Skipped.Warnings)
 		}
@@ -328,11 +329,11 @@ func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 	s.want("a", 43, "43 rows added")
 
 	s = start(true) // the same command as then
-	s.src.CSV = data.CSV{}
+	s.src.CSV = readers.CSV{}
 	if done := s.want("", 43, "already"); done.Skipped.Warnings != nil {
 		t.Errorf("no row differs: %q", done.Skipped.Warnings)
 	}
-	must(t, s.SetDialect(t.Context(), data.Dialect{Dates: dayFirst.Dates}))
+	must(t, s.SetDialect(t.Context(), dialects.Dialect{Dates: dayFirst.Dates}))
 	s.src.CSV.AsIs = true
 	s.want("", 43, "has 3 rows that import")
 	s.want("a", 43, "has 3 rows that import")
@@ -343,12 +344,12 @@ func TestASheetThatMatchesInPartDoesNotCountTwice(t *testing.T) {
 
 func TestASheetWarnsIfTheTableReadsInAnotherWayNow(t *testing.T) {
 	t.Parallel()
-	for _, now := range []data.Dialect{
+	for _, now := range []dialects.Dialect{
 		{Dates: monthFirst.Dates}, {Dates: dayFirst.Dates, Zone: "Asia/Tokyo"},
 	} {
 		s := newSheetTable(t, fourSheets)
 		s.want("a", 3, "")
-		s.src.CSV = data.CSV{AsIs: true}
+		s.src.CSV = readers.CSV{AsIs: true}
 		if done := s.want("c", 4, ""); done.Skipped.Warnings != nil {
 			t.Errorf("a sheet that is read alike: %q", done.Skipped.Warnings)
 		}
@@ -362,7 +363,7 @@ func TestANewSheetWithKeysFollowsAnImportOfAnUnknownSheet(t *testing.T) {
 	s := newSheetTable(t, fourSheets, "id", "at")
 	s.want("a", 3, "")
 	s.forgetSheets()
-	s.src.CSV = data.CSV{}
+	s.src.CSV = readers.CSV{}
 	s.want("b", 5, "may have read the workbook with other flags")
 }
 
@@ -431,6 +432,6 @@ func visitTable(t *testing.T, keys ...string) *Store {
 }
 
 var (
-	dayFirst   = data.CSV{Dates: schemas.DatesDayFirst}
-	monthFirst = data.CSV{Dates: schemas.DatesMonthFirst}
+	dayFirst   = readers.CSV{Dates: schemas.DatesDayFirst}
+	monthFirst = readers.CSV{Dates: schemas.DatesMonthFirst}
 )

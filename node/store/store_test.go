@@ -18,13 +18,13 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/bbolt"
+
+	"choir.example/internal/data/samples"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
-
-	"go.etcd.io/bbolt"
 )
 
 // openIn opens the store in a directory with the data key there.
@@ -559,11 +559,11 @@ func BenchmarkImport(b *testing.B) {
 // sessions returns the built-in data repeated to n rows.
 func sessions(t testing.TB, n int) (*schemas.Schema, []byte) {
 	t.Helper()
-	schema, err := data.ShoppersSchema()
+	schema, err := samples.ShoppersSchema()
 	if err != nil {
 		t.Fatal(err)
 	}
-	csv, err := data.ShoppersCSV()
+	csv, err := samples.ShoppersCSV()
 	if err != nil {
 		t.Fatal(err)
 	}

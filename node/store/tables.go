@@ -12,9 +12,10 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/retention"
 	"choir.example/node/store/internal/table"
 	"choir.example/privacy/seal"
@@ -103,8 +104,8 @@ type Table struct {
 	Damaged string       `json:"damaged,omitempty"` // its damage, and what to do
 	Doubts  []string     `json:"doubts,omitempty"`  // with which rows were stored in the last week
 
-	Zone    string       `json:"zone,omitempty"`   // of its time column
-	Dialect data.Dialect `json:"dialect,omitzero"` // how its files are written
+	Zone    string           `json:"zone,omitempty"`   // of its time column
+	Dialect dialects.Dialect `json:"dialect,omitzero"` // how its files are written
 }
 
 // tables returns the slots that have a table, sorted by name.
@@ -458,7 +459,7 @@ func (t *Tables) Close() (err error) {
 }
 
 // ReadAs returns the settings with which the table reads a file: how, and what it remembers.
-func (t Table) ReadAs(how data.CSV) data.CSV {
+func (t Table) ReadAs(how readers.CSV) readers.CSV {
 	how.Earlier = &t.Dialect
 	return how
 }

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/table"
 )
@@ -193,7 +193,7 @@ func sendOrders(t *testing.T, s *Store, file string, part Part, batch bool) (Imp
 
 // orderRow returns the row of order n, as feedback has it.
 func orderRow(t *testing.T, s *Store, n int, paid bool) (row schemas.Row) {
-	err := data.ReadCSV(strings.NewReader(ordersFrom(n, n+1)), "", s.Schema(),
+	err := readers.ReadCSV(strings.NewReader(ordersFrom(n, n+1)), "", s.Schema(),
 		func(_ int, r schemas.Row) (err error) {
 			row, err = s.Schema().WithLabel(r, paid)
 			return err

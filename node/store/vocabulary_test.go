@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -155,7 +155,7 @@ func TestRowsUnderWayKeepABlankedWord(t *testing.T) {
 	t.Run("feedback", func(t *testing.T) {
 		f := newForgetful(t)
 		s, _ := f.shop(firstDraft(t, withOwner...), annAndBob)
-		g := data.NewGrowth(s.Schema())
+		g := growth.New(s.Schema())
 		f.erase("ann")
 		_, err := s.GrowByOutcomes(g, []Outcome{{ID: "p", Rows: []schemas.Row{{7, 6, 2, 1}}}},
 			false, f.now)

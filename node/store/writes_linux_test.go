@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/testutil/tier"
-	"choir.example/model/data"
 )
 
 // singleRows is the number of rows that BenchmarkSingleRows adds one at a time.
@@ -46,7 +46,7 @@ func singleRowsInto(b *testing.B, more []schemas.Column, held int) {
 	outcomes := func(rows int) {
 		var all []Outcome
 		first := next
-		must(b, data.ReadCSV(strings.NewReader(file(rows)), "", s.Schema(),
+		must(b, readers.ReadCSV(strings.NewReader(file(rows)), "", s.Schema(),
 			func(line int, row schemas.Row) error {
 				all = append(all, Outcome{ID: fmt.Sprint(first, "/", line),
 					Rows: []schemas.Row{row}})

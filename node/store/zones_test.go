@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"choir.example/model/data"
+	"choir.example/internal/data/readers"
 	"choir.example/node/internal/nodetest"
 )
 
@@ -38,7 +38,7 @@ func TestLocalTimesBringNoErasedCustomerBack(t *testing.T) {
 		{"2026-03-04 20:00:01", "+08:00", true},
 		{fmt.Sprint(f.start.Unix() + 1), "", true},
 	} {
-		src := Source{CSV: data.CSV{Zone: c.zone}}
+		src := Source{CSV: readers.CSV{Zone: c.zone}}
 		for _, text := range []string{fmt.Sprintf("who,at,n,y\n77,%s,%d,1\n", c.at, n),
 			fmt.Sprintf(`{"who":"77","at":%q,"n":%d,"y":true}`, c.at, n)} {
 			piped, err := s.Import(t.Context(), io.MultiReader(strings.NewReader(text)), src)

@@ -11,12 +11,13 @@ import (
 	"syscall"
 	"testing"
 
+	"go.etcd.io/bbolt"
+
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/privacy/seal"
-
-	"go.etcd.io/bbolt"
 )
 
 func countKeys(t *testing.T, db *DB, bucket []byte) (n int) {
@@ -97,8 +98,8 @@ func bulkyDB(t *testing.T, dir string, n int) *DB {
 
 // addCSV adds the rows of a file to an import.
 func addCSV(to *Appender, part Part, csv string) error {
-	_, err := data.FormatCSV.Read(strings.NewReader(csv), to.Import.File, to.tx.schema, data.CSV{},
-		func(_ int, row schemas.Row) error {
+	_, err := data.FormatCSV.Read(strings.NewReader(csv), to.Import.File, to.tx.schema,
+		readers.CSV{}, func(_ int, row schemas.Row) error {
 			_, err := to.Add(row, Meta{Part: part})
 			return err
 		})

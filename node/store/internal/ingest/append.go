@@ -12,9 +12,10 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/keyindex"
@@ -23,16 +24,16 @@ import (
 
 // Appended is the result of Append.
 type Appended struct {
-	Added     int          `json:"added"`     // rows
-	Replaced  int          `json:"replaced"`  // stored rows with the same key and other values
-	Unchanged int          `json:"unchanged"` // rows that the table has already
-	Already   bool         `json:"already"`   // the batch was stored before; nothing was done
-	Skipped   data.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
+	Added     int              `json:"added"`     // rows
+	Replaced  int              `json:"replaced"`  // stored rows with the same key and other values
+	Unchanged int              `json:"unchanged"` // rows that the table has already
+	Already   bool             `json:"already"`   // the batch was stored before; nothing was done
+	Skipped   validate.Skipped `json:"skipped"`   // bad rows, which were left out, and warnings
 
 	Expired int `json:"expired,omitempty"` // rows left out: older than Keep allows
 	Blocked int `json:"blocked,omitempty"` // rows left out: their owner was erased
 
-	Grown data.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
+	Grown growth.Grown `json:"grown,omitempty"` // what a schema with Grow has taken from the rows
 
 	// the replaced rows as they were, and the replaced and added rows as they are
 	Before, After []schemas.Row `json:"-"`
@@ -81,7 +82,7 @@ type batchWriter struct {
 	src     *Source
 	token   string
 	shares  engine.Shares
-	growth  *data.Growth // the rows fit its schema until they are admitted
+	growth  *growth.Growth // the rows fit its schema until they are admitted
 	digest  string
 	rows    []schemas.Row
 	lines   []int
@@ -107,7 +108,7 @@ func (b *batchWriter) read(ctx context.Context, r io.Reader, im *Importer) (err 
 	im.watchZones(b.src)
 	b.src.CSV.Review, b.src.CSV.Batch = im.batchValidator(), true
 	in, limit := NewInput(ctx, r, b.src), min(maxBatchRows, max(maxBatchValues/schema.Values(), 1))
-	b.growth = data.NewGrowth(schema)
+	b.growth = growth.New(schema)
 	b.Skipped, err = im.readRows(in, b.growth,
 		func(line int, row schemas.Row) error {
 			if len(b.rows) == limit {

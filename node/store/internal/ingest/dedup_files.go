@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"math"
 
+	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/importlog"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
@@ -29,7 +30,7 @@ func (src *Source) readSettings() (w engine.ReadSettings) {
 	all := [...]string{how.Numbers, "", "", how.Dates, how.Zone, how.Missing, how.Positive,
 		how.Encoding}
 	if how.DecimalComma {
-		all[0] = data.NumbersComma
+		all[0] = dialects.NumbersComma
 	}
 	if how.Separator != 0 {
 		all[1] = string(how.Separator)
@@ -117,7 +118,7 @@ func (f *fileWriter) equalRows(
 // checkReimportedRows returns an error if the settings give a known file without keys other rows,
 // which cannot replace the stored ones. old may be nil.
 func (f *fileWriter) checkReimportedRows(
-	ctx context.Context, old *engine.ImportRecord, read data.Skipped,
+	ctx context.Context, old *engine.ImportRecord, read validate.Skipped,
 ) error {
 	if old == nil || !f.src.hasNewSettings(old) {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
 )
@@ -33,20 +33,20 @@ func visitTable(t *testing.T, keys ...string) *fixture {
 	return s
 }
 
-func visit(t *testing.T, s *fixture, how data.CSV, id int, at string) (Imported, error) {
+func visit(t *testing.T, s *fixture, how readers.CSV, id int, at string) (Imported, error) {
 	return s.Import(t.Context(), strings.NewReader(fmt.Sprintf("id,at,y\n%d,%s,1\n", id, at)),
 		Source{Name: "f.csv", Part: engine.Train, CSV: how})
 }
 
 // wantVisit imports one row, and checks the number of rows and the time of the last.
-func wantVisit(t *testing.T, s *fixture, how data.CSV, id int, at, want string) Imported {
+func wantVisit(t *testing.T, s *fixture, how readers.CSV, id int, at, want string) Imported {
 	t.Helper()
 	done, err := visit(t, s, how, id, at)
 	must(t, err)
 	rows, err := s.RowsAs(s.Schema(), engine.Train)
 	must(t, err)
 	place, _ := s.Schema().Place("at")
-	last := data.TimeOf(rows[len(rows)-1][place])
+	last := schemas.StoredTime(rows[len(rows)-1][place])
 	if got := fmt.Sprint(len(rows), last.Format(" Jan 2 15:04")); got != want {
 		t.Errorf("after %s the table has %s, want %s", at, got, want)
 	}
@@ -54,42 +54,43 @@ func wantVisit(t *testing.T, s *fixture, how data.CSV, id int, at, want string) 
 }
 
 var (
-	dayFirst   = data.CSV{Dates: schemas.DatesDayFirst}
-	monthFirst = data.CSV{Dates: schemas.DatesMonthFirst}
+	dayFirst   = readers.CSV{Dates: schemas.DatesDayFirst}
+	monthFirst = readers.CSV{Dates: schemas.DatesMonthFirst}
 )
 
 func TestOneOddFileDoesNotBecomeTheMemory(t *testing.T) {
 	t.Parallel()
 	for _, keys := range [][]string{nil, {"id"}} {
 		s := visitTable(t, keys...)
-		wantVisit(t, s, data.CSV{}, 1, "21/03/2026", "1 Mar 21 00:00")
+		wantVisit(t, s, readers.CSV{}, 1, "21/03/2026", "1 Mar 21 00:00")
 		for range 2 {
-			wantVisit(t, s, data.CSV{}, 2, "04/14/2026", "2 Apr 14 00:00")
+			wantVisit(t, s, readers.CSV{}, 2, "04/14/2026", "2 Apr 14 00:00")
 		}
-		if _, err := visit(t, s, data.CSV{}, 3, "05/04/2026"); !errors.Is(err, schemas.ErrDates) {
+		if _, err := visit(t, s, readers.CSV{}, 3, "05/04/2026"); !errors.Is(err,
+			schemas.ErrDates) {
 			t.Errorf("a file that can be read both ways: %v", err)
 		}
 		wantVisit(t, s, dayFirst, 3, "05/04/2026", "3 Apr 5 00:00")
-		wantVisit(t, s, data.CSV{}, 4, "06/04/2026", "4 Apr 6 00:00")
+		wantVisit(t, s, readers.CSV{}, 4, "06/04/2026", "4 Apr 6 00:00")
 
 		// The export changes for good, and the owner says so by the same file.
-		wantVisit(t, s, data.CSV{}, 5, "04/30/2026", "5 Apr 30 00:00")
+		wantVisit(t, s, readers.CSV{}, 5, "04/30/2026", "5 Apr 30 00:00")
 		if done := wantVisit(t, s, monthFirst, 5, "04/30/2026", "5 Apr 30 00:00"); !done.Already ||
 			!strings.Contains(fmt.Sprint(done.Skipped.Notes), "month-first instead of") {
 			t.Errorf("the same rows with a flag: %+v", done)
 		}
-		wantVisit(t, s, data.CSV{}, 6, "05/01/2026", "6 May 1 00:00")
+		wantVisit(t, s, readers.CSV{}, 6, "05/01/2026", "6 May 1 00:00")
 	}
 }
 
 func TestOtherFlagsCorrectAFileOrNameTheFix(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		first, then data.CSV
+		first, then readers.CSV
 		at, want    string
 	}{
 		{monthFirst, dayFirst, "05/04/2026 10:00", "1 Apr 5 10:00"},
-		{data.CSV{}, data.CSV{Zone: "Asia/Tokyo"}, "2026-04-05 10:00", "1 Apr 5 01:00"},
+		{readers.CSV{}, readers.CSV{Zone: "Asia/Tokyo"}, "2026-04-05 10:00", "1 Apr 5 01:00"},
 	} {
 		for _, keys := range [][]string{nil, {"id"}, {"id", "at"}} {
 			s := visitTable(t, keys...)
@@ -132,14 +133,14 @@ func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
 	for _, at := range []string{"2026-03-25T08:00:00+01:00", "2026-03-25T07:00:00Z"} {
 		for _, zone := range []string{"+01:00", "Europe/Berlin"} {
 			s := visitTable(t, "id")
-			wantVisit(t, s, data.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
+			wantVisit(t, s, readers.CSV{}, 1, "2026-03-25 08:00", "1 Mar 25 08:00")
 			for _, wrong := range []string{"", "+02:00"} {
-				if _, err := visit(t, s, data.CSV{Zone: wrong}, 1, at); !errors.Is(err,
+				if _, err := visit(t, s, readers.CSV{Zone: wrong}, 1, at); !errors.Is(err,
 					validate.ErrRejected) {
 					t.Errorf("%s in zone %q: %v", at, wrong, err)
 				}
 			}
-			wantVisit(t, s, data.CSV{Zone: zone}, 1, at, "1 Mar 25 07:00")
+			wantVisit(t, s, readers.CSV{Zone: zone}, 1, at, "1 Mar 25 07:00")
 		}
 	}
 }
@@ -147,11 +148,11 @@ func TestZoneSaysWhereStoredTimesWere(t *testing.T) {
 func TestAKnownFileIsNotStoredAgainInARememberedZone(t *testing.T) {
 	t.Parallel()
 	s := visitTable(t, "id", "at")
-	_, err := visit(t, s, data.CSV{}, 1, "2026-04-05 10:00")
+	_, err := visit(t, s, readers.CSV{}, 1, "2026-04-05 10:00")
 	must(t, err)
-	_, err = visit(t, s, data.CSV{Zone: "Europe/Berlin"}, 2, "2026-04-05 11:00")
+	_, err = visit(t, s, readers.CSV{Zone: "Europe/Berlin"}, 2, "2026-04-05 11:00")
 	must(t, err)
-	_, err = visit(t, s, data.CSV{}, 1, "2026-04-05 10:00")
+	_, err = visit(t, s, readers.CSV{}, 1, "2026-04-05 10:00")
 	nodetest.WantError(t, err, "as the table reads files now, it has other keys")
 }
 
@@ -159,22 +160,23 @@ func TestDatesThatFitOnlyTheOtherWayAreFlagged(t *testing.T) {
 	t.Parallel()
 	s := visitTable(t)
 	wantVisit(t, s, dayFirst, 1, "01/01/2026", "1 Jan 1 00:00")
-	wantVisit(t, s, data.CSV{}, 2, "01/02/2026", "2 Feb 1 00:00") // a monthly export
-	wantVisit(t, s, data.CSV{}, 3, "07/04/2026", "3 Apr 7 00:00")
-	if _, err := visit(t, s, data.CSV{}, 4, "04/08/2026"); !errors.Is(err, validate.ErrRejected) {
+	wantVisit(t, s, readers.CSV{}, 2, "01/02/2026", "2 Feb 1 00:00") // a monthly export
+	wantVisit(t, s, readers.CSV{}, 3, "07/04/2026", "3 Apr 7 00:00")
+	if _, err := visit(t, s, readers.CSV{}, 4, "04/08/2026"); !errors.Is(err,
+		validate.ErrRejected) {
 		t.Errorf("August after 7 April: %v", err)
 	}
 	wantVisit(t, s, monthFirst, 4, "04/08/2026", "4 Apr 8 00:00")
 
 	s = visitTable(t) // a monthly export on the fifth
 	wantVisit(t, s, dayFirst, 1, "05/05/2026", "1 May 5 00:00")
-	wantVisit(t, s, data.CSV{}, 2, "05/06/2026", "2 Jun 5 00:00")
-	wantVisit(t, s, data.CSV{}, 3, "05/07/2026", "3 Jul 5 00:00")
+	wantVisit(t, s, readers.CSV{}, 2, "05/06/2026", "2 Jun 5 00:00")
+	wantVisit(t, s, readers.CSV{}, 3, "05/07/2026", "3 Jul 5 00:00")
 
 	for _, days := range [][3]string{{"04/05", "05/05", "05/06"}, {"02/01", "03/01", "01/04"}} {
 		s = visitTable(t) // a daily export, whose swapped date looks like a monthly one
 		for i, day := range days {
-			_, err := visit(t, s, []data.CSV{dayFirst, {}, {}}[i], i, day+"/2026")
+			_, err := visit(t, s, []readers.CSV{dayFirst, {}, {}}[i], i, day+"/2026")
 			if doubted := errors.Is(err, validate.ErrRejected); doubted != (i == 2) {
 				t.Errorf("%s of %v: %v", day, days, err)
 			}
@@ -186,7 +188,8 @@ func TestDatesThatFitOnlyTheOtherWayAreFlagged(t *testing.T) {
 		_, err := visit(t, s, dayFirst, i, day+"/2026")
 		must(t, err)
 	}
-	if _, err := visit(t, s, data.CSV{}, 9, "05/06/2026"); !errors.Is(err, validate.ErrRejected) {
+	if _, err := visit(t, s, readers.CSV{}, 9, "05/06/2026"); !errors.Is(err,
+		validate.ErrRejected) {
 		t.Errorf("June after three files of 5 May: %v", err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
+	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -151,11 +151,11 @@ func TestAGuestsOrderByHTTPNeedsNoOwner(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	_, err = send(`{"id":"C","whose":"bob","kind":"shoes","n":1,"y":1}`)
-	if !errors.Is(err, data.ErrUnknownColumn) {
+	if !errors.Is(err, validate.ErrUnknownColumn) {
 		t.Errorf("with a renamed owner: %v", err)
 	}
 	_, err = importOnce(t, s, `{"id":"C","kind":"shoes","n":1,"y":1}`)
-	if !errors.Is(err, data.ErrMissingColumn) {
+	if !errors.Is(err, validate.ErrMissingColumn) {
 		t.Errorf("an export without owners: %v", err)
 	}
 }

@@ -8,10 +8,12 @@ import (
 	"io"
 	"slices"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/overlap"
 )
@@ -22,7 +24,7 @@ import (
 
 // isWorkbook reports whether a file is a zip archive, which may be in gzip. It reads its start.
 func isWorkbook(file io.Reader) bool {
-	plain, err := data.Decompress(file)
+	plain, err := readers.Decompress(file)
 	if err != nil {
 		return false // reading the rows reports it
 	}
@@ -50,8 +52,8 @@ func (f *fileWriter) workbookImports() []*engine.ImportRecord {
 	return slices.Concat(same, unknown, others)
 }
 
-func sheetFormatOf(read data.Skipped, schema *schemas.Schema) engine.SheetFormat {
-	d := cmp.Or(read.Dialect, &data.Dialect{})
+func sheetFormatOf(read validate.Skipped, schema *schemas.Schema) engine.SheetFormat {
+	d := cmp.Or(read.Dialect, &dialects.Dialect{})
 	hours := cmp.Or(read.Zone, schema.Zone())
 	return engine.SheetFormat{d.Numbers, d.Dates, cmp.Or(d.Zone, hours), hours}
 }

@@ -7,15 +7,17 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/dialects"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
-	"choir.example/model/data"
+	"choir.example/internal/data/validate"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/table"
 )
 
 // Dialect returns how the table's earlier files were written.
-func (im *Importer) Dialect() (d data.Dialect, err error) {
+func (im *Importer) Dialect() (d dialects.Dialect, err error) {
 	b, err := im.table.Value(table.DialectValue)
 	if err != nil || b == nil {
 		return d, err
@@ -24,13 +26,13 @@ func (im *Importer) Dialect() (d data.Dialect, err error) {
 }
 
 // SetDialect stores how the table's files are written.
-func (im *Importer) SetDialect(ctx context.Context, to data.Dialect) error {
+func (im *Importer) SetDialect(ctx context.Context, to dialects.Dialect) error {
 	tx, err := im.table.Edit(ctx)
 	if err != nil {
 		return err
 	}
 	defer tx.Abort()
-	if err := editDialect(tx, func(d *data.Dialect) { *d = to }); err != nil {
+	if err := editDialect(tx, func(d *dialects.Dialect) { *d = to }); err != nil {
 		return err
 	}
 	return tx.Commit()
@@ -39,7 +41,7 @@ func (im *Importer) SetDialect(ctx context.Context, to data.Dialect) error {
 // formatOptions adds to the settings of a source what the table remembers. A file may bring its
 // zone only to an empty table: stored rows, and requests to their models, have their hours in the
 // old one. While a release is served, only a zone that a person has named counts, and UTC does not.
-func (im *Importer) formatOptions(src *Source, served bool) (data.CSV, error) {
+func (im *Importer) formatOptions(src *Source, served bool) (readers.CSV, error) {
 	how := src.CSV
 	named := how.Zone != "" && !timezone.IsUTC(how.Zone)
 	how.SetsZone = im.takesFirstFile(src) && (named || !served)
@@ -67,7 +69,7 @@ func isEmpty(st *engine.State) bool {
 }
 
 // zoneNotes says what has become of a file's zone.
-func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string {
+func zoneNotes(schema *schemas.Schema, how readers.CSV, read validate.Skipped) []string {
 	switch {
 	case read.Zone != "":
 		return []string{"the table's zone is now " + read.Zone +
@@ -82,7 +84,7 @@ func zoneNotes(schema *schemas.Schema, how data.CSV, read data.Skipped) []string
 }
 
 // saveDialect stores what a file has said about itself. The transaction holds the edit lock.
-func saveDialect(tx *table.Tx, read data.Skipped) error {
+func saveDialect(tx *table.Tx, read validate.Skipped) error {
 	if read.Zone != "" && tx.Schema().Zone() != read.Zone {
 		if !isEmpty(tx.Base()) {
 			return errors.New("the table has got its first rows in the meantime; try again")
@@ -92,7 +94,7 @@ func saveDialect(tx *table.Tx, read data.Skipped) error {
 	if read.Dialect == nil {
 		return nil
 	}
-	return editDialect(tx, func(d *data.Dialect) { *d = *read.Dialect })
+	return editDialect(tx, func(d *dialects.Dialect) { *d = *read.Dialect })
 }
 
 // clearFileZone prepares a change of the schema. If that brings another zone, the one that earlier
@@ -101,7 +103,7 @@ func clearFileZone(tx *table.Tx, next *schemas.Schema) error {
 	if tx.Schema() == nil || next.Zone() == tx.Schema().Zone() {
 		return nil
 	}
-	return editDialect(tx, func(d *data.Dialect) {
+	return editDialect(tx, func(d *dialects.Dialect) {
 		if d.Zone == tx.Schema().Zone() {
 			d.Zone = ""
 		}
@@ -114,11 +116,11 @@ func useArrowZones(tx *table.Tx, next *schemas.Schema) error {
 	if next.Zone() != "" || !hasTimeParts(next) || !isEmpty(tx.Base()) {
 		return nil
 	}
-	return editDialect(tx, func(d *data.Dialect) { d.ArrowZones = true })
+	return editDialect(tx, func(d *dialects.Dialect) { d.ArrowZones = true })
 }
 
-func editDialect(tx *table.Tx, edit func(*data.Dialect)) error {
-	var old data.Dialect
+func editDialect(tx *table.Tx, edit func(*dialects.Dialect)) error {
+	var old dialects.Dialect
 	b, err := tx.Value(table.DialectValue)
 	if b != nil {
 		err = errors.Join(err, json.Unmarshal(b, &old))

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/table"
@@ -40,13 +40,13 @@ type Taken struct {
 	// rows that were left out: older than Keep allows, or of an erased owner
 	Expired, Blocked int
 
-	Grown  data.Grown      // what the table has taken from the rows
+	Grown  growth.Grown    // what the table has taken from the rows
 	Schema *schemas.Schema // of the rows above; nil unless they needed a growth
 }
 
 // GrowByOutcomes is AddOutcomes for rows of a growth of the table's schema, which may be nil.
 func (im *Importer) GrowByOutcomes(
-	g *data.Growth, outcomes []Outcome, replace bool, at time.Time,
+	g *growth.Growth, outcomes []Outcome, replace bool, at time.Time,
 ) (Taken, error) {
 	tx, err := im.table.Edit(context.Background())
 	if err != nil {
@@ -101,7 +101,7 @@ func itemKey(id string, i int) engine.FeedbackKey {
 // admitOutcomes returns copies of the outcomes in the table's schema, which it grows for them. One
 // that the gate refuses has no rows.
 func admitOutcomes(
-	tx *table.Tx, g *data.Growth, outcomes []Outcome, t *Taken,
+	tx *table.Tx, g *growth.Growth, outcomes []Outcome, t *Taken,
 ) (_ []Outcome, err error) {
 	if tx.Schema() == nil {
 		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)

@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
 	"choir.example/node/store/internal/table"
@@ -29,7 +30,7 @@ type fileWriter struct {
 	sheetWarnings []string // about rows that a sheet may share with others
 
 	baseSchema *schemas.Schema // the table's, when the import began
-	growth     *data.Growth    // its schema is the transaction's until the lock is taken
+	growth     *growth.Growth  // its schema is the transaction's until the lock is taken
 }
 
 // beginImport starts a transaction for a new import. The caller must close it.
@@ -46,7 +47,7 @@ func (im *Importer) beginImport(src Source) (*fileWriter, error) {
 		tx.Abort()
 		return nil, fmt.Errorf("%w; set one first", engine.ErrNoSchema)
 	}
-	from, growth := tx.Schema(), data.NewGrowth(tx.Schema())
+	from, growth := tx.Schema(), growth.New(tx.Schema())
 	tx.UseSchema(growth.Schema())
 	f := &fileWriter{tx: tx, history: &im.batchHistory, src: src, gate: tx.NewGate(),
 		part: engine.OnlyPart(shares), baseSchema: from, growth: growth,
@@ -90,7 +91,7 @@ func (f *fileWriter) add(line int, row schemas.Row) error {
 
 // commit makes the rows visible, unless the table has got them all meanwhile.
 func (f *fileWriter) commit(
-	ctx context.Context, digest string, skipped data.Skipped,
+	ctx context.Context, digest string, skipped validate.Skipped,
 ) (Imported, error) {
 	r, done := f.file.to.Import, Imported{Added: f.file.rows, Skipped: skipped}
 	r.Digest, r.Skipped, r.ReadSettings = digest, skipped.Rows, f.src.readSettings()

@@ -6,20 +6,20 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/sorter"
 	"choir.example/node/store/internal/table"
 )
 
-// Rows are read without the edit lock, into a data.Growth of their own. Others may change the
+// Rows are read without the edit lock, into a growth.Growth of their own. Others may change the
 // table's words meanwhile, and the gate may drop rows. So under the lock the rows that are left are
 // rebased onto the table's schema, and what they need is committed with them.
 
 // growSchema converts admitted rows that g has read to the table's schema, in place, and makes the
 // transaction grow that schema for them. The transaction must hold the lock.
-func growSchema(tx *table.Tx, g *data.Growth, rows []schemas.Row) (data.Grown, error) {
+func growSchema(tx *table.Tx, g *growth.Growth, rows []schemas.Row) (growth.Grown, error) {
 	return rebaseGrowth(tx, g, func(adopt func(schemas.Row) error) (err error) {
 		for i := 0; i < len(rows) && err == nil; i++ {
 			err = adopt(rows[i])
@@ -31,8 +31,8 @@ func growSchema(tx *table.Tx, g *data.Growth, rows []schemas.Row) (data.Grown, e
 // rebaseGrowth is growSchema for rows that each passes to adopt. It is not called if they need
 // nothing new.
 func rebaseGrowth(
-	tx *table.Tx, g *data.Growth, each func(adopt func(schemas.Row) error) error,
-) (data.Grown, error) {
+	tx *table.Tx, g *growth.Growth, each func(adopt func(schemas.Row) error) error,
+) (growth.Grown, error) {
 	tx.UseSchema(tx.Base().Schema)
 	next, adopt, err := g.Rebase(tx.Schema())
 	if err == nil && (g.Changed() || g.Outdated(tx.Schema())) {
@@ -45,7 +45,7 @@ func rebaseGrowth(
 }
 
 // applySchemaGrowth makes a growth of the table's present schema part of the transaction.
-func applySchemaGrowth(tx *table.Tx, g *data.Growth) (data.Grown, error) {
+func applySchemaGrowth(tx *table.Tx, g *growth.Growth) (growth.Grown, error) {
 	tx.UseSchema(tx.Base().Schema)
 	if g.Changed() {
 		if err := g.Schema().Validate(); err != nil {
@@ -57,7 +57,7 @@ func applySchemaGrowth(tx *table.Tx, g *data.Growth) (data.Grown, error) {
 }
 
 // grow makes the transaction grow the table's schema for the staged rows. It must hold the lock.
-func (f *fileWriter) grow(ctx context.Context) (grown data.Grown, err error) {
+func (f *fileWriter) grow(ctx context.Context) (grown growth.Grown, err error) {
 	tx, renumbered := f.tx, false
 	if tx.Base().Schema == f.baseSchema && f.gate.Expired+f.gate.Blocked == 0 {
 		return applySchemaGrowth(tx, f.growth)

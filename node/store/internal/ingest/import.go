@@ -10,22 +10,24 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/importlog"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/internal/platform/diskspace"
 	"choir.example/internal/present/format"
 	"choir.example/internal/usererr"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/table"
 )
 
 // Imported is the result of an import.
 type Imported struct {
-	Import  engine.Import `json:"import"`  // as it is in the store; zero if no row was added
-	Added   int           `json:"added"`   // rows
-	Already bool          `json:"already"` // the same file was imported before; nothing was done
-	Skipped data.Skipped  `json:"skipped"` // bad rows, which were left out
+	Import  engine.Import    `json:"import"`  // as it is in the store; zero if no row was added
+	Added   int              `json:"added"`   // rows
+	Already bool             `json:"already"` // the same file was imported before; nothing was done
+	Skipped validate.Skipped `json:"skipped"` // bad rows, which were left out
 
 	Replaced  int `json:"replaced"`  // stored rows with the same key and other values
 	Unchanged int `json:"unchanged"` // rows with a key that the table has already
@@ -40,7 +42,7 @@ type Imported struct {
 	// a warning about rows that count twice, with a hint; mostly empty
 	Overlap string `json:"overlap,omitempty"`
 	// what the schema has taken from the rows, if it has Grow
-	Grown data.Grown `json:"grown,omitempty"`
+	Grown growth.Grown `json:"grown,omitempty"`
 }
 
 // String describes the result in a line.
@@ -109,19 +111,20 @@ func (im *Importer) importFile(ctx context.Context, r io.Reader, src Source) (Im
 	src.CSV.Own, src.CSV.Place = true, new(func(int) (string, int))
 	src.CSV.Review = im.fileValidator()
 	in := NewInput(ctx, r, &src)
-	done, err := im.importRows(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
-		src.CSV.Review.Strict = g.Schema().Grow
-		skipped, err := im.readRows(in, g, add)
-		if err == nil { // the digest covers what follows the last row, too
-			_, err = io.Copy(io.Discard, in)
-		}
-		return skipped, err
-	}, func() string { return in.digest() })
+	done, err := im.importRows(ctx, src,
+		func(g *growth.Growth, add rowAdder) (validate.Skipped, error) {
+			src.CSV.Review.Strict = g.Schema().Grow
+			skipped, err := im.readRows(in, g, add)
+			if err == nil { // the digest covers what follows the last row, too
+				_, err = io.Copy(io.Discard, in)
+			}
+			return skipped, err
+		}, func() string { return in.digest() })
 	if err != nil && src.CSV.Review.Sheet != "" && !im.table.Schema().Keyed() {
 		// a workbook is read whole before any row
 		old = repeatedImport(im.table.State(), in.digest(), &src)
 	}
-	noOwners := old != nil && errors.Is(err, data.ErrMissingColumn)
+	noOwners := old != nil && errors.Is(err, validate.ErrMissingColumn)
 	if noOwners || err != nil && settled(old) {
 		return im.alreadyImported(old, src, nil)
 	}
@@ -135,12 +138,12 @@ func (im *Importer) ImportIDX(
 	defer func() { im.logRefusal(ctx, src, done, err) }()
 	x := NewInput(ctx, images, &src)
 	y := NewInput(ctx, labels, &Source{})
-	return im.importRows(ctx, src, func(g *data.Growth, add rowAdder) (data.Skipped, error) {
-		err := data.ReadIDX(x, y, g.Schema(), src.Positive, add)
+	return im.importRows(ctx, src, func(g *growth.Growth, add rowAdder) (validate.Skipped, error) {
+		err := readers.ReadIDX(x, y, g.Schema(), src.Positive, add)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", strings.TrimSuffix(src.Name+", "+src.Labels, ", "), err)
 		}
-		return data.Skipped{}, err
+		return validate.Skipped{}, err
 	}, func() string {
 		both := sha256.Sum256([]byte(x.digest() + y.digest()))
 		return hex.EncodeToString(both[:])
@@ -189,7 +192,7 @@ func (im *Importer) notImported(src Source, err error) error {
 
 // importRows writes rows in many transactions. The last one makes them visible.
 func (im *Importer) importRows(
-	ctx context.Context, src Source, read func(*data.Growth, rowAdder) (data.Skipped, error),
+	ctx context.Context, src Source, read func(*growth.Growth, rowAdder) (validate.Skipped, error),
 	digest func() string,
 ) (_ Imported, err error) {
 	f, err := im.beginImport(src)
@@ -226,12 +229,12 @@ func (im *Importer) importRows(
 
 // noRows explains why no row of a file was added. To a schema with Grow, a day without rows or
 // without outcomes is no error.
-func noRows(schema *schemas.Schema, name string, skipped data.Skipped) error {
+func noRows(schema *schemas.Schema, name string, skipped validate.Skipped) error {
 	switch {
 	case schema.Grow && (skipped.Rows == 0 || skipped.NoOutcome+skipped.NoOwner > 0):
 		return nil
 	case skipped.Rows == 0:
-		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), data.ErrStrict)
+		err := usererr.WithKind(fmt.Errorf("%s has no rows", name), growth.ErrStrict)
 		return usererr.WithKind(err, importlog.NoRows)
 	}
 	err := fmt.Errorf("all rows of %s are bad: %d were left out, the first because %s", name,

@@ -10,7 +10,10 @@ import (
 	"io"
 	"path/filepath"
 
+	"choir.example/internal/data/growth"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
 	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/forget"
@@ -23,7 +26,7 @@ type Source struct {
 	Part   engine.Part   // part for all rows; empty: divide them by Shares
 	Shares engine.Shares // zero: DefaultShares
 	Format data.Format   // of the file; empty: CSV
-	CSV    data.CSV      // layout of a CSV file; SkipBad applies to every format
+	CSV    readers.CSV   // layout of a CSV file; SkipBad applies to every format
 	// label of an IDX file that counts as true, all others as false; 0: labels are 0 and 1
 	Positive int
 	Size     int64                  // size of the file in bytes, for Progress; 0 if unknown
@@ -109,7 +112,7 @@ type rowAdder = func(line int, row schemas.Row) error
 
 // readRows reads the rows of a source. What a Parquet file or a workbook needs of the disk lies
 // beside the store, because a router's temporary directory is in its memory.
-func (im *Importer) readRows(in *Input, g *data.Growth, add rowAdder) (data.Skipped, error) {
+func (im *Importer) readRows(in *Input, g *growth.Growth, add rowAdder) (validate.Skipped, error) {
 	schema := g.Schema()
 	release, served := "", false
 	st := im.table.State()
@@ -118,11 +121,11 @@ func (im *Importer) readRows(in *Input, g *data.Growth, add rowAdder) (data.Skip
 	}
 	how, err := im.formatOptions(in.src, served)
 	if err != nil {
-		return data.Skipped{}, err
+		return validate.Skipped{}, err
 	}
 	how.Growth = g
 	if how.Room == nil {
-		how.Room = &data.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
+		how.Room = &readers.Room{Dir: filepath.Dir(im.table.Path()), Reserve: im.table.CheckSpace}
 	}
 	each := func(line int, row schemas.Row) error {
 		if err := in.ctx.Err(); err != nil { // such files are copied before their first row

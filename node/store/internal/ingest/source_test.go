@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/growth"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/internal/nodetest"
 	"choir.example/node/store/internal/engine"
 )
@@ -72,7 +72,7 @@ func TestWorkbookIsSpooledBesideTheStore(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	rows := 0
-	_, err = s.readRows(NewInput(ctx, bytes.NewBuffer(file), &Source{}), data.NewGrowth(schema),
+	_, err = s.readRows(NewInput(ctx, bytes.NewBuffer(file), &Source{}), growth.New(schema),
 		func(int, schemas.Row) error { rows++; cancel(); return nil })
 	if !errors.Is(err, context.Canceled) || rows != 1 {
 		t.Errorf("after a cancellation: %d rows, %v", rows, err)

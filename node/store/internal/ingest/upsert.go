@@ -49,7 +49,7 @@ type upsert struct {
 	// rising numbers.
 	row      func(n int) (schemas.Row, error)
 	replaced func(before, after schemas.Row, wasHidden bool) // may be nil
-	place    *func(line int) (part string, own int)          // see data.CSV; may be nil
+	place    *func(line int) (part string, own int)          // see readers.CSV; may be nil
 	onlyAdds bool                                            // stored rows count as unchanged
 
 	byKey     *sorter.Sorter // key and number, hash of the content, line, absent columns

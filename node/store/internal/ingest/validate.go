@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/table"
 )
 
@@ -19,7 +18,7 @@ func (im *Importer) fileValidator() *validate.Review {
 }
 
 // withoutTotals returns the bad rows of a file but its totals: a day without rows has one too.
-func (src *Source) withoutTotals(skipped data.Skipped) data.Skipped {
+func (src *Source) withoutTotals(skipped validate.Skipped) validate.Skipped {
 	if review := src.CSV.Review; review != nil && review.Totals == skipped.Rows {
 		skipped.Rows, skipped.First = 0, nil
 	}

@@ -7,7 +7,6 @@ import (
 
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -168,7 +167,7 @@ func blockTimes(sn *engine.Snapshot, b *engine.Block) (all []time.Time) {
 	at := sn.State().Shape.Columns[schema.Columns[k].Name][0]
 	for i := range rows.Len() {
 		if x := rows.Row(i)[at]; rows.Meta[i].Hidden == 0 && !math.IsNaN(x) {
-			all = append(all, data.TimeOf(x))
+			all = append(all, schemas.StoredTime(x))
 		}
 	}
 	return all

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/timezone"
 	"choir.example/internal/data/validate"
 	"choir.example/internal/present/format"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 	"choir.example/node/store/internal/sorter"
 	"choir.example/node/store/internal/table"
@@ -125,7 +125,7 @@ func newTimeChanges(schema *schemas.Schema, sh *engine.Shape) (m timeChanges) {
 
 // explainBy takes the settings that correct how stored times were read, and the zones that the
 // table has used so far.
-func (m *timeChanges) explainBy(how data.CSV, zones ...string) {
+func (m *timeChanges) explainBy(how readers.CSV, zones ...string) {
 	m.dates, m.readIn = how.Dates != "", []*time.Location{time.UTC}
 	if zone, err := timezone.Load(how.Zone); err == nil && how.Zone != "" {
 		m.zone = zone
@@ -155,10 +155,10 @@ func (m *timeChanges) sameClock(before, after time.Time) (same, swapped bool) {
 // observe notes that arriving row n replaces a stored one.
 func (m *timeChanges) observe(n int, before, after schemas.Row) {
 	if m.column == "" || math.IsNaN(before[m.at]) || math.IsNaN(after[m.at]) ||
-		data.TimeOf(before[m.at]).Equal(data.TimeOf(after[m.at])) {
+		schemas.StoredTime(before[m.at]).Equal(schemas.StoredTime(after[m.at])) {
 		return
 	}
-	same, swapped := m.sameClock(data.TimeOf(before[m.at]), data.TimeOf(after[m.at]))
+	same, swapped := m.sameClock(schemas.StoredTime(before[m.at]), schemas.StoredTime(after[m.at]))
 	if same && m.zone != nil || swapped && m.dates {
 		return
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/data/validate"
-	"choir.example/model/data"
 )
 
 func TestAKeyThatStartsAgainIsFlagged(t *testing.T) {
@@ -46,7 +46,7 @@ func TestAKeyThatStartsAgainIsFlagged(t *testing.T) {
 			t.Errorf("grow %v: %s", grow, said)
 		}
 		done, err = s.Import(t.Context(), file(4, 10, "yes"),
-			Source{Name: "c.csv", CSV: data.CSV{AsIs: true}})
+			Source{Name: "c.csv", CSV: readers.CSV{AsIs: true}})
 		if err != nil || done.Replaced != 10 {
 			t.Errorf("confirmed: %+v, %v", done, err)
 		}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"choir.example/internal/data/infer"
 	"choir.example/internal/data/schemas"
-	"choir.example/model/data"
 	"choir.example/node/store/internal/engine"
 )
 
@@ -105,12 +105,12 @@ func (t *Table) DeclaredSchema() *schemas.Schema {
 
 // wordsOf returns a table's schema without the words that came with rows.
 func (d *Declared) wordsOf(own *schemas.Schema) *schemas.Schema {
-	set, _ := data.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil }) // no rows
+	set, _ := infer.ToShare(own, d.Schema, func(func(schemas.Row)) error { return nil }) // no rows
 	return set
 }
 
 // SchemaToShare returns the table's schema without the rare and personal values that came with its
-// rows; see data.ToShare.
+// rows; see infer.ToShare.
 func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	sn := t.Pin()
 	defer sn.Close()
@@ -120,7 +120,7 @@ func (t *Table) SchemaToShare() (*schemas.Schema, error) {
 	} else if own == nil || !own.Grow {
 		return own, nil
 	}
-	shared, err := data.ToShare(own, set, func(each func(schemas.Row)) error {
+	shared, err := infer.ToShare(own, set, func(each func(schemas.Row)) error {
 		return sn.Scan(func(row schemas.Row, _ *engine.Meta) error {
 			each(row)
 			return nil

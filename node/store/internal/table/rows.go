@@ -118,7 +118,7 @@ func (t *Table) terms(sn *engine.Snapshot, schema *schemas.Schema) (*schemas.Ter
 }
 
 // RowsAs returns the rows of a part in terms of another schema, which the store's must fit; see
-// Misfit and data.Terms.
+// Misfit and schemas.Terms.
 func (t *Table) RowsAs(schema *schemas.Schema, part engine.Part) ([]schemas.Row, error) {
 	sn := t.Pin()
 	defer sn.Close()
