@@ -150,10 +150,10 @@ var dataPackages = []string{
 }
 
 // highestData names the last of dataPackages that the packages in a tree may reach; the longest
-// name that fits applies. So code that needs only a schema links no readers, and coordinators no
-// decoders for Parquet and xlsx.
+// name that fits applies. So code that needs only a schema links no readers. Coordinators read a job's
+// public and validation sets.
 var highestData = map[string]string{
-	"coordinator":                "internal/data/readers/parse",
+	"coordinator":                "internal/data/readers",
 	"coordinator/state":          "internal/data/validate",
 	"fedavg":                     "internal/data/schemas",
 	"internal":                   "internal/data/validate",

@@ -7,7 +7,7 @@ import (
 
 	"choir.example/coordinator/state"
 	"choir.example/internal/data/dialects"
-	"choir.example/internal/data/readers/parse"
+	"choir.example/internal/data/readers"
 	"choir.example/internal/data/schemas"
 	"choir.example/internal/encoding/blob"
 	"choir.example/internal/job/jobspec"
@@ -71,12 +71,10 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 // rows reads the set. In a job of no rounds only a student reads public rows, without labels.
 func (s PublicSet) rows(schema *schemas.Schema, spec *choirv1.JobSpec) (rows []schemas.Row, err error) {
 	// numbers in a set have a decimal point, whatever format the original file used
-	how := parse.Config{Numbers: dialects.NumbersPoint, AsIs: true, // its submitter has judged it
+	how := readers.CSV{Numbers: dialects.NumbersPoint, AsIs: true, // its submitter has judged it
 		Unlabelled: s.field == "public" && spec.GetRounds() == 0}
 	most := jobspec.MostPublicRows(schema)
-	parser := parse.Parser{Config: how} // without decoders for Parquet and xlsx
-	text := bytes.NewReader(s.CSV)
-	_, err = parser.ReadTable(text, s.field, schema, func(_ int, row schemas.Row) error {
+	_, err = how.Read(bytes.NewReader(s.CSV), s.field, schema, func(_ int, row schemas.Row) error {
 		if len(rows) == most && schema.ImageInput() == "" {
 			return fmt.Errorf("coordinators take at most %d rows with such texts; give fewer", most)
 		}
