@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-var rowsFlag = regexp.MustCompile(`--([a-z-]+) (says )?`)
+var rowsFlag = regexp.MustCompile(`--([a-z-]+) `)
 
 // withSetFlags replaces the flags of rowsfile.Flags in a text by --set flags.
 func withSetFlags(text string) string {
@@ -19,11 +19,6 @@ func WithJobKeys(text string) string {
 
 func replaceFlags(text, section string, assign func(key string) string) string {
 	return rowsFlag.ReplaceAllStringFunc(text, func(flag string) string {
-		word, says := strings.CutSuffix(flag, "says ")
-		key := section + strings.ReplaceAll(strings.Trim(word, "- "), "-", "_")
-		if says {
-			return key + " says "
-		}
-		return assign(key)
+		return assign(section + strings.ReplaceAll(strings.Trim(flag, "- "), "-", "_"))
 	})
 }

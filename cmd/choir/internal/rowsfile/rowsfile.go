@@ -85,10 +85,9 @@ var hints = []struct {
 	{validate.ErrDecimalComma, "use --numbers 1249,5"},
 	{schemas.ErrDates, "use --dates day-first or --dates month-first"},
 	{validate.ErrMissingWord,
-		"--missing says which words mean a missing value, such as --missing NA,NULL"},
+		"name the words that mean a missing value, such as --missing NA,NULL"},
 	{validate.ErrLabelWords, "if a word means that the outcome is not known yet, name it, such as " +
-		"--missing open; otherwise --positive says which of the label's words means true, such as " +
-		"--positive ja"},
+		"--missing open; otherwise name the label's word for true, such as --positive ja"},
 	{validate.ErrEncoding, "save it as UTF-8: in a spreadsheet as CSV UTF-8 or .xlsx, or with iconv; " +
 		"or use --encoding NAME if the error names one"},
 	{infer.ErrLabel, "--label COLUMN says what to predict"},

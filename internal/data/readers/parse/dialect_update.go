@@ -3,7 +3,6 @@ package parse
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"choir.example/internal/data/dialects"
 	"choir.example/internal/data/schemas"
@@ -131,8 +130,11 @@ func (f *fieldParser) checkAmbiguous() error {
 		guessEncoding(f.config.Sample.lines) != f.config.Sample.given:
 		return either(validate.ErrEncoding, "letters", "encoding", d.Encoding, d.Odd.Encoding)
 	case d.Odd.Positive != "" && f.labels.isAmbiguous(d.Odd):
-		return either(validate.ErrLabelWords, "labels", "positive", d.Positive+" for true",
-			strings.TrimPrefix(dialects.OddForms{Positive: d.Odd.Positive}.String(), "with "))
+		other := dialects.FlagText("positive", d.Odd.Positive)
+		if d.Odd.Positive == dialects.StandardLabels {
+			other = "ordinary labels"
+		}
+		return either(validate.ErrLabelWords, "labels", "positive", d.Positive+" for true", other)
 	}
 	return nil
 }
