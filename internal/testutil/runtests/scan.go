@@ -102,7 +102,7 @@ func (s *scanner) file(name string) error {
 // emulated matches the tests for other systems that the stages arm and windows run, as "file name".
 var emulated = regexp.MustCompile(`^(model/kernel/\w+_arm64_test\.go|` +
 	`internal/platform/power/\w+_windows_test\.go|` +
-	`(node/store|privacy/seal)/\w+_windows_test\.go TestWindows)`)
+	`(node/store/internal/engine|privacy/seal)/\w+_windows_test\.go TestWindows)`)
 
 func (s *scanner) builtInCI(name string) (bool, error) {
 	ci := build.Default
