@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	attestAgain  = time.Second
+	attestRetry  = time.Second
 	proofTimeout = 5 * time.Second // how long a node that asks for a release waits for its proof
 )
 
@@ -33,16 +33,16 @@ type releaseName struct {
 	version uint64
 }
 
-// attested is a log head that a majority of the voters has signed, with the position of each
+// attestedHead is a log head that a majority of the voters has signed, with the position of each
 // release under it. It does not change.
-type attested struct {
+type attestedHead struct {
 	audit.Head
 	roster uint64                 // version of the voter list whose majority signed
 	leaves map[releaseName]uint64 // places in the log
 	next   chan struct{}          // closed when a later one is there
 }
 
-func newAttested() *attested { return &attested{next: make(chan struct{})} }
+func newAttestedHead() *attestedHead { return &attestedHead{next: make(chan struct{})} }
 
 // attester gathers the voters' signatures over heads of the audit log. With them it proves to
 // nodes, which trust no single coordinator, that a record was committed.
@@ -54,14 +54,14 @@ type attester struct {
 	peers    *cluster.Peers
 	stopping <-chan struct{} // ends the waiting for a proof
 
-	latest atomic.Pointer[attested] // covers releases, orders and regroupings
+	latest atomic.Pointer[attestedHead] // covers releases, orders and regroupings
 }
 
 // run gathers the voters' signatures for a new log head when a release, an order or a regrouping is
 // not covered yet, or the voters have changed. A node takes them only with the proof that they were
 // committed.
 func (a *attester) run(ctx context.Context) {
-	releases, read, said := map[releaseName]uint64{}, uint64(0), ""
+	releases, read, lastReported := map[releaseName]uint64{}, uint64(0), ""
 	regrouped := uint64(0) // size of the log after the last regrouping
 	for ctx.Err() == nil {
 		changed := a.replica.Changed()
@@ -89,15 +89,15 @@ func (a *attester) run(ctx context.Context) {
 		}
 		h, err := a.signedHead(ctx, s, s.Majority())
 		if err != nil {
-			if ctx.Err() == nil && said != err.Error() {
-				said = err.Error()
+			if ctx.Err() == nil && lastReported != err.Error() {
+				lastReported = err.Error()
 				a.log.Warn("releases are not proved to nodes yet", "error", err)
 			}
-			pause.For(ctx, attestAgain)
+			pause.For(ctx, attestRetry)
 			continue
 		}
-		said = ""
-		next := newAttested()
+		lastReported = ""
+		next := newAttestedHead()
 		next.Head, next.roster, next.leaves = h, s.RosterVersion(), maps.Clone(releases)
 		a.latest.Store(next)
 		close(held.next)
@@ -111,7 +111,7 @@ func (a *attester) signedHead(
 	ctx context.Context, s *state.State, enough int,
 ) (audit.Head, error) {
 	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
-	signers, err := a.askHeads(ctx, s, h, enough)
+	signers, err := a.collectSignatures(ctx, s, h, enough)
 	if len(signers) < s.Majority() {
 		return h, fmt.Errorf("%d of %d coordinators signed the head, a majority is %d: %w", len(signers),
 			len(s.Coordinators), s.Majority(), err)
@@ -127,7 +127,7 @@ func (a *attester) signedHead(
 // prove returns the proof that a record was committed. find returns the record's position, if a
 // head covers it. prove waits until a majority has signed such a head, and returns nil after a
 // timeout.
-func (a *attester) prove(ctx context.Context, find func(*attested) (uint64, bool)) []byte {
+func (a *attester) prove(ctx context.Context, find func(*attestedHead) (uint64, bool)) []byte {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	for {
@@ -156,9 +156,9 @@ func (a *attester) signHead(h audit.Head) audit.Signature {
 		Signature: seal.Sign(a.key(), audit.DomainHead, h.Message())}
 }
 
-// askHeads collects the voters' signatures for a head, by name, until enough have signed or no more
+// collectSignatures collects the voters' signatures for a head, by name, until enough have signed or no more
 // will. The error says why others have not.
-func (a *attester) askHeads(
+func (a *attester) collectSignatures(
 	ctx context.Context, s *state.State, h audit.Head, enough int,
 ) (map[string][]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
@@ -175,7 +175,7 @@ func (a *attester) askHeads(
 			continue
 		}
 		wg.Go(func() {
-			sig, err := a.askHead(ctx, v, h)
+			sig, err := a.requestSignature(ctx, v, h)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -195,8 +195,8 @@ func (a *attester) askHeads(
 	return signers, errors.Join(reasons...)
 }
 
-// askHead asks one voter for its signature over a head, and verifies it.
-func (a *attester) askHead(
+// requestSignature asks one voter for its signature over a head, and verifies it.
+func (a *attester) requestSignature(
 	ctx context.Context, v state.Coordinator, h audit.Head,
 ) ([]byte, error) {
 	peer, err := a.peers.Client(v.Name, v.Address)

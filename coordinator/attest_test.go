@@ -147,7 +147,7 @@ func heads(
 		wg.Go(func() { _ = server.Serve(l) })
 		t.Cleanup(func() { server.Stop(); wg.Wait() })
 	}
-	c := &attester{name: "c1", log: fixture.Quiet(),
+	c := &attester{name: "c1", log: fixture.DiscardLogger(),
 		key: func() ed25519.PrivateKey { return creds["c1"].Key }}
 	c.peers = cluster.NewPeers("c1", func(name, _ string) (*grpc.ClientConn, error) {
 		return grpc.NewClient("passthrough:///"+name,

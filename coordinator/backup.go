@@ -29,8 +29,8 @@ const backupMagic = "choir cluster backup 1\n"
 // ErrBadBackup is returned for a file that is cut or damaged, or is not a backup.
 var ErrBadBackup = errors.New("this is not a backup of a federation, or it is damaged")
 
-// maxState bounds the state in a backup, in bytes.
-const maxState = 16 << 30
+// maxBackupStateBytes bounds the state in a backup, in bytes.
+const maxBackupStateBytes = 16 << 30
 
 // Backup streams the agreed state and its blobs.
 func (c upkeepService) Backup(
@@ -40,7 +40,7 @@ func (c upkeepService) Backup(
 	if err != nil {
 		return err
 	}
-	defer c.upkeep.past.hold(append(lastingBlobs(s), keptModels(s)...))() // rounds go on meanwhile
+	defer c.blobKeeper.obsolete.hold(append(backupBlobs(s), keptModels(s)...))() // rounds go on meanwhile
 	w := bufio.NewWriterSize(chunkWriter{stream.Send}, rpc.ChunkBytes)
 	err = writeBackup(w, s,
 		func(id state.Digest) (*blobs.Reader, error) { return c.blobs.Open(stream.Context(), id) })
@@ -56,12 +56,12 @@ func (c upkeepService) Backup(
 // stateToBackUp returns the confirmed state. If there is none and the caller accepts that, it
 // returns all that this coordinator's log holds.
 func (c *Coordinator) stateToBackUp(ctx context.Context, unconfirmed bool) (*state.State, error) {
-	doubt := c.upToDate.confirm(ctx)
-	if doubt == nil {
+	staleErr := c.freshness.confirm(ctx)
+	if staleErr == nil {
 		return c.replica.State(), nil
 	}
 	if !unconfirmed {
-		return nil, status.Errorf(codes.Unavailable, "%v", doubt)
+		return nil, status.Errorf(codes.Unavailable, "%v", staleErr)
 	}
 	s, err := c.replica.StateOfWholeLog()
 	if err == nil && s.Cluster == "" {
@@ -104,7 +104,7 @@ func writeBackup(
 	if err := writePart(w, &packed, int64(packed.Len())); err != nil {
 		return err
 	}
-	needed := lastingBlobs(s)
+	needed := backupBlobs(s)
 	for i, id := range append(needed, keptModels(s)...) {
 		blob, err := open(id)
 		if err != nil && i < len(needed) {
@@ -150,7 +150,7 @@ func readPart(r io.Reader, most uint64) ([]byte, error) {
 // keptModels are the models of past rounds that jobs keep, and their idle blobs, besides the live
 // ones. Jobs from before retention existed keep every model; a backup leaves those out.
 func keptModels(s *state.State) (out []state.Digest) {
-	live := lastingBlobs(s)
+	live := backupBlobs(s)
 	for _, j := range s.Jobs {
 		ids := idleBlobs(j)
 		for _, r := range j.Kept() {
@@ -167,9 +167,9 @@ func keptModels(s *state.State) (out []state.Digest) {
 	return out
 }
 
-// lastingBlobs are the live blobs that are still useful after all coordinators are lost. Open
+// backupBlobs are the live blobs that are still useful after all coordinators are lost. Open
 // rounds end with the coordinators, because nobody else can open their updates.
-func lastingBlobs(s *state.State) []state.Digest {
+func backupBlobs(s *state.State) []state.Digest {
 	closed := *s
 	closed.Jobs = maps.Clone(s.Jobs)
 	for name, old := range s.Jobs {

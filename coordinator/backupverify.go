@@ -27,11 +27,11 @@ func VerifyBackup(backup io.Reader) (*BackupSummary, error) {
 		return nil, err
 	}
 	named := map[state.Digest]bool{}
-	for _, id := range append(lastingBlobs(s), keptModels(s)...) {
+	for _, id := range append(backupBlobs(s), keptModels(s)...) {
 		named[id] = true
 	}
 	out := &BackupSummary{Cluster: s.Cluster, Root: seal.Fingerprint(s.Root), Records: s.Log.Size(),
-		Nodes: int(enrolled(s)), Jobs: len(s.Jobs)}
+		Nodes: int(countEnrolled(s)), Jobs: len(s.Jobs)}
 	err = readBlobs(backup, s, func(id state.Digest, _ []byte) error {
 		out.Blobs++
 		if !named[id] {

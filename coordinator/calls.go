@@ -32,16 +32,16 @@ var (
 type freshness int
 
 const (
-	// asIs: the answer does not depend on being up to date, or the handler checks that itself.
-	asIs freshness = iota + 1
+	// anyFreshness: the answer does not depend on being up to date, or the handler checks that itself.
+	anyFreshness freshness = iota + 1
 	// unlessBehind: the call is refused if this coordinator is known to be stuck behind the others. A
 	// caller without a certificate cannot make coordinators ask each other. If there is no leader,
 	// the entry that the call makes waits for one. After a start, this rule and the next refuse until
 	// the log is applied.
 	unlessBehind
-	// unlessDoubted: the call is refused if this coordinator is known to be behind or hears of no
+	// unlessStale: the call is refused if this coordinator is known to be behind or hears of no
 	// leader. That costs no message, but the answer may be a few seconds old.
-	unlessDoubted
+	unlessStale
 	// confirmed: after the call arrives, a leader confirms that this coordinator knows all that
 	// anybody was told before.
 	confirmed
@@ -52,37 +52,37 @@ const (
 // calls has one row for every RPC, and for the protocols beside gRPC by their ALPN names. What is
 // not in the table is refused.
 var calls = map[string]callRule{
-	cluster.ProtoRaft:   {byCoordinators, asIs},
-	cluster.ProtoGossip: {byCoordinators, asIs},
-	cluster.ProtoHTTP:   {readers, asIs},
+	cluster.ProtoRaft:   {byCoordinators, anyFreshness},
+	cluster.ProtoGossip: {byCoordinators, anyFreshness},
+	cluster.ProtoHTTP:   {readers, anyFreshness},
 
 	choirv1.Enrolment_Enrol_FullMethodName: {byNodesOrAnonymous, unlessBehind},
 	// an old state would not know who was revoked
-	choirv1.Enrolment_Renew_FullMethodName: {byNodesOrAnonymous, unlessDoubted},
+	choirv1.Enrolment_Renew_FullMethodName: {byNodesOrAnonymous, unlessStale},
 	choirv1.Enrolment_Join_FullMethodName:  {byAnonymous, unlessBehind},
 	// it answers only what stays true, or nothing
-	choirv1.Enrolment_Membership_FullMethodName: {byAnonymous, asIs},
+	choirv1.Enrolment_Membership_FullMethodName: {byAnonymous, anyFreshness},
 
 	// the root signed it
-	choirv1.Restorations_Restoration_FullMethodName: {byAnonymous, asIs},
+	choirv1.Restorations_Restoration_FullMethodName: {byAnonymous, anyFreshness},
 	// majorities signed it
-	choirv1.Rosters_CatchUp_FullMethodName: {byAnonymous, asIs},
+	choirv1.Rosters_CatchUp_FullMethodName: {byAnonymous, anyFreshness},
 
 	choirv1.Withdrawals_Withdraw_FullMethodName: {byAnonymous, unlessBehind},
 
-	choirv1.Nodes_Poll_FullMethodName:       {byNodes, unlessDoubted},
-	choirv1.Nodes_Upload_FullMethodName:     {byNodes, unlessDoubted},
-	choirv1.Nodes_GetOutcome_FullMethodName: {byNodes, unlessDoubted},
+	choirv1.Nodes_Poll_FullMethodName:       {byNodes, unlessStale},
+	choirv1.Nodes_Upload_FullMethodName:     {byNodes, unlessStale},
+	choirv1.Nodes_GetOutcome_FullMethodName: {byNodes, unlessStale},
 	// the id is the content's hash
-	choirv1.Nodes_GetBlob_FullMethodName: {byNodes, asIs},
+	choirv1.Nodes_GetBlob_FullMethodName: {byNodes, anyFreshness},
 	// a release never changes
-	choirv1.Nodes_GetRelease_FullMethodName: {byNodes, asIs},
+	choirv1.Nodes_GetRelease_FullMethodName: {byNodes, anyFreshness},
 
 	choirv1.Successions_Succeed_FullMethodName: {byNodes, command},
 	// a majority signed it, and nodes notice an old one
-	choirv1.Heads_Prove_FullMethodName: {byNodes, asIs},
+	choirv1.Heads_Prove_FullMethodName: {byNodes, anyFreshness},
 
-	choirv1.Masking_Exchange_FullMethodName: {byNodes, unlessDoubted},
+	choirv1.Masking_Exchange_FullMethodName: {byNodes, unlessStale},
 
 	choirv1.Operators_CreateToken_FullMethodName: {byOperators, command},
 	choirv1.Operators_SubmitJob_FullMethodName:   {byOperators, command},
@@ -91,7 +91,7 @@ var calls = map[string]callRule{
 	choirv1.Operators_GetRelease_FullMethodName:  {readers, confirmed},
 	choirv1.Operators_GetBlob_FullMethodName:     {byOperators, confirmed},
 	// the handler asks for confirmation, and says if there is none
-	choirv1.Operators_GetStatus_FullMethodName:          {readers, asIs},
+	choirv1.Operators_GetStatus_FullMethodName:          {readers, anyFreshness},
 	choirv1.Operators_GetBundle_FullMethodName:          {readers, confirmed},
 	choirv1.Operators_ListTokens_FullMethodName:         {byOperators, confirmed},
 	choirv1.Operators_RevokeToken_FullMethodName:        {byOperators, command},
@@ -110,7 +110,7 @@ var calls = map[string]callRule{
 	choirv1.Upkeep_DeleteJob_FullMethodName:             {byOperators, command},
 	choirv1.Operators_ListReleases_FullMethodName:       {readers, confirmed},
 	// the handler asks for confirmation, as GetStatus does
-	choirv1.Upkeep_Backup_FullMethodName:        {byOperators, asIs},
+	choirv1.Upkeep_Backup_FullMethodName:        {byOperators, anyFreshness},
 	choirv1.Upkeep_DeleteRelease_FullMethodName: {byOperators, command},
 
 	choirv1.Rollouts_RollBack_FullMethodName: {byOperators, command},
@@ -131,16 +131,16 @@ var calls = map[string]callRule{
 
 	choirv1.Orders_Give_FullMethodName: {byOperatorsOrOfficers, command},
 	choirv1.Orders_List_FullMethodName: {readers, confirmed},
-	choirv1.Orders_Sync_FullMethodName: {byNodesOrAnonymous, unlessDoubted},
+	choirv1.Orders_Sync_FullMethodName: {byNodesOrAnonymous, unlessStale},
 
-	choirv1.Peers_Propose_FullMethodName:   {byCoordinators, asIs},
-	choirv1.Peers_PutBlob_FullMethodName:   {byCoordinators, asIs},
-	choirv1.Peers_FetchBlob_FullMethodName: {byCoordinators, asIs},
-	choirv1.Peers_Presence_FullMethodName:  {byCoordinators, asIs},
-	choirv1.Peers_SignHead_FullMethodName:  {byCoordinators, asIs},
-	choirv1.Peers_Committed_FullMethodName: {byCoordinators, asIs},
+	choirv1.Peers_Propose_FullMethodName:   {byCoordinators, anyFreshness},
+	choirv1.Peers_PutBlob_FullMethodName:   {byCoordinators, anyFreshness},
+	choirv1.Peers_FetchBlob_FullMethodName: {byCoordinators, anyFreshness},
+	choirv1.Peers_Presence_FullMethodName:  {byCoordinators, anyFreshness},
+	choirv1.Peers_SignHead_FullMethodName:  {byCoordinators, anyFreshness},
+	choirv1.Peers_Committed_FullMethodName: {byCoordinators, anyFreshness},
 
-	choirv1.Relays_Relay_FullMethodName: {byCoordinators, asIs},
+	choirv1.Relays_Relay_FullMethodName: {byCoordinators, anyFreshness},
 }
 
 // allowed reports whether the role may use the RPC or protocol.

@@ -46,15 +46,15 @@ func newCertificates(
 // key is the identity's private key.
 func (p *certificates) key() ed25519.PrivateKey { return p.credential.Key }
 
-// takeOver installs the certificates and the address that the federation has agreed on for this
+// syncIdentity installs the certificates and the address that the federation has agreed on for this
 // coordinator whenever they differ from its own: first on disk, then in memory.
-func (c *Coordinator) takeOver(ctx context.Context) {
+func (c *Coordinator) syncIdentity(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
 		s := c.replica.State()
-		if err := cmp.Or(c.takeOverOnce(s), c.saveAddress(s)); err != nil {
+		if err := cmp.Or(c.syncIdentityOnce(s), c.saveAddress(s)); err != nil {
 			c.deps.Log.Error("new certificates or address not installed; trying again", "error", err)
-			pause.For(ctx, epochAgain)
+			pause.For(ctx, epochRetry)
 			continue
 		}
 		select {
@@ -64,10 +64,10 @@ func (c *Coordinator) takeOver(ctx context.Context) {
 	}
 }
 
-func (c *Coordinator) takeOverOnce(s *state.State) error {
+func (c *Coordinator) syncIdentityOnce(s *state.State) error {
 	v, ok := s.Coordinator(c.cfg.Name)
 	was := c.certificates.Load()
-	if !ok || len(v.Issuer) == 0 || c.shows(s) || !c.itself(v) || s.RosterVersion() <= was.since {
+	if !ok || len(v.Issuer) == 0 || c.usesAgreedCertificates(s) || !c.isSelf(v) || s.RosterVersion() <= was.since {
 		return nil // a log that is replayed also holds older certificates
 	}
 	root, err := seal.ParseRoot(s.Root)
@@ -112,22 +112,22 @@ func editIdentity(dir string, box *seal.Box, edit func(*identity)) error {
 	return id.save(dir, box)
 }
 
-// shows reports whether this coordinator uses the certificates that the state holds for it. It is
+// usesAgreedCertificates reports whether this coordinator uses the certificates that the state holds for it. It is
 // true if the state holds none.
-func (c *Coordinator) shows(s *state.State) bool {
+func (c *Coordinator) usesAgreedCertificates(s *state.State) bool {
 	v, ok := s.Coordinator(c.cfg.Name)
 	own := c.certificates.Load()
 	return ok && slices.EqualFunc(v.Chain, own.credential.Chain, bytes.Equal) &&
 		(len(v.Issuer) == 0 || bytes.Equal(v.Issuer, own.issuer.Certificate))
 }
 
-// itself reports whether an entry of the voter list is this coordinator. Another one may have its
+// isSelf reports whether an entry of the voter list is this coordinator. Another one may have its
 // name by now.
-func (c *Coordinator) itself(v state.Coordinator) bool {
+func (c *Coordinator) isSelf(v state.Coordinator) bool {
 	return certifies(v.Chain, c.certificates.Load().key().Public().(ed25519.PublicKey))
 }
 
-// shown is this coordinator's certificate chain, as answers carry it.
-func (c *Coordinator) shown() [][]byte {
+// ownChain is this coordinator's certificate chain, as answers carry it.
+func (c *Coordinator) ownChain() [][]byte {
 	return append(slices.Clone(c.certificates.Load().credential.Chain), c.replica.State().Crosses()...)
 }

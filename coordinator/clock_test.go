@@ -24,10 +24,10 @@ func newBlobOutlastsAClockThatIsAhead(t *testing.T) {
 	if err := os.Chtimes(m.blobs.Path(id), time.Now(), time.Now()); err != nil { // of the bubble
 		t.Fatal(err)
 	}
-	time.Sleep(pastAfter)
+	time.Sleep(obsoleteBlobGrace)
 	f.ahead.Store(int64(24 * time.Hour))
-	for _, after := range []time.Duration{0, strayAfter + time.Minute} {
-		if _, err := m.upkeep.sweepBlobs(m.deps.Now().Add(after)); err != nil {
+	for _, after := range []time.Duration{0, orphanBlobAge + time.Minute} {
+		if _, err := m.blobKeeper.sweepBlobs(m.deps.Now().Add(after)); err != nil {
 			t.Fatal(err)
 		}
 		if has := m.blobs.Has(id); has != (after == 0) {

@@ -72,11 +72,11 @@ func DefaultConfig() Config {
 
 // Validate names the first field that is missing or outside its range.
 func (c Config) Validate() error {
-	return inConfig(c.check())
+	return configFieldError(c.check())
 }
 
-// inConfig names the field of a Config that an error is about.
-func inConfig(err error) error {
+// configFieldError names the field of a Config that an error is about.
+func configFieldError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -134,8 +134,8 @@ func (c Config) check() error {
 	return fmt.Errorf("%s is not among Voters", c.Name)
 }
 
-// leastMemory is the program and a small model, in bytes.
-const leastMemory = 96 << 20
+// minMemory is the program and a small model, in bytes.
+const minMemory = 96 << 20
 
 // memoryBytes returns the coordinator's memory, 0 if the system does not say.
 func (c Config) memoryBytes() (int64, error) {
@@ -146,8 +146,8 @@ func (c Config) memoryBytes() (int64, error) {
 		return 0, nil
 	}
 	size, err := memory.ParseSize(c.Memory)
-	if err == nil && size < leastMemory {
-		err = fmt.Errorf("want at least %s", memory.Size(leastMemory))
+	if err == nil && size < minMemory {
+		err = fmt.Errorf("want at least %s", memory.Size(minMemory))
 	}
 	return size, err
 }

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	gatherConfirmations = time.Second // how long the first one waits for others
-	confirmationsAtOnce = 280         // of at most 220 bytes each, so that they fit into a command
+	confirmationBatchDelay = time.Second // how long the first one waits for others
+	maxConfirmationBatch   = 280         // of at most 220 bytes each, so that they fit into a command
 )
 
-// confirmations are nodes' answers to orders, on their way to the log. They are only in memory: a
+// confirmationQueue are nodes' answers to orders, on their way to the log. They are only in memory: a
 // node repeats an answer while polls say that the log lacks it.
-type confirmations struct {
+type confirmationQueue struct {
 	proposer *cluster.Proposer
 	added    chan struct{} // buffers one signal
 
@@ -30,7 +30,7 @@ type confirmations struct {
 }
 
 // add takes those of a node's confirmations that are genuine and new.
-func (q *confirmations) add(s *state.State, node string, encoded [][]byte) error {
+func (q *confirmationQueue) add(s *state.State, node string, encoded [][]byte) error {
 	var batch []audit.Confirmation
 	for _, b := range encoded[:min(len(encoded), maxUnanswered)] {
 		c, err := audit.DecodeConfirmation(b)
@@ -44,7 +44,7 @@ func (q *confirmations) add(s *state.State, node string, encoded [][]byte) error
 	return nil
 }
 
-func (q *confirmations) put(batch []audit.Confirmation) {
+func (q *confirmationQueue) put(batch []audit.Confirmation) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, c := range batch {
@@ -64,7 +64,7 @@ func (q *confirmations) put(batch []audit.Confirmation) {
 	}
 }
 
-func (q *confirmations) take() (all []audit.Confirmation) {
+func (q *confirmationQueue) take() (all []audit.Confirmation) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, byOrder := range q.waiting {
@@ -77,16 +77,16 @@ func (q *confirmations) take() (all []audit.Confirmation) {
 }
 
 // run puts confirmations into the log, in batches.
-func (q *confirmations) run(ctx context.Context) {
+func (q *confirmationQueue) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 		case <-q.added:
 		}
-		if pause.For(ctx, gatherConfirmations) != nil {
+		if pause.For(ctx, confirmationBatchDelay) != nil {
 			return
 		}
-		for batch := range slices.Chunk(q.take(), confirmationsAtOnce) {
+		for batch := range slices.Chunk(q.take(), maxConfirmationBatch) {
 			cmd := &choirv1.Command{Body: &choirv1.Command_ConfirmOrders{
 				ConfirmOrders: &choirv1.ConfirmOrders{TimeMs: q.proposer.Now().UnixMilli(),
 					Record: audit.Encode(&audit.OrdersConfirmed{Confirmations: batch})}}}

@@ -76,9 +76,9 @@ type consoleSource struct{ *Coordinator }
 func (c consoleSource) Now() time.Time { return c.deps.Now() }
 
 // State is the state applied here. doubt says why no leader confirms it.
-func (c consoleSource) State(ctx context.Context) (s *state.State, doubt error) {
-	doubt = c.upToDate.confirm(ctx)
-	return c.replica.State(), doubt
+func (c consoleSource) State(ctx context.Context) (s *state.State, staleErr error) {
+	staleErr = c.freshness.confirm(ctx)
+	return c.replica.State(), staleErr
 }
 
 // Cluster returns the same as GetStatus.

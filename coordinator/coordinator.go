@@ -6,7 +6,7 @@
 //	err = c.Run(ctx) // until ctx ends
 //
 // This package has the table of calls (calls.go), their services (service_….go), the cluster's
-// membership (membership.go, certificates.go) and the repair of blobs (inventory.go). Below it:
+// membership (membership.go, certificates.go) and the repair of blobs (blobinventory.go). Below it:
 //
 //	state               what all replicas agree on: pure functions of the log
 //	internal/rounds     the rounds of jobs; a round is one function, (*Rounds).round
@@ -60,23 +60,23 @@ type Coordinator struct {
 	deps Deps
 
 	// Its directory.
-	box       *seal.Box // the data key
-	gate      *disk.Gate
-	unlock    func()
-	blobs     *blobs.Store
-	upkeep    *upkeep
-	usage     usage
-	damage    damage // of blobs
-	logDamage damage
+	box        *seal.Box // the data key
+	gate       *disk.Gate
+	unlock     func()
+	blobs      *blobs.Store
+	blobKeeper *blobKeeper
+	diskUsage  diskUsage
+	blobDamage damageLog // of blobs
+	logDamage  damageLog
 
 	// Its identity, and whom it trusts.
 	onDisk bool // the identity lies in the directory
-	// the address in the file identity; after the start only takeOver uses it
+	// the address in the file identity; after the start only syncIdentity uses it
 	savedAddress string
-	founder      bool             // it starts raft's log with the founding voters
+	bootstraps   bool             // it starts raft's log with the founding voters
 	epochs       *keyring.Keyring // open what nodes seal to this voter
 	certificates atomic.Pointer[certificates]
-	believed     atomic.Pointer[trust]
+	trustedRoots atomic.Pointer[rootCache]
 	callers      seal.Known // whose certificates were verified before
 	removedKeys  removedKeys
 
@@ -86,7 +86,7 @@ type Coordinator struct {
 	members      *cluster.Members
 	peers        *cluster.Peers
 	proposer     *cluster.Proposer
-	upToDate     *upToDate
+	freshness    *freshnessChecker
 	handover     *handover
 	attester     *attester
 	roster       atomic.Pointer[signedRoster] // the latest that a majority has signed
@@ -99,13 +99,13 @@ type Coordinator struct {
 	meter         *meter.Meter
 	participation rounds.Participation
 	canaries      canary.Reports
-	confirmations confirmations
-	chronicle     monitor.Chronicle
+	confirmations confirmationQueue
+	timeline      monitor.Timeline
 	assessments   *monitor.Assessments
 	started       time.Time
 
 	// Calls and background work.
-	limits     *limits
+	limits     *callerLimits
 	enrolments chan struct{} // one slot for each enrolment under way
 	metrics    *metrics
 	health     net.Listener   // nil without Health
@@ -135,7 +135,7 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 		return nil, err
 	}
 	if deps.Credential == nil && !Furnished(cfg.Dir) { // only looks, and creates nothing
-		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, noIdentity(cfg.Dir))
+		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, noIdentityError(cfg.Dir))
 	}
 	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open coordinator %s: %w", cfg.Name, err)
@@ -169,12 +169,12 @@ func open(cfg Config, deps Deps) (*Coordinator, error) {
 		return nil, err
 	}
 	c := &Coordinator{
-		cfg: cfg, deps: deps, box: box, founder: id.Founder, started: deps.Now(),
+		cfg: cfg, deps: deps, box: box, bootstraps: id.Founder, started: deps.Now(),
 		savedAddress: id.Address,
 		replica:      cluster.NewReplica(), assessments: monitor.NewAssessments(),
-		gate: &disk.Gate{}, limits: newLimits(), usage: usage{dir: cfg.Dir},
-		damage:     damage{of: "blobs"},
-		logDamage:  damage{of: "parts of its log"},
+		gate: &disk.Gate{}, limits: newCallerLimits(), diskUsage: diskUsage{dir: cfg.Dir},
+		blobDamage: damageLog{kind: "blobs"},
+		logDamage:  damageLog{kind: "parts of its log"},
 		metrics:    newMetrics(),
 		enrolments: make(chan struct{}, 4),
 		stopping:   make(chan struct{}),
@@ -200,13 +200,13 @@ func (c *Coordinator) prepareCluster() {
 	c.proposer = &cluster.Proposer{Name: c.cfg.Name, Replica: c.replica, Peers: c.peers,
 		Now: c.deps.Now}
 	name, log := c.cfg.Name, c.deps.Log
-	c.upToDate = newUpToDate(name, log, c.replica, c.peers)
+	c.freshness = newFreshnessChecker(name, log, c.replica, c.peers)
 	c.handover = &handover{name: name, address: c.cfg.Address, log: log, replica: c.replica,
 		peers: c.peers}
 	c.attester = &attester{name: name, log: log, replica: c.replica, peers: c.peers,
 		stopping: c.stopping, key: func() ed25519.PrivateKey { return c.certificates.Load().key() }}
-	c.attester.latest.Store(newAttested())
-	c.confirmations = confirmations{proposer: c.proposer, added: make(chan struct{}, 1)}
+	c.attester.latest.Store(newAttestedHead())
+	c.confirmations = confirmationQueue{proposer: c.proposer, added: make(chan struct{}, 1)}
 }
 
 // openDir opens what lies on disk.
@@ -219,12 +219,12 @@ func (c *Coordinator) openDir() (err error) {
 		Gate: c.gate, Dir: filepath.Join(c.cfg.Dir, "blobs"), Self: c.cfg.Name, Box: c.box.Sub("blobs"),
 		Log:       c.deps.Log,
 		PutFailed: disk.RateLimitedWarning(c.deps.Log, "blob of a peer not kept"),
-		Damaged:   func(id [32]byte) { c.damage.found(blobTitle(c.replica.State(), id), c.deps.Now()) },
+		Damaged:   func(id [32]byte) { c.blobDamage.add(describeBlob(c.replica.State(), id), c.deps.Now()) },
 		Peers:     c.blobPeers, Spawn: c.tasks.Spawn,
 	}
-	c.upkeep = &upkeep{
-		log: c.deps.Log, now: c.deps.Now, replica: c.replica, blobs: c.blobs, upToDate: c.upToDate,
-		lackSaid: disk.RateLimitedWarning(c.deps.Log,
+	c.blobKeeper = &blobKeeper{
+		log: c.deps.Log, now: c.deps.Now, replica: c.replica, blobs: c.blobs, freshness: c.freshness,
+		warnMissing: disk.RateLimitedWarning(c.deps.Log,
 			"a model or batch that is still needed is not here"),
 		inventory: newInventory(),
 	}
@@ -234,7 +234,7 @@ func (c *Coordinator) openDir() (err error) {
 // foundingVoters are the voters with which raft's empty log begins. It is nil for a coordinator
 // that joined, which gets the log from the others.
 func (c *Coordinator) foundingVoters() []cluster.Voter {
-	if !c.founder {
+	if !c.bootstraps {
 		return nil
 	}
 	return c.cfg.Voters
@@ -299,7 +299,7 @@ func (c *Coordinator) start() (err error) {
 	}
 	if c.savedAddress != c.cfg.Address && len(c.replica.ConfiguredCoordinators()) > 1 {
 		c.wire.Close()
-		return errors.Join(otherAddress(c.cfg, c.savedAddress), c.replica.Close(false))
+		return errors.Join(addressMismatchError(c.cfg, c.savedAddress), c.replica.Close(false))
 	}
 	c.wire.Start() // only now: admit reads the replica's state
 	if c.members, err = cluster.OpenMembers(c.cfg.Name, c.cfg.Address, c.voters, c.wire); err != nil {
@@ -321,9 +321,9 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	}
 	c.tasks.Begin(ctx)
 	server := c.server()
-	for _, task := range []func(context.Context){c.watch, c.upToDate.run, c.takeOver, c.warnOfExpiry,
-		c.announce, c.countersign, c.attester.run, c.upkeep.repair, c.upkeep.scrub, c.scrubLog,
-		c.presence.SaveLoop, c.upkeep.retain, c.confirmations.run,
+	for _, task := range []func(context.Context){c.watch, c.freshness.run, c.syncIdentity, c.warnOfExpiry,
+		c.runEpochKeys, c.runRosterSigning, c.attester.run, c.blobKeeper.repair, c.blobKeeper.scrub, c.scrubLog,
+		c.presence.SaveLoop, c.blobKeeper.collectGarbage, c.confirmations.run,
 		c.signChain, c.members.Run, c.serveConsole, c.announceOfficer, c.handover.run,
 		func(ctx context.Context) { c.replica.RunWhileLeader(ctx, c.lead) }} {
 		c.tasks.Spawn(task)
@@ -344,7 +344,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(c.wire.ListenerFor(cluster.ProtoGRPC)) }()
 	ended := make(chan error, 1)
-	c.tasks.Spawn(func(ctx context.Context) { ended <- c.follow(ctx) })
+	c.tasks.Spawn(func(ctx context.Context) { ended <- c.watchMembership(ctx) })
 	var err error
 	select {
 	case <-ctx.Done():
@@ -365,7 +365,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	c.tasks.Wait()
 	server.Stop()
 	<-served
-	if c.onDisk && (errors.Is(err, ErrRemoved) || c.removed(c.cfg.Name, c.publicKey())) &&
+	if c.onDisk && (errors.Is(err, ErrRemoved) || c.isRemoved(c.cfg.Name, c.publicKey())) &&
 		c.gate.Check() == nil {
 		err = errors.Join(err, destroyKeys(c.cfg.Dir))
 	}
@@ -388,9 +388,9 @@ func (c *Coordinator) Kill() {
 	c.wire.Kill()
 }
 
-// busy counts an update as under way, from its first byte to its outcome. Gossip tells the others
+// trackUpload counts an update as under way, from its first byte to its outcome. Gossip tells the others
 // this load.
-func (c *Coordinator) busy() (done func()) {
+func (c *Coordinator) trackUpload() (done func()) {
 	change := func(by int) {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -65,7 +65,7 @@ func TestFullDisk(t *testing.T) {
 			Labels: map[string]string{"x": strings.Repeat("y", 200)},
 		}}}
 	}
-	free := fixture.Fill(t, small)
+	free := fixture.FillDisk(t, small)
 	made := 0
 	for err := error(nil); err == nil; made++ {
 		if made > 20_000 {
@@ -88,7 +88,7 @@ func TestFullDisk(t *testing.T) {
 		return ok &&
 			len(s.Tokens) >= made
 	})
-	fixture.Fill(t, small)
+	fixture.FillDisk(t, small)
 	try, cancelled := context.WithTimeout(within, time.Second)
 	defer cancelled()
 	_ = c.proposer.Commit(try, token(2_000_000), nil) // it may be in the middle of a write that fails

@@ -23,20 +23,20 @@ func withRounds(from, to int) *state.Job {
 
 func TestWatchersFollowAJobThatDropsRounds(t *testing.T) {
 	sent, later := withRounds(0, 10), withRounds(4, 14)
-	for j, want := range map[*state.Job]span{withRounds(0, 12): {10, 12}, later: {0, 10}} {
-		if got, err := changes(sent, j); got != want || err != nil {
+	for j, want := range map[*state.Job]attemptRange{withRounds(0, 12): {10, 12}, later: {0, 10}} {
+		if got, err := unsentAttempts(sent, j); got != want || err != nil {
 			t.Errorf("after %d dropped it sends %v, want %v: %v", j.Dropped, got, want, err)
 		}
 	}
-	if _, err := changes(sent, withRounds(4, 9000)); err == nil {
+	if _, err := unsentAttempts(sent, withRounds(4, 9000)); err == nil {
 		t.Error("it sends more than fits into a message")
 	}
-	if got := stillKept(sent, later); len(got) != 6 || got[0].Number != 4 {
+	if got := retainedRounds(sent, later); len(got) != 6 || got[0].Number != 4 {
 		t.Errorf("it compares the rounds with %d from before", len(got))
 	}
 	old, now := state.New(), state.New()
 	old.Jobs["job"], now.Jobs["job"] = sent, later
-	if !rounds.IsNews(old, now) {
+	if !rounds.ShouldNotify(old, now) {
 		t.Error("as many new rounds as dropped ones are no news")
 	}
 }
@@ -48,8 +48,8 @@ func TestALateNodeHearsThatADroppedRoundIsTooOld(t *testing.T) {
 		s.Restored.Numbers = []uint64{1}
 		key := &choirv1.RoundKey{Job: "job", Round: 2, Attempt: 1}
 		id := attempt.Of(key)
-		ends := ended(&s, "a", []*choirv1.RoundKey{key})
-		if !isOver(&s, id, "a") || lost(&s, id) > 0 || len(ends) != 1 || !ends[0].Closed {
+		ends := attemptOutcomes(&s, "a", []*choirv1.RoundKey{key})
+		if !isClosedTo(&s, id, "a") || lostByRestore(&s, id) > 0 || len(ends) != 1 || !ends[0].Closed {
 			t.Error("the round is not over, or is blamed on a restore")
 		}
 		service := nodesService{Coordinator: j.member("c1").Coordinator}

@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	quoratePatience = 5 * time.Second // time in which a majority must answer before a removal
-	quorateAgain    = 200 * time.Millisecond
+	quorumTimeout = 5 * time.Second // time in which a majority must answer before a removal
+	quorumRetry   = 200 * time.Millisecond
 )
 
-// quorate checks that a majority of the voters that stay is there. Without one nothing could be
+// checkRemainingQuorum checks that a majority of the voters that stay is there. Without one nothing could be
 // committed any more, and the removal could not be undone. It asks again for a while, as a voter
 // may be slow or have just started.
-func (c operatorsService) quorate(ctx context.Context, s *state.State, leaving string) error {
+func (c operatorsService) checkRemainingQuorum(ctx context.Context, s *state.State, leaving string) error {
 	stay := len(s.Coordinators) - 1
-	within, cancel := context.WithTimeout(ctx, quoratePatience)
+	within, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	for {
 		alive := c.responsiveVoters(within, s, leaving)
 		if alive >= stay/2+1 {
 			return nil
 		}
-		pause.For(within, quorateAgain)
+		pause.For(within, quorumRetry)
 		if within.Err() != nil {
 			return fmt.Errorf("only %d of the %d coordinators that stay answer, a majority is %d; "+
 				"start those that are down, or remove them first",
@@ -68,7 +68,7 @@ func (c operatorsService) evacuate(ctx context.Context, s *state.State, leaving 
 	}
 	for _, id := range liveBlobs(s) {
 		err := c.blobs.Repair(ctx, id)
-		if own := (*blobs.OwnDiskError)(nil); err != nil &&
+		if own := (*blobs.LocalDiskError)(nil); err != nil &&
 			(leaving != c.cfg.Name || !errors.As(err, &own)) { // one that leaves may have no room
 			return fmt.Errorf("get live blob %v: %w", id, err)
 		}

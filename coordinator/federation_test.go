@@ -261,7 +261,7 @@ func (f *testFederation) configure(name string) (Config, Deps) {
 	cfg := DefaultConfig()
 	cfg.Name, cfg.Dir, cfg.Address = name, filepath.Join(f.dir, name), f.place.NewAddress()
 	cfg.Heartbeat = fixture.SteadyHeartbeat
-	return cfg, Deps{Log: fixture.Quiet(), Dial: f.place.Dial, Rand: testseed.Reader(f.t, name),
+	return cfg, Deps{Log: fixture.DiscardLogger(), Dial: f.place.Dial, Rand: testseed.Reader(f.t, name),
 		Now: func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }}
 }
 
@@ -340,9 +340,9 @@ func (f *testFederation) leader() string {
 			if m := f.member(v.Name); m != nil {
 				if l, _ := m.replica.Leader(); l != "" && f.member(l) != nil {
 					// it refuses calls until it has seen that the election is over
-					_, doubt := f.member(l).upToDate.look()
+					_, staleErr := f.member(l).freshness.status()
 					name = l
-					return !errors.Is(doubt, errNoLeader)
+					return !errors.Is(staleErr, errNoLeader)
 				}
 			}
 		}

@@ -186,7 +186,7 @@ func fleetLeader(t *testing.T, dir string) *Coordinator {
 	cfg.Name, cfg.Cluster, cfg.Dir, cfg.Address = "c1", "test", dir, "c1.example:1"
 	cfg.Voters = []cluster.Voter{{Name: cfg.Name, Address: cfg.Address, Chain: chain}}
 	c, err := New(cfg, Deps{
-		Log: fixture.Quiet(), Now: time.Now, Rand: testseed.Reader(t, "keys"), Root: root.Certificate(),
+		Log: fixture.DiscardLogger(), Now: time.Now, Rand: testseed.Reader(t, "keys"), Root: root.Certificate(),
 		Credential: &seal.Credential{Chain: chain, Key: key},
 		Issuer:     &seal.Issuer{Certificate: issuer, Key: key},
 	})
@@ -220,7 +220,7 @@ func (f *fleet) lead() (stop func()) {
 		leads = <-c.replica.Raft.LeaderCh()
 	}
 	ctx, cancel := context.WithCancel(f.t.Context())
-	c.found(ctx)
+	c.commitGenesis(ctx)
 	s := *c.replica.State()
 	s.Protocol, s.Roster, s.Nodes = protocol.Current, 1, map[string]state.Node{}
 	for name := range f.nodes {
@@ -232,10 +232,10 @@ func (f *fleet) lead() (stop func()) {
 			TimeMs: time.Now().UnixMilli()}}}); err != nil {
 		f.t.Fatal(err)
 	}
-	c.upToDate.turn(nil)
+	c.freshness.setStale(nil)
 	c.tasks.Begin(ctx)
 	c.tasks.Spawn(c.watch)
-	c.tasks.Spawn(c.announce)
+	c.tasks.Spawn(c.runEpochKeys)
 	if _, err := c.replica.Wait(ctx,
 		func(s *state.State) bool { return s.Coordinators[0].Epoch.Recipient != "" }); err != nil {
 		f.t.Fatal(err)

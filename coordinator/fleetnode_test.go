@@ -159,7 +159,7 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 	c, key := n.f.c, attempt.Of(task.Key)
 	service := nodesService{Coordinator: c}
 	defer c.presence.BeginCall(n.name)()
-	s, err := service.known(ctx, key)
+	s, err := service.awaitAttempt(ctx, key)
 	if err != nil {
 		return nil // the round is over
 	}
@@ -180,7 +180,7 @@ func (n *fleetNode) upload(ctx context.Context, task *choirv1.Task) error {
 		u, err = c.rounds.Collector(key, updatecodec.Plain(p.RoundShape(r)), p.PerUpdate(r)).Add(u)
 	}
 	if err == nil {
-		_, err = service.decided(ctx, key, n.name, u.Digest, u.Dropped)
+		_, err = service.awaitOutcome(ctx, key, n.name, u.Digest, u.Dropped)
 	}
 	return err
 }

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	reportedModels = 64      // a report with so many models may lack others
-	nodePageBytes  = 3 << 20 // a message may have 4 MiB
+	maxReportedModels = 64      // a report with so many models may lack others
+	nodePageBytes     = 3 << 20 // a message may have 4 MiB
 )
 
 // nodeStatuses describes the named nodes by what all coordinators have heard from them, with their
@@ -82,11 +82,11 @@ func servable(s *state.State, model string) bool {
 
 // rolloutStatus compares what a node reports about a model with the release that is meant for it.
 func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1.Uptake {
-	due := dueRelease(s, model, n.Name)
-	said, known := reportOn(n.Report, model)
-	u := &choirv1.Uptake{Model: model, Version: said.GetVersion(), Due: due.Version,
-		VerifiedOnly: said.GetVerifiedOnly(), Unreported: !known}
-	switch lost := lostRecall(s, model, said); {
+	due := targetRelease(s, model, n.Name)
+	lastReported, known := modelReport(n.Report, model)
+	u := &choirv1.Uptake{Model: model, Version: lastReported.GetVersion(), Due: due.Version,
+		VerifiedOnly: lastReported.GetVerifiedOnly(), Unreported: !known}
+	switch lost := lostRecall(s, model, lastReported); {
 	case lost > 0:
 		u.State, u.Reason = rollout.Blocked, fmt.Sprintf("a restore lost the recall of release %d; "+
 			"repeat choir model recall %s --version %[1]d", lost, model)
@@ -100,16 +100,16 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 		u.State = rollout.Unknown
 	case u.Version == u.Due:
 		u.State = rollout.Current
-		if said.GetOffered() == 0 {
-			u.Reason = reasonpb.Of(said).String()
+		if lastReported.GetOffered() == 0 {
+			u.Reason = reasonpb.Of(lastReported).String()
 		}
 	case u.Version > u.Due:
 		u.State = rollout.Withdrawn
 	case n.Report.Trouble != "":
 		u.State, u.Cause = rollout.Blocked, n.Report.TroubleCause
 		u.Reason = reasonpb.Trouble(n.Report).String()
-	case said.GetOffered() >= u.Due && said.GetReason() != "":
-		u.State, u.Reason, u.Cause = rollout.Blocked, reasonpb.Of(said).String(), said.Cause
+	case lastReported.GetOffered() >= u.Due && lastReported.GetReason() != "":
+		u.State, u.Reason, u.Cause = rollout.Blocked, reasonpb.Of(lastReported).String(), lastReported.Cause
 	default:
 		u.State = rollout.Behind
 	}
@@ -117,8 +117,8 @@ func rolloutStatus(s *state.State, model string, n *choirv1.NodeStatus) *choirv1
 }
 
 // lostRecall returns a release that a node knows as recalled and the log does not, or 0.
-func lostRecall(s *state.State, model string, said *choirv1.ModelReport) uint64 {
-	for _, version := range said.GetRecalled() {
+func lostRecall(s *state.State, model string, lastReported *choirv1.ModelReport) uint64 {
+	for _, version := range lastReported.GetRecalled() {
 		r, _ := s.Release(model, version)
 		if len(s.Restored.Numbers) > 0 && s.Orders.Recalling(model, version, r.Blobs()...) == nil {
 			return version
@@ -127,8 +127,8 @@ func lostRecall(s *state.State, model string, said *choirv1.ModelReport) uint64 
 	return 0
 }
 
-// dueRelease is the release of a model that is meant for a node; its version is 0 if none is.
-func dueRelease(s *state.State, model, node string) state.Release {
+// targetRelease is the release of a model that is meant for a node; its version is 0 if none is.
+func targetRelease(s *state.State, model, node string) state.Release {
 	for _, r := range slices.Backward(s.Releases[model]) {
 		if r.Ends(node) {
 			break
@@ -140,20 +140,20 @@ func dueRelease(s *state.State, model, node string) state.Release {
 	return state.Release{}
 }
 
-// reportOn returns what a report says about a model. nil and true mean that the node has no
+// modelReport returns what a report says about a model. nil and true mean that the node has no
 // release.
-func reportOn(r *choirv1.NodeReport, model string) (said *choirv1.ModelReport, known bool) {
+func modelReport(r *choirv1.NodeReport, model string) (lastReported *choirv1.ModelReport, known bool) {
 	for _, m := range r.GetModels() {
 		if m.Model == model {
 			return m, true
 		}
 	}
-	return nil, r != nil && len(r.Models) < reportedModels
+	return nil, r != nil && len(r.Models) < maxReportedModels
 }
 
-// fitNodes keeps a list of nodes within one message. It ends a page early; a caller that reads no
+// truncateNodes keeps a list of nodes within one message. It ends a page early; a caller that reads no
 // pages gets all nodes, but no reports.
-func fitNodes(reply *choirv1.ListNodesReply, paged bool) {
+func truncateNodes(reply *choirv1.ListNodesReply, paged bool) {
 	size := 0
 	over := slices.IndexFunc(reply.Nodes, func(n *choirv1.NodeStatus) bool {
 		size += proto.Size(n)

@@ -123,7 +123,7 @@ func TestFleetMetricsAreBounded(t *testing.T) {
 	for _, n := range motleyFleet(s, now) {
 		facts.Nodes = append(facts.Nodes, monitor.Node{NodeStatus: n})
 	}
-	registry.MustRegister(&fleetMetrics{now: time.Now, look: func() (*state.State, *monitor.Report) {
+	registry.MustRegister(&fleetMetrics{now: time.Now, fetch: func() (*state.State, *monitor.Report) {
 		return s, monitor.Assess(facts)
 	}})
 	families, err := registry.Gather()
@@ -156,7 +156,7 @@ func TestCostlyFleetMetricsAreReused(t *testing.T) {
 		start, registry, looks := time.Now(), prometheus.NewRegistry(), 0
 		now := start
 		registry.MustRegister(&fleetMetrics{now: func() time.Time { return now },
-			look: func() (*state.State, *monitor.Report) {
+			fetch: func() (*state.State, *monitor.Report) {
 				looks, now = looks+1, now.Add(cost)
 				return state.New(), monitor.Assess(monitor.Facts{State: state.New()})
 			}})
@@ -175,7 +175,7 @@ func TestCostlyFleetMetricsAreReused(t *testing.T) {
 func TestListOfNodesFitsAMessage(t *testing.T) {
 	for _, paged := range []bool{true, false} {
 		reply := &choirv1.ListNodesReply{Nodes: motleyFleet(toyReleases(), time.Now())}
-		fitNodes(reply, paged)
+		truncateNodes(reply, paged)
 		last := reply.Nodes[len(reply.Nodes)-1]
 		if proto.Size(reply) > 4<<20 || (reply.NextPageToken == last.Name) != paged ||
 			(last.Report != nil) != paged || (last.Name == "n4999") == paged {

@@ -19,55 +19,55 @@ import (
 
 const (
 	// for a leader to confirm, including an election, and for catching up with it
-	confirmWithin = 3 * time.Second
-	confirmTry    = time.Second // for one leader to answer
+	confirmTimeout        = 3 * time.Second
+	confirmAttemptTimeout = time.Second // for one leader to answer
 	// how often a coordinator checks on its own whether it is behind
-	confirmEvery   = time.Second
-	reconsiderWait = 100 * time.Millisecond // pause before the next check while it is behind
+	confirmInterval      = time.Second
+	staleRecheckInterval = 100 * time.Millisecond // pause before the next check while it is behind
 )
 
 // errNoLeader means that no leader confirms what this coordinator knows.
 var errNoLeader = errors.New("no leader confirms what this coordinator knows")
 
-// upToDate finds out whether this coordinator is up to date, and remembers the latest answer.
-type upToDate struct {
+// freshnessChecker finds out whether this coordinator is up to date, and remembers the latest answer.
+type freshnessChecker struct {
 	name    string // of this coordinator
 	log     *slog.Logger
 	replica *cluster.Replica
 	peers   *cluster.Peers
 
-	mu     sync.Mutex // guards the fields below
-	looked bool
-	doubt  error
-	turned chan struct{} // closed when doubt comes or goes
-	first  *state.State  // the first state since the start in which this coordinator was up to date
-	begun  chan struct{} // closed once first is set
+	mu       sync.Mutex // guards the fields below
+	checked  bool
+	staleErr error
+	changed  chan struct{} // closed when doubt comes or goes
+	first    *state.State  // the first state since the start in which this coordinator was up to date
+	firstSet chan struct{} // closed once first is set
 }
 
-func newUpToDate(
+func newFreshnessChecker(
 	name string, log *slog.Logger, replica *cluster.Replica, peers *cluster.Peers,
-) *upToDate {
-	return &upToDate{name: name, log: log, replica: replica, peers: peers,
-		turned: make(chan struct{}), begun: make(chan struct{})}
+) *freshnessChecker {
+	return &freshnessChecker{name: name, log: log, replica: replica, peers: peers,
+		changed: make(chan struct{}), firstSet: make(chan struct{})}
 }
 
 // require refuses a call if the answer could be out of date. Callers then try the next coordinator.
-func (u *upToDate) require(ctx context.Context, want freshness) error {
-	var doubt error
+func (u *freshnessChecker) require(ctx context.Context, want freshness) error {
+	var staleErr error
 	switch want {
-	case asIs:
-	case unlessBehind, unlessDoubted:
-		doubt = u.replayed(ctx)
-		if want == unlessBehind && errors.Is(doubt, errNoLeader) && u.start() != nil {
-			doubt = nil
+	case anyFreshness:
+	case unlessBehind, unlessStale:
+		staleErr = u.checkReplayed(ctx)
+		if want == unlessBehind && errors.Is(staleErr, errNoLeader) && u.firstFreshState() != nil {
+			staleErr = nil
 		}
 	case command:
-		doubt = u.await(ctx)
+		staleErr = u.await(ctx)
 	default:
-		doubt = u.confirm(ctx)
+		staleErr = u.confirm(ctx)
 	}
-	if doubt != nil {
-		return status.Errorf(codes.Unavailable, "%v", doubt)
+	if staleErr != nil {
+		return status.Errorf(codes.Unavailable, "%v", staleErr)
 	}
 	if want == confirmed || want == command {
 		u.awaitFounding(ctx)
@@ -77,21 +77,21 @@ func (u *upToDate) require(ctx context.Context, want freshness) error {
 
 // awaitFounding covers the moment between a new federation's first election and its first entry.
 // If that takes longer than a commit may, the call's handler reports it.
-func (u *upToDate) awaitFounding(ctx context.Context) {
+func (u *freshnessChecker) awaitFounding(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	_, _ = u.replica.Wait(ctx, func(s *state.State) bool { return s.Cluster != "" })
 }
 
-// replayed returns why this coordinator may be behind. After a start it waits for the first check:
+// checkReplayed returns why this coordinator may be behind. After a start it waits for the first check:
 // a log that is being replayed lacks members and tokens, and is full of rounds that ended long ago.
-func (u *upToDate) replayed(ctx context.Context) error {
-	turned, _ := u.look()
-	if !u.known() {
+func (u *freshnessChecker) checkReplayed(ctx context.Context) error {
+	freshnessChanged, _ := u.status()
+	if !u.hasChecked() {
 		select {
-		case <-turned:
+		case <-freshnessChanged:
 		case <-ctx.Done():
-		case <-time.After(confirmWithin):
+		case <-time.After(confirmTimeout):
 		}
 	}
 	return u.ready()
@@ -99,31 +99,31 @@ func (u *upToDate) replayed(ctx context.Context) error {
 
 // confirm returns nil once this coordinator has applied all that was committed before the call. If
 // it is known to be behind, it returns the reason at once.
-func (u *upToDate) confirm(ctx context.Context) error {
-	if _, doubt := u.look(); doubt != nil {
-		return doubt
+func (u *freshnessChecker) confirm(ctx context.Context) error {
+	if _, staleErr := u.status(); staleErr != nil {
+		return staleErr
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmWithin)
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	return u.catchUp(ctx)
 }
 
 // await is confirm, but it waits up to cluster.CommitTimeout for an election.
-func (u *upToDate) await(ctx context.Context) error {
+func (u *freshnessChecker) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, cluster.CommitTimeout)
 	defer cancel()
 	for {
-		doubt := u.confirm(ctx)
-		if !errors.Is(doubt, errNoLeader) || ctx.Err() != nil {
-			return doubt
+		staleErr := u.confirm(ctx)
+		if !errors.Is(staleErr, errNoLeader) || ctx.Err() != nil {
+			return staleErr
 		}
-		pause.For(ctx, reconsiderWait)
+		pause.For(ctx, staleRecheckInterval)
 	}
 }
 
 // catchUp asks the leader how far the log is committed, and waits until that much is applied here.
-func (u *upToDate) catchUp(ctx context.Context) error {
-	index, err := u.committed(ctx)
+func (u *freshnessChecker) catchUp(ctx context.Context) error {
+	index, err := u.leaderCommitIndex(ctx)
 	if err != nil {
 		return u.withDiskError(fmt.Errorf("%w: %w", errNoLeader, err))
 	}
@@ -136,17 +136,17 @@ func (u *upToDate) catchUp(ctx context.Context) error {
 }
 
 // withDiskError adds the likely cause to a doubt, if the last write to the log failed.
-func (u *upToDate) withDiskError(doubt error) error {
+func (u *freshnessChecker) withDiskError(staleErr error) error {
 	if why := u.replica.LastWriteError(); why != nil {
-		return fmt.Errorf("%w: its disk takes no more: %w", doubt, why)
+		return fmt.Errorf("%w: its disk takes no more: %w", staleErr, why)
 	}
-	return doubt
+	return staleErr
 }
 
-// committed asks the leader, through changes of leader, until ctx ends.
-func (u *upToDate) committed(ctx context.Context) (index uint64, err error) {
+// leaderCommitIndex asks the leader, through changes of leader, until ctx ends.
+func (u *freshnessChecker) leaderCommitIndex(ctx context.Context) (index uint64, err error) {
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
-		if index, err = u.askCommitted(ctx); err == nil {
+		if index, err = u.requestCommitIndex(ctx); err == nil {
 			return index, nil
 		}
 		pause.For(ctx, wait)
@@ -156,7 +156,7 @@ func (u *upToDate) committed(ctx context.Context) (index uint64, err error) {
 	}
 }
 
-func (u *upToDate) askCommitted(ctx context.Context) (uint64, error) {
+func (u *freshnessChecker) requestCommitIndex(ctx context.Context) (uint64, error) {
 	index, err := u.replica.ReadIndex(ctx)
 	if !errors.Is(err, cluster.ErrNotLeader) {
 		return index, err
@@ -169,7 +169,7 @@ func (u *upToDate) askCommitted(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmTry)
+	ctx, cancel := context.WithTimeout(ctx, confirmAttemptTimeout)
 	defer cancel()
 	reply, err := peer.Committed(ctx, &choirv1.CommittedRequest{})
 	if err != nil {
@@ -180,87 +180,87 @@ func (u *upToDate) askCommitted(ctx context.Context) (uint64, error) {
 
 // run checks again and again whether this coordinator is behind. If so, nodes and others
 // that wait here for news are sent elsewhere. It costs one message a second, however many wait.
-func (u *upToDate) run(ctx context.Context) {
+func (u *freshnessChecker) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		within, cancel := context.WithTimeout(ctx, confirmWithin)
-		doubt := u.catchUp(within)
+		within, cancel := context.WithTimeout(ctx, confirmTimeout)
+		staleErr := u.catchUp(within)
 		cancel()
-		if doubt == nil {
-			u.current(u.replica.State())
+		if staleErr == nil {
+			u.markFresh(u.replica.State())
 		}
-		if err := u.replica.CheckWritable(); doubt == nil && err != nil {
-			doubt = fmt.Errorf("the disk of coordinator %s takes no more: %w", u.name, err)
+		if err := u.replica.CheckWritable(); staleErr == nil && err != nil {
+			staleErr = fmt.Errorf("the disk of coordinator %s takes no more: %w", u.name, err)
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		was := u.turn(doubt)
+		was := u.setStale(staleErr)
 		switch {
-		case doubt == nil && was != nil:
+		case staleErr == nil && was != nil:
 			u.log.Info("this coordinator is up to date again")
-		case doubt != nil && was == nil:
-			u.log.Warn("this coordinator sends nodes and operators to others", "reason", doubt)
+		case staleErr != nil && was == nil:
+			u.log.Warn("this coordinator sends nodes and operators to others", "reason", staleErr)
 		}
-		if doubt != nil {
-			pause.For(ctx, reconsiderWait)
+		if staleErr != nil {
+			pause.For(ctx, staleRecheckInterval)
 		} else {
-			pause.For(ctx, confirmEvery)
+			pause.For(ctx, confirmInterval)
 		}
 	}
 }
 
-// start returns the first state since the start in which this coordinator was up to date, or nil.
+// firstFreshState returns the first state since the start in which this coordinator was up to date, or nil.
 // What that state holds is no news.
-func (u *upToDate) start() *state.State {
+func (u *freshnessChecker) firstFreshState() *state.State {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.first
 }
 
-// current notes a state in which this coordinator is up to date.
-func (u *upToDate) current(now *state.State) {
+// markFresh notes a state in which this coordinator is up to date.
+func (u *freshnessChecker) markFresh(now *state.State) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.first == nil {
 		u.first = now
-		close(u.begun)
+		close(u.firstSet)
 	}
 }
 
-// look returns why this coordinator may be behind, or nil. turned closes when that changes.
-func (u *upToDate) look() (turned <-chan struct{}, doubt error) {
+// status returns why this coordinator may be behind, or nil. turned closes when that changes.
+func (u *freshnessChecker) status() (freshnessChanged <-chan struct{}, staleErr error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.turned, u.doubt
+	return u.changed, u.staleErr
 }
 
-// known reports whether this coordinator has checked since its start. Until then its log may still
+// hasChecked reports whether this coordinator has checked since its start. Until then its log may still
 // be replayed.
-func (u *upToDate) known() bool {
+func (u *freshnessChecker) hasChecked() bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.looked
+	return u.checked
 }
 
 // ready is look for callers that must wait for the first check.
-func (u *upToDate) ready() error {
+func (u *freshnessChecker) ready() error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !u.looked {
+	if !u.checked {
 		return errors.New("it is not known yet whether this coordinator is up to date")
 	}
-	return u.doubt
+	return u.staleErr
 }
 
-// turn notes the present doubt and returns the previous one.
-func (u *upToDate) turn(doubt error) (was error) {
+// setStale notes the present doubt and returns the previous one.
+func (u *freshnessChecker) setStale(staleErr error) (was error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	first := !u.looked
-	was, u.doubt, u.looked = u.doubt, doubt, true
-	if first || (was == nil) != (doubt == nil) {
-		close(u.turned)
-		u.turned = make(chan struct{})
+	first := !u.checked
+	was, u.staleErr, u.checked = u.staleErr, staleErr, true
+	if first || (was == nil) != (staleErr == nil) {
+		close(u.changed)
+		u.changed = make(chan struct{})
 	}
 	return was
 }

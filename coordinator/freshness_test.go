@@ -22,7 +22,7 @@ import (
 // Every row of the table of calls says how fresh the answer must be.
 func TestFreshnessTableIsComplete(t *testing.T) {
 	for method, rule := range calls {
-		if rule.fresh < asIs || rule.fresh > command {
+		if rule.fresh < anyFreshness || rule.fresh > command {
 			t.Errorf("%s has the freshness %d", method, rule.fresh)
 		}
 	}

@@ -22,8 +22,8 @@ const (
 	// A follower is silent after so many checks without its call. Counting checks instead of time
 	// keeps a leader whose process was paused from blaming its line. A follower that reconnects
 	// pauses for up to 4.4 s between two handshakes.
-	silentChecks = 5
-	handOverRest = time.Minute // least time between two such handovers by one coordinator
+	maxMissedChecks  = 5
+	handoverCooldown = time.Minute // least time between two such handovers by one coordinator
 )
 
 // handover gives up the lead of a coordinator that the others cannot call.
@@ -53,7 +53,7 @@ func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coo
 	defer f.mu.Unlock()
 	missed := map[string]int{}
 	for _, v := range followers {
-		if missed[v.Name] = f.missed[v.Name] + 1; missed[v.Name] > silentChecks {
+		if missed[v.Name] = f.missed[v.Name] + 1; missed[v.Name] > maxMissedChecks {
 			silent = append(silent, v)
 		}
 	}
@@ -63,7 +63,7 @@ func (f *followerCalls) check(followers []state.Coordinator) (silent []state.Coo
 
 // run gives up the lead whenever a majority cannot call this coordinator.
 func (h *handover) run(ctx context.Context) {
-	for tries := 0; ctx.Err() == nil; pause.For(ctx, confirmEvery) {
+	for tries := 0; ctx.Err() == nil; pause.For(ctx, confirmInterval) {
 		cutOff := h.cutOffMajority(ctx)
 		if len(cutOff) == 0 {
 			continue
@@ -72,12 +72,12 @@ func (h *handover) run(ctx context.Context) {
 		tries++
 		h.log.Warn("the others cannot call this leader, so it hands over; "+
 			"check its firewall and load balancer", "address", h.address, "to", next.Name)
-		if err := h.replica.StepDownFor(ctx, next); err != nil {
+		if err := h.replica.TransferLeadership(ctx, next); err != nil {
 			h.log.Warn("leadership was not handed over", "to", next.Name, "error", err)
 			continue
 		}
 		h.calls.check(nil)
-		pause.For(ctx, handOverRest)
+		pause.For(ctx, handoverCooldown)
 	}
 }
 

@@ -28,11 +28,11 @@ func openHealth(address string) (net.Listener, error) {
 // serveHealth answers on the listener until ctx ends.
 func (c *Coordinator) serveHealth(ctx context.Context, l net.Listener) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { say(w, nil) })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { writeHealth(w, nil) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		err := c.ready()
-		say(w, err)
-		if remark := c.remark(); err == nil && remark != "" {
+		writeHealth(w, err)
+		if remark := c.damageSummary(); err == nil && remark != "" {
 			_, _ = io.WriteString(w, remark+"\n")
 		}
 	})
@@ -50,10 +50,10 @@ func (c *Coordinator) serveHealth(ctx context.Context, l net.Listener) {
 func (c *Coordinator) ready() error {
 	s := c.replica.State()
 	leader, _ := c.replica.Leader()
-	doubt := c.upToDate.ready()
+	staleErr := c.freshness.ready()
 	switch _, voter := s.Coordinator(c.cfg.Name); {
 	case leader == "":
-		return c.upToDate.withDiskError(errors.New(
+		return c.freshness.withDiskError(errors.New(
 			"no leader is known: a majority of the coordinators must be running and reach each other"))
 	case s.Cluster == "":
 		return errors.New("the log has not arrived yet")
@@ -61,8 +61,8 @@ func (c *Coordinator) ready() error {
 		return errors.New("this coordinator is not a voter")
 	case !c.replica.HasVote(c.cfg.Name):
 		return errors.New("this coordinator has no vote yet: it gets one when it has caught up")
-	case doubt != nil:
-		return doubt
+	case staleErr != nil:
+		return staleErr
 	case c.deps.Now().After(c.certificates.Load().expires):
 		return fmt.Errorf("the certificate ended at %s",
 			c.certificates.Load().expires.UTC().Format(time.DateTime))
@@ -70,12 +70,12 @@ func (c *Coordinator) ready() error {
 	if err := c.blobs.CheckWritable(); err != nil {
 		return fmt.Errorf("the disk of coordinator %s takes no models: %w", c.cfg.Name, err)
 	}
-	return c.upkeep.complete()
+	return c.blobKeeper.checkComplete()
 }
 
-// trouble says why this coordinator is not ready, or else what was wrong with its disk. It is empty
+// healthProblem says why this coordinator is not ready, or else what was wrong with its disk. It is empty
 // if all is well.
-func (c *Coordinator) trouble() *reasons.Reason {
+func (c *Coordinator) healthProblem() *reasons.Reason {
 	// The disk comes first: coordinators whose disks are full cannot elect a leader either.
 	if err := cmp.Or(c.replica.LastWriteError(), c.blobs.CheckWritable()); err != nil {
 		return reasons.New(reasons.NotReady,
@@ -87,12 +87,12 @@ func (c *Coordinator) trouble() *reasons.Reason {
 	case err != nil:
 		return reasons.New(reasons.NotReady, err)
 	}
-	return reasons.Plain(c.remark())
+	return reasons.Plain(c.damageSummary())
 }
 
-// remark says what was wrong with this coordinator's disk, or nothing.
-func (c *Coordinator) remark() string {
-	blobs, log := c.damage.remark(), c.logDamage.remark()
+// damageSummary says what was wrong with this coordinator's disk, or nothing.
+func (c *Coordinator) damageSummary() string {
+	blobs, log := c.blobDamage.summary(), c.logDamage.summary()
 	if blobs != "" && log != "" {
 		return blobs + "; " + log
 	}
@@ -115,7 +115,7 @@ func loopbackOnly(next http.Handler) http.Handler {
 	})
 }
 
-func say(w http.ResponseWriter, err error) {
+func writeHealth(w http.ResponseWriter, err error) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if err != nil {
 		w.WriteHeader(http.StatusServiceUnavailable)

@@ -34,7 +34,7 @@ const (
 	identityFile = "identity" // who this coordinator is, once it is certified
 	joiningFile  = "joining"  // the keys of a coordinator that waits for approval
 	removedFile  = "removed"  // takes the place of the identity after a removal
-	joinAgain    = 2 * time.Second
+	joinRetry    = 2 * time.Second
 )
 
 // identity is what makes a directory a coordinator's. It is one file of mode 0600, sealed under the
@@ -80,7 +80,7 @@ func destroyKeys(dir string) error {
 	return errors.Join(marked, err)
 }
 
-func noIdentity(dir string) error {
+func noIdentityError(dir string) error {
 	return fmt.Errorf("%s: %w; found a federation with --bootstrap, or join one with --join TOKEN",
 		dir, ErrNoIdentity)
 }
@@ -95,7 +95,7 @@ func Found(cfg Config, deps Deps, root *seal.Root) error {
 	if cluster := root.Certificate().Subject.CommonName; cluster != cfg.Cluster {
 		return fmt.Errorf("found federation %s: the root key is of federation %s", cfg.Cluster, cluster)
 	}
-	box, unlock, err := openFresh(cfg, deps)
+	box, unlock, err := openUnusedDir(cfg, deps)
 	if err != nil {
 		return fmt.Errorf("found federation %s: %w", cfg.Cluster, err)
 	}
@@ -124,9 +124,9 @@ func dialDirect(ctx context.Context, address string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
-// openFresh opens and locks a directory that must not belong to a coordinator yet. It leaves an
+// openUnusedDir opens and locks a directory that must not belong to a coordinator yet. It leaves an
 // empty raft log there, so that a log that is missing later was lost.
-func openFresh(cfg Config, deps Deps) (box *seal.Box, unlock func(), err error) {
+func openUnusedDir(cfg Config, deps Deps) (box *seal.Box, unlock func(), err error) {
 	if err := osfile.MkdirAll(cfg.Dir); err != nil {
 		return nil, nil, err
 	}
@@ -220,7 +220,7 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, noIdentity(cfg.Dir)
+		return nil, noIdentityError(cfg.Dir)
 	}
 	switch {
 	case cfg.Name != id.Name:
@@ -230,7 +230,7 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 		return nil, fmt.Errorf("%s belongs to federation %s, the configuration says %s; "+
 			"set the cluster or the directory right", cfg.Dir, id.Cluster, cfg.Cluster)
 	case cfg.Address != id.Address && !cfg.MayMove:
-		return nil, otherAddress(*cfg, id.Address)
+		return nil, addressMismatchError(*cfg, id.Address)
 	}
 	root, err := id.check(deps.Now())
 	if err != nil {
@@ -251,11 +251,11 @@ func openIdentity(cfg *Config, deps *Deps, box *seal.Box) (*identity, error) {
 // checkSelf refuses a configuration with which a coordinator can neither found nor join.
 func (c Config) checkSelf() error {
 	if err := state.CheckName("coordinator", c.Name); err != nil {
-		return inConfig(setting.In("Name", err))
+		return configFieldError(setting.In("Name", err))
 	}
 	i := slices.IndexFunc([]string{c.Dir, c.Address}, func(s string) bool { return s == "" })
 	if i >= 0 {
-		return inConfig(setting.Errorf([]string{"Dir", "Address"}[i], " is missing"))
+		return configFieldError(setting.Errorf([]string{"Dir", "Address"}[i], " is missing"))
 	}
-	return inConfig(c.checkAddresses())
+	return configFieldError(c.checkAddresses())
 }

@@ -190,7 +190,7 @@ func TestJobsComeByTurn(t *testing.T) {
 	jobs := map[string]*state.Job{"a": nil, "b": nil, "c": nil, "d": nil}
 	finished := []*choirv1.RoundKey{{Job: "c", Round: 1}, {Job: "a", Round: 4}, {Job: "a", Round: 4},
 		nil}
-	if got := byTurn(jobs, finished); !slices.Equal(got, []string{"b", "d", "c", "a"}) {
+	if got := leastRecentlyServed(jobs, finished); !slices.Equal(got, []string{"b", "d", "c", "a"}) {
 		t.Errorf("%v", got)
 	}
 }

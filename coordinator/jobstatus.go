@@ -32,9 +32,9 @@ func (c operatorsService) GetJob(
 		return nil, status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 	}
 	out := c.statuses(ctx, s, j)[0]
-	addRounds(out, j, window(req, j), c.deps.Now())
+	addRounds(out, j, requestedAttempts(req, j), c.deps.Now())
 	if req.Before == 0 { // later pages need none
-		c.addFit(ctx, s, j, out)
+		c.addSchemaFit(ctx, s, j, out)
 		c.addUpdate(ctx, s, j, out)
 		out.TrainerFailures = c.trainerFailures(ctx, s, j)
 		for _, r := range s.TermRecords(j.Name) {
@@ -50,13 +50,13 @@ func (c operatorsService) WatchJob(
 	req *choirv1.GetJobRequest, stream choirv1.Operators_WatchJobServer,
 ) error {
 	var sent *state.Job
-	said, due := "", false
+	lastReported, due := "", false
 	tick := time.NewTicker(rounds.WaitReasonInterval)
 	defer tick.Stop()
 	for {
-		turned, doubt := c.upToDate.look()
-		if doubt != nil {
-			return status.Errorf(codes.Unavailable, "watch job: %v", doubt)
+		freshnessChanged, staleErr := c.freshness.status()
+		if staleErr != nil {
+			return status.Errorf(codes.Unavailable, "watch job: %v", staleErr)
 		}
 		changed := c.replica.Changed()
 		s := c.replica.State()
@@ -64,32 +64,32 @@ func (c operatorsService) WatchJob(
 		if !ok {
 			return status.Errorf(codes.NotFound, "job %q does not exist", req.Name)
 		}
-		if j != sent && !onlyCounted(sent, j) || due {
+		if j != sent && !onlyCountsChanged(sent, j) || due {
 			now := c.statuses(stream.Context(), s, j)[0]
-			if j != sent || now.Reason != said || len(now.Slow) > 0 {
-				attempts := window(req, j)
+			if j != sent || now.Reason != lastReported || len(now.Slow) > 0 {
+				attempts := requestedAttempts(req, j)
 				if req.Changes && sent != nil {
 					var err error
-					if attempts, err = changes(sent, j); err != nil {
+					if attempts, err = unsentAttempts(sent, j); err != nil {
 						return err
 					}
 				}
 				addRounds(now, j, attempts, c.deps.Now())
 				if j.Ended() || now.State == state.JobResting {
-					c.addFit(stream.Context(), s, j, now)
+					c.addSchemaFit(stream.Context(), s, j, now)
 				}
 				if err := stream.Send(now); err != nil {
 					return err
 				}
 			}
-			sent, said, due = j, now.Reason, false
+			sent, lastReported, due = j, now.Reason, false
 		}
 		if j.Ended() {
 			return nil
 		}
 		select {
 		case <-changed:
-		case <-turned:
+		case <-freshnessChanged:
 		case <-tick.C:
 			due = rounds.WaitsForNodes(j) || j.Active() != nil || j.Ending.Outcome == state.RunHeld
 		case <-stream.Context().Done():
@@ -100,49 +100,49 @@ func (c operatorsService) WatchJob(
 	}
 }
 
-// manyInvited is the size of a cohort from which a watcher does not hear of each batch. Each status
+// largeCohort is the size of a cohort from which a watcher does not hear of each batch. Each status
 // asks all coordinators about all nodes.
-const manyInvited = 100
+const largeCohort = 100
 
-// onlyCounted reports whether a large round that was open is open still.
-func onlyCounted(was, now *state.Job) bool {
+// onlyCountsChanged reports whether a large round that was open is open still.
+func onlyCountsChanged(was, now *state.Job) bool {
 	r := now.Active()
 	return was != nil && was.Attempts() == now.Attempts() && !now.Ended() && r != nil &&
-		r.Phase == state.PhaseOpen && r.Invited >= manyInvited
+		r.Phase == state.PhaseOpen && r.Invited >= largeCohort
 }
 
-// span is the half-open range [from, to) of a job's attempts.
-type span struct{ from, to int }
+// attemptRange is the half-open range [from, to) of a job's attempts.
+type attemptRange struct{ from, to int }
 
-// window returns the attempts that a request asks for.
-func window(req *choirv1.GetJobRequest, j *state.Job) span {
+// requestedAttempts returns the attempts that a request asks for.
+func requestedAttempts(req *choirv1.GetJobRequest, j *state.Job) attemptRange {
 	to := len(j.Rounds)
 	if req.Before > 0 {
 		to = int(min(uint64(to), req.Before))
 	}
 	if req.Last == 0 {
-		return span{0, to}
+		return attemptRange{0, to}
 	}
-	return span{max(0, to-int(req.Last)), to}
+	return attemptRange{max(0, to-int(req.Last)), to}
 }
 
-// mostResent is how many attempts a status may repeat. They take about 1 MB.
-const mostResent = 8192
+// maxResentAttempts is how many attempts a status may repeat. They take about 1 MB.
+const maxResentAttempts = 8192
 
-// changes returns the attempts that a watcher lacks. Positions count from the oldest attempt that
+// unsentAttempts returns the attempts that a watcher lacks. Positions count from the oldest attempt that
 // the job still has, so the watcher gets all again after the job has dropped some.
-func changes(sent, j *state.Job) (span, error) {
+func unsentAttempts(sent, j *state.Job) (attemptRange, error) {
 	switch {
 	case sent.Dropped == j.Dropped:
-		return span{settled(sent.Rounds), len(j.Rounds)}, nil
-	case len(j.Rounds) > mostResent:
-		return span{}, status.Error(codes.Unavailable, "the job has dropped old rounds; watch it again")
+		return attemptRange{settledAttempts(sent.Rounds), len(j.Rounds)}, nil
+	case len(j.Rounds) > maxResentAttempts:
+		return attemptRange{}, status.Error(codes.Unavailable, "the job has dropped old rounds; watch it again")
 	}
-	return span{0, len(j.Rounds)}, nil
+	return attemptRange{0, len(j.Rounds)}, nil
 }
 
-// settled is how many attempts were over when they were sent. They do not change any more.
-func settled(sent []*state.Round) int {
+// settledAttempts is how many attempts were over when they were sent. They do not change any more.
+func settledAttempts(sent []*state.Round) int {
 	if i := slices.IndexFunc(sent, func(r *state.Round) bool { return !r.Over() }); i >= 0 {
 		return i
 	}
@@ -174,13 +174,13 @@ func jobStatus(s *state.State, j *state.Job) *choirv1.JobStatus {
 }
 
 // addRounds describes some of a job's attempts at rounds.
-func addRounds(out *choirv1.JobStatus, j *state.Job, part span, now time.Time) {
+func addRounds(out *choirv1.JobStatus, j *state.Job, part attemptRange, now time.Time) {
 	kept := map[*state.Round]bool{}
 	for _, r := range j.Kept() {
 		kept[r] = true
 	}
 	out.Earlier = uint64(part.from)
-	judge := jobspec.Task(j.MustSpec())
+	labelTask := jobspec.Task(j.MustSpec())
 	for _, r := range j.Rounds[part.from:part.to] {
 		rs := &choirv1.RoundStatus{
 			Round: r.Number, Attempt: r.Attempt, Kind: r.Kind, State: r.Phase, Reason: r.Reason,
@@ -198,14 +198,14 @@ func addRounds(out *choirv1.JobStatus, j *state.Job, part span, now time.Time) {
 			rs.Sum = r.Sum[:]
 		}
 		if len(r.Evaluation) > 0 && r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-			rs.Evaluation = evaluationStatus(judge, r.Evaluation[0])
+			rs.Evaluation = evaluationStatus(labelTask, r.Evaluation[0])
 		}
 		out.Rounds = append(out.Rounds, rs)
 	}
 }
 
 // evaluationStatus has the figures instead of the sums that they follow from.
-func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSum {
+func evaluationStatus(labelTask task.Task, e state.Evaluation) *choirv1.EvaluationSum {
 	var own []*choirv1.Figure
 	for _, name := range slices.Sorted(maps.Keys(e.Reported)) {
 		own = append(own, &choirv1.Figure{Key: name, Millionths: e.Reported[name]})
@@ -217,9 +217,9 @@ func evaluationStatus(judge task.Task, e state.Evaluation) *choirv1.EvaluationSu
 		Nodes: uint64(e.Nodes), Examples: e.Examples, Correct: e.Correct, Loss: e.Loss,
 		AucMillionths: e.AUC, Reported: own,
 	}
-	figures := judge.Figures()
-	for i, value := range e.Figures(judge) {
-		f := figures[i]
+	metricDefs := labelTask.Figures()
+	for i, value := range e.Figures(labelTask) {
+		f := metricDefs[i]
 		if value != task.Unknown {
 			out.Figures = append(out.Figures,
 				&choirv1.Figure{Key: f.Key, Title: f.Title, Millionths: value, Lower: f.Lower})
@@ -265,7 +265,7 @@ func (c *Coordinator) statuses(
 			if rounds.WaitsForNodes(j) {
 				why = rounds.WaitReason(c.rounds.Today(s), j, all)
 			}
-			held := cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyTooFew(ctx, s, j))
+			held := cmp.Or(c.rounds.WhyHeldByUpdate(ctx, s, j), c.rounds.WhyNoQuorum(ctx, s, j))
 			why = cmp.Or(reasons.Plain(held), why)
 		}
 		why = cmp.Or(rounds.ApprovalReason(s, j, c.deps.Now()), why)
@@ -275,9 +275,9 @@ func (c *Coordinator) statuses(
 	return out
 }
 
-// leftOutOf returns for each node the running jobs, by name, that do not invite it although it is
+// excludingJobs returns for each node the running jobs, by name, that do not invite it although it is
 // there.
-func (c operatorsService) leftOutOf(ctx context.Context,
+func (c operatorsService) excludingJobs(ctx context.Context,
 	s *state.State) map[string][]*choirv1.JobDecline {
 	out := map[string][]*choirv1.JobDecline{}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {

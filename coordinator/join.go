@@ -38,7 +38,7 @@ func Join(ctx context.Context, cfg Config, deps Deps, token *seal.Token) error {
 		return usererr.WithKind(fmt.Errorf("join: the token is for a %s; an operator makes one for a "+
 			"coordinator with: choir token create --role coordinator", token.Role), seal.ErrUnfitToken)
 	}
-	box, unlock, err := openFresh(cfg, deps)
+	box, unlock, err := openUnusedDir(cfg, deps)
 	if err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
@@ -81,26 +81,26 @@ func awaitApproval(
 		PublicKey: keys.public(), IssuerKey: keys.issuer(), Protocol: protocol.Current,
 	}
 	req.Proof = seal.ProveJoin(keys.key(), req.TokenId, req.Name, req.Address, keys.issuer())
-	said := ""
+	lastReported := ""
 	for i := 0; ; i++ {
 		address := token.Addresses[i%len(token.Addresses)]
 		reply, err := postJoin(ctx, deps, token, address, req)
 		switch code := status.Code(err); {
 		case err == nil && reply.Approved:
 			return reply, nil
-		case err == nil && said != "posted":
-			said = "posted"
+		case err == nil && lastReported != "posted":
+			lastReported = "posted"
 			deps.Log.Info("request to join is sent; it waits for approval",
 				"fingerprint", fmt.Sprintf("%x", sha256.Sum256(req.PublicKey)), "cure",
 				"choir cluster approve "+cfg.Name)
 		case code == codes.PermissionDenied || code == codes.InvalidArgument ||
 			code == codes.AlreadyExists:
 			return nil, fmt.Errorf("join: %w", rpc.Said(err))
-		case err != nil && ctx.Err() == nil && said != err.Error():
-			said = err.Error()
+		case err != nil && ctx.Err() == nil && lastReported != err.Error():
+			lastReported = err.Error()
 			deps.Log.Warn("request to join is not sent; trying again", "address", address, "error", err)
 		}
-		pause.For(ctx, joinAgain)
+		pause.For(ctx, joinRetry)
 		if ctx.Err() != nil {
 			return nil, fmt.Errorf("join: not approved yet; the same command asks again: %w", ctx.Err())
 		}

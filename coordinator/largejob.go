@@ -13,16 +13,16 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// roomForAdditions bounds the bytes that a command gets later: for its person and time, and for the
+// commandHeadroom bounds the bytes that a command gets later: for its person and time, and for the
 // weights of the job's first model.
-const roomForAdditions = 256 + 80
+const commandHeadroom = 256 + 80
 
-// fitIntoLog moves the schema of a job that is too large for a log entry into a blob. Other jobs
+// offloadSchema moves the schema of a job that is too large for a log entry into a blob. Other jobs
 // stay as they are, so older nodes can take part in them.
-func (c *Coordinator) fitIntoLog(ctx context.Context, cmd *choirv1.SubmitJob) error {
+func (c *Coordinator) offloadSchema(ctx context.Context, cmd *choirv1.SubmitJob) error {
 	schema := cmd.Spec.Schema
 	entry := &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}
-	entry.Act = &choirv1.Act{Key: make([]byte, roomForAdditions)}
+	entry.Act = &choirv1.Act{Key: make([]byte, commandHeadroom)}
 	_, err := state.Encode(entry)
 	if err == nil {
 		return nil

@@ -34,7 +34,7 @@ func TestLargeSchemaIsALiveBlob(t *testing.T) {
 			s, ended := state.New(), *m.replica.State().Jobs[name]
 			ended.State, s.Jobs[name] = state.JobFinished, &ended
 			id, logged := state.Digest(blob.ID(spec.Schema)), ended.MustSpec()
-			got := []bool{m.blobs.Has(id), slices.Contains(liveBlobs(s), id), public(s, id),
+			got := []bool{m.blobs.Has(id), slices.Contains(liveBlobs(s), id), isPublicBlob(s, id),
 				logged.Protocol == protocol.V3, !bytes.Equal(logged.Schema, spec.Schema)}
 			if slices.Contains(got, name == "small") {
 				t.Errorf("%s: stored, live, public, needs protocol 3, outlined: %v", name, got)

@@ -258,8 +258,8 @@ func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
 		ids := []state.Digest{m.Keys, m.Shares, m.Confirmations}
 		for _, id := range ids {
 			s := c.replica.State()
-			if !slices.Contains(liveBlobs(s), id) || slices.Contains(lastingBlobs(s), id) ||
-				public(s, id) || !c.blobs.Has(id) {
+			if !slices.Contains(liveBlobs(s), id) || slices.Contains(backupBlobs(s), id) ||
+				isPublicBlob(s, id) || !c.blobs.Has(id) {
 				t.Errorf("blob %v is not kept, or not only by coordinators", id)
 			}
 		}
@@ -273,7 +273,7 @@ func TestMaskedRoundWaitsOrIsVoid(t *testing.T) {
 			says(t, void.Reason, "missing: n02", "it is broken")
 		}
 		f.counts("choir_coordinator_void_rounds_total 1")
-		time.Sleep(pastAfter + 2*sweepEvery)
+		time.Sleep(obsoleteBlobGrace + 2*sweepInterval)
 		if slices.ContainsFunc(ids, func(id state.Digest) bool { return c.blobs.Has(id) }) {
 			t.Error("a blob of a past round is still there")
 		}

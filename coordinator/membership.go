@@ -25,8 +25,8 @@ var ErrRemoved = errors.New("this coordinator was removed from the federation; "
 	"to come back it joins again with an empty directory")
 
 const (
-	farewellTime = time.Second // time in which a removed coordinator may still learn of its removal
-	leavingAgain = 50 * time.Millisecond
+	removalGrace      = time.Second // time in which a removed coordinator may still learn of its removal
+	leavePollInterval = 50 * time.Millisecond
 )
 
 // voters are the coordinators in the replicated state. Before any state is applied they are the
@@ -80,14 +80,14 @@ func (c *Coordinator) admit(id seal.Identity) error {
 var errRetired = fmt.Errorf("its certificate was signed by a root that was retired: %w",
 	seal.ErrRevoked)
 
-// greet is admit for handshakes. A replica that was away may not know newer coordinators, and one
+// admitHandshake is admit for handshakes. A replica that was away may not know newer coordinators, and one
 // of them may lead. While it hears of no leader that it knows, it accepts every coordinator that
 // the root has certified and that it does not know to be removed. Such a peer may use raft and
 // gossip only, from which the replica learns who belongs; every RPC calls admit. A removed
 // coordinator is accepted until raft has dropped its vote. A node or officer that cannot be judged
 // before the log is replayed is accepted too, so that its call learns why it is refused.
-func (c *Coordinator) greet(id seal.Identity) error {
-	if c.mayLack(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
+func (c *Coordinator) admitHandshake(id seal.Identity) error {
+	if c.mayBeUnapplied(id) && status.Code(c.admitReplayed(context.Background(), id)) == codes.Unavailable {
 		return nil
 	}
 	err := c.admit(id)
@@ -96,7 +96,7 @@ func (c *Coordinator) greet(id seal.Identity) error {
 	}
 	s := c.replica.State()
 	if c.removedKeys.has(s, id.Key) {
-		if c.removed(id.Name, id.Key) {
+		if c.isRemoved(id.Name, id.Key) {
 			return err
 		}
 		return nil
@@ -112,10 +112,10 @@ func (c *Coordinator) greet(id seal.Identity) error {
 	return nil
 }
 
-// removed reports whether a coordinator was removed and raft has dropped its vote. Until both are
+// isRemoved reports whether a coordinator was removed and raft has dropped its vote. Until both are
 // so the others may need that vote: if one of two is removed, the other commits nothing alone
 // before raft knows that it is alone.
-func (c *Coordinator) removed(name string, key ed25519.PublicKey) bool {
+func (c *Coordinator) isRemoved(name string, key ed25519.PublicKey) bool {
 	s := c.replica.State()
 	if !c.removedKeys.has(s, key) {
 		return false
@@ -128,10 +128,10 @@ func (c *Coordinator) removed(name string, key ed25519.PublicKey) bool {
 // removedKeys remembers the keys of removed coordinators. The state holds only the present ones;
 // the audit log has them all.
 type removedKeys struct {
-	mu    sync.Mutex        // guards the fields below
-	read  uint64            // records looked at
-	known map[string]string // keys by name
-	gone  map[string]bool   // keys
+	mu      sync.Mutex        // guards the fields below
+	read    uint64            // records looked at
+	known   map[string]string // keys by name
+	removed map[string]bool   // keys
 }
 
 // has reports whether the log, up to a state, removed the coordinator with this key.
@@ -139,7 +139,7 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.known == nil {
-		f.known, f.gone = map[string]string{}, map[string]bool{}
+		f.known, f.removed = map[string]string{}, map[string]bool{}
 	}
 	for ; f.read < s.Log.Size(); f.read++ {
 		r, err := audit.Decode(s.Log.Record(f.read))
@@ -149,27 +149,27 @@ func (f *removedKeys) has(s *state.State, key ed25519.PublicKey) bool {
 		switch r := r.(type) {
 		case *audit.Genesis:
 			for _, v := range r.Coordinators {
-				f.knows(v)
+				f.add(v)
 			}
 		case *audit.CoordinatorApproved:
-			f.knows(r.Coordinator)
+			f.add(r.Coordinator)
 		case *audit.CoordinatorRemoved:
-			f.gone[f.known[r.Name]] = true
+			f.removed[f.known[r.Name]] = true
 		case *audit.Restored:
 			for _, key := range f.known {
-				f.gone[key] = true
+				f.removed[key] = true
 			}
-			f.knows(r.Coordinator)
+			f.add(r.Coordinator)
 		}
 	}
-	return f.gone[string(key)]
+	return f.removed[string(key)]
 }
 
-// knows notes a coordinator's key. It counts again if it was removed before.
-func (f *removedKeys) knows(v audit.Coordinator) {
+// add notes a coordinator's key. It counts again if it was removed before.
+func (f *removedKeys) add(v audit.Coordinator) {
 	if key, err := keyOf(v.Chain); err == nil {
 		f.known[v.Name] = string(key)
-		delete(f.gone, string(key))
+		delete(f.removed, string(key))
 	}
 }
 
@@ -189,9 +189,9 @@ func keyOf(chain [][]byte) (ed25519.PublicKey, error) {
 	return key, nil
 }
 
-// follow closes connections, clients and this coordinator itself when their membership ends. It
+// watchMembership closes connections, clients and this coordinator itself when their membership ends. It
 // returns when ctx ends, or when this coordinator was removed and raft has dropped its vote.
-func (c *Coordinator) follow(ctx context.Context) error {
+func (c *Coordinator) watchMembership(ctx context.Context) error {
 	type version struct {
 		roster, voters   uint64
 		people, officers int
@@ -199,10 +199,10 @@ func (c *Coordinator) follow(ctx context.Context) error {
 	}
 	var seen version
 	var farewell, leaving <-chan time.Time
-	outcast := make(chan struct{})
+	removalSeen := make(chan struct{})
 	c.tasks.Spawn(func(ctx context.Context) {
 		if c.awaitRemoval(ctx) {
-			close(outcast)
+			close(removalSeen)
 		}
 	})
 	for {
@@ -213,7 +213,7 @@ func (c *Coordinator) follow(ctx context.Context) error {
 			seen = now
 			if c.removedKeys.has(s, c.publicKey()) {
 				// time to answer the caller that asked this coordinator to remove itself
-				leaving = time.After(farewellTime / 4)
+				leaving = time.After(removalGrace / 4)
 			}
 			c.wire.Recheck(func(id seal.Identity) error {
 				err := c.admit(id)
@@ -224,26 +224,26 @@ func (c *Coordinator) follow(ctx context.Context) error {
 				}
 				return err
 			})
-			farewell = time.After(farewellTime)
+			farewell = time.After(removalGrace)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-		case <-outcast:
+		case <-removalSeen:
 			return ErrRemoved
 		case <-leaving:
 			// raft's configuration is not part of the state, so it must be checked again and again
-			if c.removed(c.cfg.Name, c.publicKey()) {
+			if c.isRemoved(c.cfg.Name, c.publicKey()) {
 				return ErrRemoved
 			}
-			leaving = time.After(leavingAgain)
+			leaving = time.After(leavePollInterval)
 		case <-farewell: // by now a removed coordinator has heard of it
 			farewell = nil
-			c.wire.Recheck(c.greet)
+			c.wire.Recheck(c.admitHandshake)
 			c.peers.CloseExcept(c.voters())
 			if c.replica.HasUnknownServer(s) {
-				farewell = time.After(farewellTime)
+				farewell = time.After(removalGrace)
 			}
 		}
 	}

@@ -14,12 +14,12 @@ import (
 
 // metrics is what a coordinator counts, in the names and units that Prometheus expects.
 type metrics struct {
-	registry *prometheus.Registry
-	updates  *prometheus.CounterVec // taken in here, by outcome
-	bytes    prometheus.Counter     // bytes of envelopes received
-	rounds   *prometheus.CounterVec // rounds that ended, by how, as this replica's log says
-	refused  prometheus.Counter     // handshakes refused
-	took     *prometheus.GaugeVec   // seconds, of the last round that closed, by kind
+	registry     *prometheus.Registry
+	updates      *prometheus.CounterVec // taken in here, by outcome
+	bytes        prometheus.Counter     // bytes of envelopes received
+	rounds       *prometheus.CounterVec // rounds that ended, by how, as this replica's log says
+	refused      prometheus.Counter     // handshakes refused
+	roundSeconds *prometheus.GaugeVec   // seconds, of the last round that closed, by kind
 
 	void, groupsLeftOut prometheus.Counter // of masked rounds
 }
@@ -43,7 +43,7 @@ func newMetrics() *metrics {
 			Name: "choir_coordinator_handshakes_refused_total",
 			Help: "Connections turned away at the handshake.",
 		}),
-		took: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		roundSeconds: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "choir_coordinator_last_round_seconds",
 			Help: "How long the last round took that closed since this coordinator started, by kind; " +
 				"0 before the first.",
@@ -65,9 +65,9 @@ func newMetrics() *metrics {
 		choirv1.RoundKind_ROUND_KIND_TRAIN, choirv1.RoundKind_ROUND_KIND_EVALUATE} {
 		m.rounds.WithLabelValues(rpc.KindName(kind), state.PhaseClosed)
 		m.rounds.WithLabelValues(rpc.KindName(kind), state.PhaseAbandoned)
-		m.took.WithLabelValues(rpc.KindName(kind))
+		m.roundSeconds.WithLabelValues(rpc.KindName(kind))
 	}
-	m.registry.MustRegister(m.updates, m.bytes, m.rounds, m.refused, m.took, m.void,
+	m.registry.MustRegister(m.updates, m.bytes, m.rounds, m.refused, m.roundSeconds, m.void,
 		m.groupsLeftOut)
 	return m
 }
@@ -81,7 +81,7 @@ func (m *metrics) observe(c *Coordinator) {
 	m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "choir_coordinator_damaged_blobs_total",
 		Help: "Models and batches that this coordinator's disk had damaged. They are fetched again.",
-	}, c.damage.total), prometheus.NewCounterFunc(prometheus.CounterOpts{
+	}, c.blobDamage.total), prometheus.NewCounterFunc(prometheus.CounterOpts{
 		Name: "choir_coordinator_damaged_entries_total",
 		Help: "Entries and snapshots of raft's log that this coordinator's disk had damaged. A new " +
 			"snapshot takes their place.",
@@ -91,19 +91,19 @@ func (m *metrics) observe(c *Coordinator) {
 	m.registry.MustRegister(newJobRounds(c.replica.State), c.fleetMetrics(),
 		newRunMetrics(c.replica.State, c.deps.Now))
 	gauge("choir_coordinator_ready", "1 while this coordinator is ready; /readyz says why not.", nil,
-		func() float64 { return oneIf(c.ready() == nil) })
-	holds := func(name, help string, f func(held) uint64) {
-		gauge(name, help, nil, func() float64 { return float64(f(c.usage.look(c.deps.Now()))) })
+		func() float64 { return boolToFloat(c.ready() == nil) })
+	holds := func(name, help string, f func(dirSizes) uint64) {
+		gauge(name, help, nil, func() float64 { return float64(f(c.diskUsage.get(c.deps.Now()))) })
 	}
 	holds("choir_coordinator_directory_bytes", "What this coordinator's directory holds.",
-		func(h held) uint64 { return h.bytes })
+		func(h dirSizes) uint64 { return h.bytes })
 	holds("choir_coordinator_blobs", "Models and batches on this coordinator's disk.",
-		func(h held) uint64 { return h.blobs })
+		func(h dirSizes) uint64 { return h.blobs })
 	holds("choir_coordinator_blob_bytes", "What models and batches take on this coordinator's disk.",
-		func(h held) uint64 { return h.blobBytes })
+		func(h dirSizes) uint64 { return h.blobBytes })
 	gauge("choir_coordinator_leader", "1 while this coordinator leads.", nil, func() float64 {
 		leader, _ := c.replica.Leader()
-		return oneIf(leader == c.cfg.Name)
+		return boolToFloat(leader == c.cfg.Name)
 	})
 	gauge("choir_coordinator_term", "Raft's term.", nil,
 		func() float64 { return float64(c.replica.Term()) })
@@ -115,7 +115,7 @@ func (m *metrics) observe(c *Coordinator) {
 	of("choir_coordinator_voters", "Coordinators by the replicated state.",
 		func(s *state.State) int { return len(s.Coordinators) })
 	of("choir_coordinator_nodes", "Nodes that are enrolled and not revoked.",
-		func(s *state.State) int { return int(enrolled(s)) })
+		func(s *state.State) int { return int(countEnrolled(s)) })
 	of("choir_coordinator_nodes_declining",
 		"Nodes that poll this coordinator, and take part in none of their jobs.", c.presence.Declining)
 	of("choir_coordinator_protocol", "Protocol version that the coordinators have agreed on.",
@@ -153,7 +153,7 @@ func (m *metrics) observe(c *Coordinator) {
 		})
 }
 
-func oneIf(yes bool) float64 {
+func boolToFloat(yes bool) float64 {
 	if yes {
 		return 1
 	}
@@ -166,9 +166,9 @@ type jobRounds struct {
 	round *prometheus.Desc
 }
 
-// mostJobs bounds the series that jobRounds makes at once. If there are more jobs, the first by
+// maxJobSeries bounds the series that jobRounds makes at once. If there are more jobs, the first by
 // name are reported.
-const mostJobs = 100
+const maxJobSeries = 100
 
 // newJobRounds uses the label name, because Prometheus sets job itself.
 func newJobRounds(s func() *state.State) *jobRounds {
@@ -182,7 +182,7 @@ func (r *jobRounds) Describe(out chan<- *prometheus.Desc) { out <- r.round }
 func (r *jobRounds) Collect(out chan<- prometheus.Metric) {
 	jobs, told := r.state().Jobs, 0
 	for _, name := range slices.Sorted(maps.Keys(jobs)) {
-		if j := jobs[name]; !j.Ended() && !j.IsQuery() && told < mostJobs {
+		if j := jobs[name]; !j.Ended() && !j.IsQuery() && told < maxJobSeries {
 			told++
 			out <- prometheus.MustNewConstMetric(r.round, prometheus.GaugeValue, float64(j.Trained), name)
 		}

@@ -12,14 +12,14 @@ import (
 // the address first and saves it then. A start in between moves it to wherever its configuration
 // says.
 
-// otherAddress is the error of a coordinator that is started at an address that it cannot take.
-func otherAddress(cfg Config, known string) error {
-	cure := "set address back, and listen to where it listens now, or remove it and join again"
+// addressMismatchError is the error of a coordinator that is started at an address that it cannot take.
+func addressMismatchError(cfg Config, known string) error {
+	fix := "set address back, and listen to where it listens now, or remove it and join again"
 	if cfg.MayMove {
-		cure = "only a federation's sole coordinator can move"
+		fix = "only a federation's sole coordinator can move"
 	}
 	return fmt.Errorf("coordinator %s is known to its federation at %s, the configuration says "+
-		"%s; %s", cfg.Name, known, cfg.Address, cure)
+		"%s; %s", cfg.Name, known, cfg.Address, fix)
 }
 
 // move commits this coordinator's address, if it may move and the state has another one.

@@ -69,7 +69,7 @@ func (c nodesService) receipt(
 		Update: a.Update, Batch: a.Batch, Index: a.Index,
 	}.Encode()
 	return &choirv1.Outcome{Body: &choirv1.Outcome_Receipt{Receipt: &choirv1.Receipt{
-		Body: body, Signatures: c.sign(audit.DomainReceipt, body), Chain: c.shown(),
+		Body: body, Signatures: c.sign(audit.DomainReceipt, body), Chain: c.ownChain(),
 	}}}
 }
 
@@ -81,7 +81,7 @@ func (c nodesService) refusal(
 		Update: update, Index: index, Reason: reason,
 	}.Encode()
 	return &choirv1.Outcome{Body: &choirv1.Outcome_Refusal{Refusal: &choirv1.Refusal{
-		Body: body, Signatures: c.sign(audit.DomainRefusal, body), Chain: c.shown(),
+		Body: body, Signatures: c.sign(audit.DomainRefusal, body), Chain: c.ownChain(),
 	}}}
 }
 

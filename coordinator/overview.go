@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// personNotice is how long before its end the caller's own certificate is a concern.
-const personNotice = 30 * 24 * time.Hour
+// callerExpiryNotice is how long before its end the caller's own certificate is a concern.
+const callerExpiryNotice = 30 * 24 * time.Hour
 
 // monitoringService tells people how the federation does.
 type monitoringService struct {
@@ -31,7 +31,7 @@ func (c monitoringService) GetOverview(
 	out, who := c.overview(ctx, c.replica.State()), caller(ctx)
 	out.Concerns = append(out.Concerns, overview.OfCertificate(
 		fmt.Sprintf("your certificate, of %s %s,", who.Role, who.Name), who.Certificate.NotAfter,
-		c.deps.Now(), personNotice,
+		c.deps.Now(), callerExpiryNotice,
 		fmt.Sprintf("choir credential create %s --renew --root-key FILE", who.Role))...)
 	slices.SortStableFunc(out.Concerns, overview.Compare)
 	return out, nil
@@ -55,7 +55,7 @@ func (c *Coordinator) facts(ctx context.Context, s *state.State) monitor.Facts {
 		}}
 	var wg sync.WaitGroup
 	wg.Go(func() { facts.Replicas = c.replicaStatuses(ctx, s) })
-	wg.Go(func() { facts.Dates = c.chronicle.Dates(s) })
+	wg.Go(func() { facts.Dates = c.timeline.Dates(s) })
 	wg.Go(func() { facts.Outlooks = c.outlooks(ctx, s) })
 	facts.Nodes = c.nodeFacts(ctx, s)
 	wg.Wait()

@@ -10,33 +10,33 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// ofOverview gives what choir status shows, without the names of nodes.
-func (g *gauges) ofOverview(o *choirv1.Overview) {
+// setOverview gives what choir status shows, without the names of nodes.
+func (g *gauges) setOverview(o *choirv1.Overview) {
 	for _, kind := range overview.Kinds() {
 		counts := map[string]float64{"critical": 0, "warning": 0}
 		for _, c := range o.Concerns {
-			counts[overview.Severity(c)] += oneIf(c.Kind == kind)
+			counts[overview.Severity(c)] += boolToFloat(c.Kind == kind)
 		}
 		for severity, n := range counts {
 			g.set("choir_coordinator_concerns", "What needs a person; choir status names each.", n,
 				prometheus.Labels{"kind": kind, "severity": severity})
 		}
 	}
-	for _, m := range o.Models[:min(len(o.Models), mostModels)] {
-		g.ofQuality(m)
+	for _, m := range o.Models[:min(len(o.Models), maxModelSeries)] {
+		g.setQuality(m)
 	}
 }
 
-// ofQuality leaves out a figure that is unknown, because 0 would look like a good or a bad one.
-func (g *gauges) ofQuality(m *choirv1.ModelOverview) {
-	figure := func(name, help string, f *choirv1.Figure) {
+// setQuality leaves out a figure that is unknown, because 0 would look like a good or a bad one.
+func (g *gauges) setQuality(m *choirv1.ModelOverview) {
+	setMetric := func(name, help string, f *choirv1.Figure) {
 		if f != nil {
 			g.set(name, help, float64(f.Millionths)/1e6,
 				prometheus.Labels{"model": m.Model, "metric": f.Key})
 		}
 	}
-	figure("choir_coordinator_model_promised", "The first metric of the newest release.", m.Promised)
-	figure("choir_coordinator_model_live", "The first metric on the nodes' newest rows.", m.Live)
+	setMetric("choir_coordinator_model_promised", "The first metric of the newest release.", m.Promised)
+	setMetric("choir_coordinator_model_live", "The first metric on the nodes' newest rows.", m.Live)
 	model := prometheus.Labels{"model": m.Model}
 	g.set("choir_coordinator_model_live_rows", "Outcomes behind the live metric.",
 		float64(m.LiveRows), model)
@@ -65,11 +65,11 @@ func nodeStates() map[string]func(monitor.Node) bool {
 	}
 }
 
-func (g *gauges) ofStates(nodes []monitor.Node) {
+func (g *gauges) setStates(nodes []monitor.Node) {
 	for name, holds := range nodeStates() {
 		count := 0.0
 		for _, n := range nodes {
-			count += oneIf(holds(n))
+			count += boolToFloat(holds(n))
 		}
 		g.set("choir_coordinator_nodes_by_state",
 			"Nodes that are present, resting or away, and those of them with each kind of trouble.",

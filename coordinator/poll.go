@@ -40,11 +40,11 @@ func (c nodesService) Poll(
 		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond)))*time.Millisecond)
 	defer cancel()
 	for {
-		turned, doubt := c.upToDate.look()
-		if doubt != nil {
-			return nil, status.Errorf(codes.Unavailable, "poll: %v", doubt)
+		freshnessChanged, staleErr := c.freshness.status()
+		if staleErr != nil {
+			return nil, status.Errorf(codes.Unavailable, "poll: %v", staleErr)
 		}
-		news := c.rounds.News.Next()
+		news := c.rounds.Notifier.Changed()
 		var changed <-chan struct{}
 		if req.Onward {
 			changed = c.replica.Changed()
@@ -53,16 +53,16 @@ func (c nodesService) Poll(
 		if req.Onward && isCounted(s, req.Working.GetKey(), node) {
 			req.Onward, req.Working = false, nil
 		}
-		reply, err := c.answer(s, node, req, ctx.Err() != nil)
+		reply, err := c.pollReply(s, node, req, ctx.Err() != nil)
 		if err != nil {
 			return nil, status.Errorf(codes.Internal, "poll: %v", err)
 		}
 		if t := reply.GetTask(); t.GetGrouping() > 1 { // the poll's own time may be over
 			t.Regrouping = c.attester.prove(context.WithoutCancel(ctx),
-				func(held *attested) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
+				func(held *attestedHead) (uint64, bool) { return t.Grouping, t.Grouping < held.Size })
 		}
 		if t := reply.GetTask(); t != nil {
-			reply.TakesOnward, reply.Enclosure = true, c.enclosure(ctx, s, t, req)
+			reply.TakesOnward, reply.Enclosure = true, c.inlineModel(ctx, s, t, req)
 			reply.Omitted = rpc.OmitParts(t, req.Parts)
 		}
 		if reply != nil {
@@ -74,7 +74,7 @@ func (c nodesService) Poll(
 		select {
 		case <-news:
 		case <-changed:
-		case <-turned:
+		case <-freshnessChanged:
 		case <-ctx.Done():
 		case <-c.stopping:
 			return nil, status.Error(codes.Unavailable, "this coordinator is stopping")
@@ -82,15 +82,15 @@ func (c nodesService) Poll(
 	}
 }
 
-// answer returns the reply to a poll. It returns nil if there is no news, unless the reply is due.
-func (c nodesService) answer(
+// pollReply returns the reply to a poll. It returns nil if there is no news, unless the reply is due.
+func (c nodesService) pollReply(
 	s *state.State, node string, req *choirv1.PollRequest, due bool,
 ) (_ *choirv1.PollReply, err error) {
-	reply := &choirv1.PollReply{Releases: newer(s, node, req.Versions, protocol.Of(req.Protocol)),
-		Over: req.Working != nil && isOver(s, attempt.Of(req.Working.Key), node)}
+	reply := &choirv1.PollReply{Releases: newerReleases(s, node, req.Versions, protocol.Of(req.Protocol)),
+		Over: req.Working != nil && isClosedTo(s, attempt.Of(req.Working.Key), node)}
 	roster := c.offerRoster(node, req, reply)
 	if protocol.Orders.In(req.Protocol) {
-		reply.Orders = orderNews(s.Orders, node, s.Speaks())
+		reply.Orders = orderSummary(s.Orders, node, s.Speaks())
 	}
 	orders := reply.Orders.GetLast() > req.LastOrder
 	if reply.Task, err = c.taskFor(s, node, req); err != nil {
@@ -102,15 +102,15 @@ func (c nodesService) answer(
 		return nil, nil
 	}
 	reply.Addresses, reply.Head = c.addresses(s, reply.Task), c.ownHead(s)
-	reply.Ended, reply.Officers = ended(s, node, req.Uncertain), s.OfficerKeys()
-	reply.Canaries, reply.Forget = canary.Running(s), doneWith(s, req.Keeps)
+	reply.Ended, reply.Officers = attemptOutcomes(s, node, req.Uncertain), s.OfficerKeys()
+	reply.Canaries, reply.Forget = canary.Running(s), releasableJobs(s, req.Keeps)
 	reply.Rollback = slices.ContainsFunc(reply.Releases, func(ref *choirv1.ReleaseRef) bool {
 		r, _ := s.Release(ref.Model, ref.Version)
 		return r.From > 0
 	})
-	reply.Figures = monitor.WhyNoFigures(s) == ""
+	reply.Figures = monitor.WhyNoMetrics(s) == ""
 	reply.ProtectedModels = monitor.ProtectedModels(s, req.Versions, reply.Releases)
-	reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
+	reply.BusyMs = uint32(c.presence.WorstCaseLatency() / time.Millisecond)
 	return reply, nil
 }
 
@@ -134,11 +134,11 @@ func isWantedElsewhere(s *state.State, job, node string) bool {
 	return false
 }
 
-// isOver reports whether an attempt takes no update of a node any more. One that this replica does
+// isClosedTo reports whether an attempt takes no update of a node any more. One that this replica does
 // not know yet is not over.
-func isOver(s *state.State, key attempt.ID, node string) bool {
+func isClosedTo(s *state.State, key attempt.ID, node string) bool {
 	j := s.Jobs[key.Job]
-	gone := s.Deleted[key.Job] || j.HasDropped(key.Round) || lost(s, key) > 0
+	gone := s.Deleted[key.Job] || j.HasDropped(key.Round) || lostByRestore(s, key) > 0
 	if gone || j == nil {
 		return gone
 	}
@@ -146,13 +146,13 @@ func isOver(s *state.State, key attempt.ID, node string) bool {
 	return r != nil && (r.Phase != state.PhaseOpen || j.Ended() || r.Invites(node) && !r.Wants(node))
 }
 
-// maxUncertain bounds how many attempts a poll may ask about. A node asks about one for each job.
-const maxUncertain = 64
+// maxOutcomeQueries bounds how many attempts a poll may ask about. A node asks about one for each job.
+const maxOutcomeQueries = 64
 
-// ended returns how attempts ended for a node. It leaves out those that are still open.
-func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
-	for _, k := range keys[:min(len(keys), maxUncertain)] {
-		if lost(s, attempt.Of(k)) > 0 {
+// attemptOutcomes returns how attempts ended for a node. It leaves out those that are still open.
+func attemptOutcomes(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv1.RoundEnd) {
+	for _, k := range keys[:min(len(keys), maxOutcomeQueries)] {
+		if lostByRestore(s, attempt.Of(k)) > 0 {
 			out = append(out, &choirv1.RoundEnd{Key: k})
 			continue
 		}
@@ -161,7 +161,7 @@ func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv
 			continue
 		}
 		if r := j.Find(k.Round, k.Attempt); r != nil && r.Over() {
-			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.Keeps(r, node)})
+			out = append(out, &choirv1.RoundEnd{Key: k, Closed: rounds.KeepsUpdate(r, node)})
 		} else if j.HasDropped(k.Round) { // in doubt, a node must assume that its update was used
 			out = append(out, &choirv1.RoundEnd{Key: k, Closed: true})
 		}
@@ -169,8 +169,8 @@ func ended(s *state.State, node string, keys []*choirv1.RoundKey) (out []*choirv
 	return out
 }
 
-// newer lists the newest release of each model that the node can serve and does not have.
-func newer(
+// newerReleases lists the newest release of each model that the node can serve and does not have.
+func newerReleases(
 	s *state.State, node string, held map[string]uint64, speaks uint32,
 ) []*choirv1.ReleaseRef {
 	var out []*choirv1.ReleaseRef
@@ -210,13 +210,13 @@ func (c nodesService) taskFor(
 func (c nodesService) task(
 	s *state.State, node string, speaks uint32, finished []*choirv1.RoundKey,
 ) (*choirv1.Task, error) {
-	for _, name := range byTurn(s.Jobs, finished) {
+	for _, name := range leastRecentlyServed(s.Jobs, finished) {
 		j := s.Jobs[name]
 		r := j.Active()
 		if j.Ended() || r == nil || !r.Wants(node) {
 			continue
 		}
-		done := func(k *choirv1.RoundKey) bool { return k.GetJob() == name && !after(r, k) }
+		done := func(k *choirv1.RoundKey) bool { return k.GetJob() == name && !isLaterAttempt(r, k) }
 		if _, counted := r.Accepted[node]; counted || slices.ContainsFunc(finished, done) {
 			continue
 		}
@@ -226,7 +226,7 @@ func (c nodesService) task(
 			continue
 		}
 		t.Keys, t.RemainingMs = epochKeys(s, r), c.rounds.RemainingMs(t.Job, t.Key, speaks)
-		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.Grouped(r)
+		t.Protocol, t.Grouped = min(speaks, protocol.Of(r.Protocol)), rounds.IsGrouped(r)
 		if !protocol.TreeEdits.In(t.Protocol) && r.Shadow == r.Model { // it cannot apply edits
 			t.Shadowed = false
 		}
@@ -239,9 +239,9 @@ func (c nodesService) task(
 	return nil, nil
 }
 
-// byTurn orders jobs by when the node last finished a task for them, then by name. Jobs that it has
+// leastRecentlyServed orders jobs by when the node last finished a task for them, then by name. Jobs that it has
 // not worked for come first.
-func byTurn(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
+func leastRecentlyServed(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
 	last := map[string]int{}
 	for i, k := range finished { // the latest stands last
 		last[k.GetJob()] = i + 1
@@ -250,9 +250,9 @@ func byTurn(jobs map[string]*state.Job, finished []*choirv1.RoundKey) []string {
 		func(a, b string) int { return cmp.Or(cmp.Compare(last[a], last[b]), cmp.Compare(a, b)) })
 }
 
-// after reports whether an attempt is later than one that a node has finished. Rounds lost in a
+// isLaterAttempt reports whether an attempt is later than one that a node has finished. Rounds lost in a
 // restore may have had higher numbers.
-func after(r *state.Round, done *choirv1.RoundKey) bool {
+func isLaterAttempt(r *state.Round, done *choirv1.RoundKey) bool {
 	if now, then := audit.RestoreOf(r.Attempt), audit.RestoreOf(done.Attempt); now != then {
 		return now > then
 	}

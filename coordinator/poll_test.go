@@ -337,7 +337,7 @@ func TestLostAnswerOfTheLeader(t *testing.T) {
 				defer cut() // a deaf coordinator cannot stop
 				d.on.Store(true)
 				// Past the door, where it would ask the leader first and be sent elsewhere.
-				sent, ctx, service := make(chan error, 1), cluster.For(f.ctx(), person),
+				sent, ctx, service := make(chan error, 1), cluster.WithPerson(f.ctx(), person),
 					operatorsService{Coordinator: f.member(follower).Coordinator}
 				go func() { sent <- command.send(ctx, service) }()
 				f.wait(leader, "committed", command.done)

@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// public reports whether nodes and operators may read a blob: models, statistics, shared strategy
+// isPublicBlob reports whether nodes and operators may read a blob: models, statistics, shared strategy
 // state, candidates under evaluation, published variants, and schemas. Batches and partial sums are
 // never public, nor are recalled models. For encoders see streamPublic.
-func public(s *state.State, id state.Digest) bool {
+func isPublicBlob(s *state.State, id state.Digest) bool {
 	if s.RecallOf(id) != nil {
 		return false
 	}
@@ -63,7 +63,7 @@ func (c *Coordinator) streamPublic(
 		return status.Errorf(codes.NotFound, "%s, which has this model", state.WhyRecalled(o))
 	}
 	shared := c.blobs.IsShared([32]byte(req.Id))
-	if s, id := c.replica.State(), state.Digest(req.Id); !public(s, id) {
+	if s, id := c.replica.State(), state.Digest(req.Id); !isPublicBlob(s, id) {
 		if !slices.Contains(liveEncoders(s), id) {
 			return status.Errorf(codes.NotFound, "blob %x is not public", req.Id)
 		}
@@ -79,7 +79,7 @@ func (c *Coordinator) streamPublic(
 	}
 	var sending error
 	var total, sent uint64
-	err := serve(ctx, [32]byte(req.Id), req.Offset, publicChunk,
+	err := serve(ctx, [32]byte(req.Id), req.Offset, minPublicChunk,
 		func(m *choirv1.BlobChunk) error {
 			total = max(total, m.Total)
 			if left := total - req.Offset - sent; left > req.Omit { // so the chunk is not left empty
@@ -87,12 +87,12 @@ func (c *Coordinator) streamPublic(
 			}
 			sent += uint64(len(m.Data))
 			if sending = send(m); sending == nil && total-req.Offset-sent <= req.Omit {
-				return errEnough
+				return errStreamComplete
 			}
 			return sending
 		})
 	switch {
-	case err == nil || sending != nil || errors.Is(err, errEnough):
+	case err == nil || sending != nil || errors.Is(err, errStreamComplete):
 		return sending
 	case errors.Is(err, blobs.ErrOffset):
 		return status.Errorf(codes.OutOfRange, "blob %x: %v", req.Id, err)
@@ -100,9 +100,9 @@ func (c *Coordinator) streamPublic(
 	return status.Errorf(codes.Unavailable, "blob %x: %v", req.Id, err)
 }
 
-// errEnough ends a stream whose receiver has the rest.
-var errEnough = errors.New("the receiver has the rest")
+// errStreamComplete ends a stream whose receiver has the rest.
+var errStreamComplete = errors.New("the receiver has the rest")
 
-// publicChunk is the least size of a chunk for nodes, in bytes. A cut connection loses the chunk
+// minPublicChunk is the least size of a chunk for nodes, in bytes. A cut connection loses the chunk
 // under way; at 64 kbit/s this is two seconds.
-const publicChunk = 16 << 10
+const minPublicChunk = 16 << 10

@@ -56,7 +56,7 @@ func restore(
 	if err := cfg.checkSelf(); err != nil {
 		return nil, err
 	}
-	if err := unused(cfg.Dir); err != nil {
+	if err := checkUnusedDir(cfg.Dir); err != nil {
 		return nil, err
 	}
 	s, err := readState(backup)
@@ -71,14 +71,14 @@ func restore(
 		return nil, fmt.Errorf("the backup is of federation %s, the configuration says %s", s.Cluster,
 			cfg.Cluster)
 	}
-	box, unlock, err := openFresh(cfg, deps)
+	box, unlock, err := openUnusedDir(cfg, deps)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	out, err := furnish(cfg, deps, box, root, s, backup, number)
+	out, err := writeRestoredDir(cfg, deps, box, root, s, backup, number)
 	if err != nil { // so that another copy of the backup can be tried at once
-		err = errors.Join(err, clean(cfg.Dir))
+		err = errors.Join(err, removeRestoredFiles(cfg.Dir))
 	}
 	return out, err
 }
@@ -90,7 +90,7 @@ var restoredFiles = []string{"keys", cluster.LogFile, cluster.SnapshotsDir, "blo
 // ErrUsed is returned for a directory that already holds a coordinator's files.
 var ErrUsed = errors.New("a restore needs an empty directory")
 
-func unused(dir string) error {
+func checkUnusedDir(dir string) error {
 	for _, name := range restoredFiles {
 		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, os.ErrNotExist) {
 			return errors.Join(fmt.Errorf("%s holds %s already: %w", dir, name, ErrUsed), err)
@@ -99,15 +99,15 @@ func unused(dir string) error {
 	return nil
 }
 
-func clean(dir string) (err error) {
+func removeRestoredFiles(dir string) (err error) {
 	for _, name := range restoredFiles {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 	}
 	return err
 }
 
-// furnish writes the new coordinator's directory.
-func furnish(
+// writeRestoredDir writes the new coordinator's directory.
+func writeRestoredDir(
 	cfg Config, deps Deps, box *seal.Box, root *seal.Root, s *state.State, backup io.Reader,
 	number uint64,
 ) (*Restoration, error) {
@@ -115,7 +115,7 @@ func furnish(
 	if err != nil {
 		return nil, err
 	}
-	next, r, err := restored(s, id, root, number, deps.Now().UnixMilli())
+	next, r, err := restoredState(s, id, root, number, deps.Now().UnixMilli())
 	if err != nil {
 		return nil, err
 	}
@@ -137,21 +137,21 @@ func furnish(
 func readState(backup io.Reader) (*state.State, error) {
 	magic := make([]byte, len(backupMagic))
 	if _, err := io.ReadFull(backup, magic); err != nil || string(magic) != backupMagic {
-		return nil, damaged(err)
+		return nil, badBackup(err)
 	}
-	b, err := readPart(backup, maxState)
+	b, err := readPart(backup, maxBackupStateBytes)
 	if err != nil {
-		return nil, damaged(err)
+		return nil, badBackup(err)
 	}
 	s, err := state.Read(bytes.NewReader(b))
 	if err == nil && s.Cluster == "" || err != nil && !errors.Is(err, state.ErrNewer) {
-		err = damaged(err)
+		err = badBackup(err)
 	}
 	return s, err
 }
 
-// damaged wraps a cause, if there is one, in ErrBadBackup.
-func damaged(cause error) error {
+// badBackup wraps a cause, if there is one, in ErrBadBackup.
+func badBackup(cause error) error {
 	switch {
 	case cause == nil:
 		return ErrBadBackup
@@ -183,9 +183,9 @@ func restoredIdentity(cfg Config, deps Deps, root *seal.Root) (*identity, error)
 	return id, err
 }
 
-// restored returns the state after the restore, which is a log entry like any other. The only
+// restoredState returns the state after the restore, which is a log entry like any other. The only
 // coordinator left runs this program, so the newest protocol comes into force first.
-func restored(
+func restoredState(
 	s *state.State, id *identity, root *seal.Root, number uint64, time int64,
 ) (*state.State, *audit.Restored, error) {
 	if number == 0 {
@@ -227,19 +227,19 @@ func restoreBlobs(cfg Config, deps Deps, box *seal.Box, backup io.Reader, s *sta
 	store := &blobs.Store{Gate: &disk.Gate{}, Dir: filepath.Join(cfg.Dir, "blobs"), Self: cfg.Name,
 		Box: box.Sub("blobs"), Log: deps.Log}
 	return readBlobs(backup, s,
-		func(id state.Digest, body []byte) error { return store.Keep(id, body) })
+		func(id state.Digest, body []byte) error { return store.PutWithID(id, body) })
 }
 
 // readBlobs hands the blobs of a backup to take, and checks that s lacks none that it needs.
 func readBlobs(backup io.Reader, s *state.State, take func(state.Digest, []byte) error) error {
-	missing := lastingBlobs(s)
+	missing := backupBlobs(s)
 	for {
 		body, err := readPart(backup, blobs.MaxBytes)
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
-			return damaged(err)
+			return badBackup(err)
 		}
 		id := state.Digest(blob.ID(body))
 		if err := take(id, body); err != nil {

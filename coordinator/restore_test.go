@@ -99,24 +99,24 @@ func TestFederationIsRestored(t *testing.T) {
 		answers := func() {
 			t.Helper()
 			f.eventually("the new coordinator leads",
-				func() bool { return f.member("new").upToDate.ready() == nil })
+				func() bool { return f.member("new").freshness.ready() == nil })
 			for i, n := range nodes {
 				if got := n.receipt(n.outcome("new", kept[i])); got != kept[i] {
 					t.Errorf("receipt from before the backup: %+v, was %+v", got, kept[i])
 				}
 				for why, update := range map[string]audit.Receipt{"abandoned: lost in restore 1": opened[i],
 					"lost in restore 1": lost[i]} {
-					said := n.outcome("new", update).GetRefusal()
-					if said == nil {
+					lastReported := n.outcome("new", update).GetRefusal()
+					if lastReported == nil {
 						t.Fatalf("want %s, but the update is not refused", why)
 					}
-					refusal, err := audit.DecodeRefusal(said.Body)
+					refusal, err := audit.DecodeRefusal(lastReported.Body)
 					if err != nil || refusal.Reason != why || refusal.Update != update.Update {
 						t.Errorf("%+v, %v, want %s", refusal, err, why)
 					}
-					who, err := seal.VerifyChain(said.Chain, f.root.Certificate(), time.Now())
+					who, err := seal.VerifyChain(lastReported.Chain, f.root.Certificate(), time.Now())
 					if err != nil ||
-						!seal.Verify(who.Key, audit.DomainRefusal, said.Body, said.Signatures[0].Signature) {
+						!seal.Verify(who.Key, audit.DomainRefusal, lastReported.Body, lastReported.Signatures[0].Signature) {
 						t.Errorf("the refusal is not signed by a coordinator: %+v, %v", who, err)
 					}
 				}
@@ -191,7 +191,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			if _, err := Restore(cfg, deps, c.root, bytes.NewReader(c.file), 0); !errors.Is(err, c.want) {
 				t.Errorf("%s: %v, want %v", name, err, c.want)
 			}
-			if err := unused(cfg.Dir); err != nil {
+			if err := checkUnusedDir(cfg.Dir); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -216,7 +216,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 
 // A model stays as long as a backup that holds it is written, however many rounds close meanwhile.
 func TestBackupHoldsItsModels(t *testing.T) {
-	var p past
+	var p obsoleteBlobs
 	a, b := state.Digest{1}, state.Digest{2}
 	first, second := p.hold([]state.Digest{a, b}), p.hold([]state.Digest{a})
 	first()

@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	sweepEvery = 5 * time.Second // how often a coordinator looks for blobs that nothing needs
-	// pastAfter is how long nothing must have needed a blob before it is deleted. A command that is
+	sweepInterval = 5 * time.Second // how often a coordinator looks for blobs that nothing needs
+	// obsoleteBlobGrace is how long nothing must have needed a blob before it is deleted. A command that is
 	// not applied yet may name the same bytes again; commands take at most cluster.CommitTimeout.
-	pastAfter = cluster.CommitTimeout + 15*time.Second
-	// strayAfter is the age at which a blob is deleted that no entry names. It may belong to a release
+	obsoleteBlobGrace = cluster.CommitTimeout + 15*time.Second
+	// orphanBlobAge is the age at which a blob is deleted that no entry names. It may belong to a release
 	// that is still being measured.
-	strayAfter = time.Hour
+	orphanBlobAge = time.Hour
 )
 
-// past are the blobs that only finished rounds needed, with the time when they ended.
-type past struct {
+// obsoleteBlobs are the blobs that only finished rounds needed, with the time when they ended.
+type obsoleteBlobs struct {
 	mu    sync.Mutex // guards the fields below
 	since map[state.Digest]time.Time
 	held  map[state.Digest]int // number of backups under way that need it
 }
 
 // hold keeps blobs from being deleted until release is called.
-func (p *past) hold(ids []state.Digest) (release func()) {
+func (p *obsoleteBlobs) hold(ids []state.Digest) (release func()) {
 	count := func(by int) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -51,13 +51,13 @@ func (p *past) hold(ids []state.Digest) (release func()) {
 	return func() { count(-1) }
 }
 
-func (p *past) isHeld(id state.Digest) bool {
+func (p *obsoleteBlobs) isHeld(id state.Digest) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.held[id] > 0
 }
 
-func (p *past) add(now time.Time, ids ...state.Digest) {
+func (p *obsoleteBlobs) add(now time.Time, ids ...state.Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.since == nil {
@@ -71,70 +71,70 @@ func (p *past) add(now time.Time, ids ...state.Digest) {
 }
 
 // forget drops a blob that is gone, or needed again.
-func (p *past) forget(id state.Digest) {
+func (p *obsoleteBlobs) forget(id state.Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.since, id)
 }
 
-func (p *past) is(id state.Digest, now time.Time) bool {
+func (p *obsoleteBlobs) isExpired(id state.Digest, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	since, known := p.since[id]
-	return known && now.Sub(since) >= pastAfter
+	return known && now.Sub(since) >= obsoleteBlobGrace
 }
 
-// retain deletes blobs that nothing needs any more: models, batches and strategy state of past
+// collectGarbage deletes blobs that nothing needs any more: models, batches and strategy state of past
 // rounds, files of deleted jobs and releases, and blobs that no entry ever named.
-func (u *upkeep) retain(ctx context.Context) {
-	said := ""
+func (u *blobKeeper) collectGarbage(ctx context.Context) {
+	lastReported := ""
 	for ctx.Err() == nil {
 		began := time.Now()
-		hoarder, err := u.sweepBlobs(u.now())
+		legacyJob, err := u.sweepBlobs(u.now())
 		if err != nil && !errors.Is(err, disk.ErrKilled) {
 			u.log.Warn("blobs that nothing needs are not deleted", "error", err)
 		}
-		if hoarder != said && hoarder != "" {
+		if legacyJob != lastReported && legacyJob != "" {
 			u.log.Info("a job from before retention existed keeps all models, so none are deleted",
-				"job", hoarder, "cure", "choir job keep "+hoarder+" --models 8")
+				"job", legacyJob, "cure", "choir job keep "+legacyJob+" --models 8")
 		}
-		said = hoarder
+		lastReported = legacyJob
 		// a directory with many files is read less often
-		pause.For(ctx, max(sweepEvery, 50*time.Since(began)))
+		pause.For(ctx, max(sweepInterval, 50*time.Since(began)))
 	}
 }
 
 // sweepBlobs deletes blobs that have not been needed for long enough. While a job keeps everything,
 // it deletes only the secrets of orders and returns the job's name, because nobody knows which
 // batches were that job's.
-func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
-	u.blobs.ForgetOlder(pastAfter)
-	if !u.upToDate.known() { // the log is still being replayed
+func (u *blobKeeper) sweepBlobs(now time.Time) (legacyJob string, err error) {
+	u.blobs.ForgetOlder(obsoleteBlobGrace)
+	if !u.freshness.hasChecked() { // the log is still being replayed
 		return "", nil
 	}
 	s := u.replica.State()
 	if err := errors.Join(u.shredSecrets(s, now), u.removeRecalled(s)); err != nil {
 		return "", err
 	}
-	needed, hoarder := neededBlobs(s)
-	if hoarder != "" {
-		return hoarder, nil
+	needed, legacyJob := neededBlobs(s)
+	if legacyJob != "" {
+		return legacyJob, nil
 	}
 	for _, j := range s.Jobs {
 		for _, r := range j.Rounds {
 			if !needed[r.Next] && !r.Next.IsZero() {
-				u.past.add(now, r.Next)
+				u.obsolete.add(now, r.Next)
 			}
 		}
 	}
 	ahead := time.Until(u.now()) // of the clock that dates files, in a simulation
 	err = u.blobs.Each(func(id state.Digest, written time.Time) error {
 		// A run anew may make the bytes of a past round again, before any entry names them.
-		switch recent := u.blobs.Recent(id, pastAfter); {
+		switch recent := u.blobs.StoredWithin(id, obsoleteBlobGrace); {
 		case needed[id]:
-			u.past.forget(id)
-		case recent, u.past.isHeld(id):
-		case u.past.is(id, now), now.Sub(written)-ahead > strayAfter:
+			u.obsolete.forget(id)
+		case recent, u.obsolete.isHeld(id):
+		case u.obsolete.isExpired(id, now), now.Sub(written)-ahead > orphanBlobAge:
 			return u.blobs.Remove(id)
 		}
 		return nil
@@ -144,15 +144,15 @@ func (u *upkeep) sweepBlobs(now time.Time) (hoarder string, err error) {
 
 // shredSecrets overwrites and removes the customers' ids of erasures that all members have
 // answered.
-func (u *upkeep) shredSecrets(s *state.State, now time.Time) (failed error) {
+func (u *blobKeeper) shredSecrets(s *state.State, now time.Time) (failed error) {
 	needed := s.OrderSecrets()
 	for _, o := range s.Orders {
 		id := state.Digest(o.Order.Secret)
 		if id.IsZero() || slices.Contains(needed, id) {
 			continue
 		}
-		u.past.add(now, id)
-		if u.past.is(id, now) && !u.past.isHeld(id) && u.blobs.Has(id) {
+		u.obsolete.add(now, id)
+		if u.obsolete.isExpired(id, now) && !u.obsolete.isHeld(id) && u.blobs.Has(id) {
 			failed = errors.Join(failed,
 				u.blobs.Write(func() error { return disk.Shred(u.blobs.Path(id)) }))
 		}
@@ -162,9 +162,9 @@ func (u *upkeep) shredSecrets(s *state.State, now time.Time) (failed error) {
 
 // removeRecalled deletes recalled models. Nothing can need them again, so they go at once, whatever
 // jobs keep.
-func (u *upkeep) removeRecalled(s *state.State) (failed error) {
+func (u *blobKeeper) removeRecalled(s *state.State) (failed error) {
 	for id := range s.Orders.RecalledBlobs() {
-		if u.blobs.Has(id) && !u.past.isHeld(id) {
+		if u.blobs.Has(id) && !u.obsolete.isHeld(id) {
 			failed = errors.Join(failed, u.blobs.Remove(id))
 			u.blobs.DropCache()
 		}
@@ -174,7 +174,7 @@ func (u *upkeep) removeRecalled(s *state.State) (failed error) {
 
 // neededBlobs returns the blobs that stay: live ones, and models that jobs keep. If a job from
 // before retention existed keeps all, it returns that job's name.
-func neededBlobs(s *state.State) (needed map[state.Digest]bool, hoarder string) {
+func neededBlobs(s *state.State) (needed map[state.Digest]bool, legacyJob string) {
 	needed = map[state.Digest]bool{}
 	for _, j := range s.Jobs {
 		for _, id := range idleBlobs(j) {

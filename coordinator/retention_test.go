@@ -41,7 +41,7 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 			return n
 		}
 		sweep := func(after time.Duration) {
-			if _, err := m.upkeep.sweepBlobs(time.Now().Add(after)); err != nil {
+			if _, err := m.blobKeeper.sweepBlobs(time.Now().Add(after)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -52,11 +52,11 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 		}
 		s := m.replica.State()
 		j := s.Jobs["job"]
-		first, err := m.blobs.Local(j.Closed(1).Next)
+		first, err := m.blobs.ReadLocal(j.Closed(1).Next)
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(pastAfter + time.Second)
+		time.Sleep(obsoleteBlobGrace + time.Second)
 		sweep(0)
 		for number, want := range map[uint64]bool{1: false, 2: false, 3: true} {
 			if has := m.blobs.Has(j.Closed(number).Next); has != want {
@@ -91,12 +91,12 @@ func TestPastBlobsAreDeleted(t *testing.T) {
 func TestOldJobsKeepTheirModels(t *testing.T) {
 	s := state.New()
 	s.Jobs["old"] = &state.Job{Name: "old", State: state.JobFinished}
-	if _, hoarder := neededBlobs(s); hoarder != "old" {
-		t.Errorf("job %q keeps everything", hoarder)
+	if _, legacyJob := neededBlobs(s); legacyJob != "old" {
+		t.Errorf("job %q keeps everything", legacyJob)
 	}
 	s.Jobs["old"].Keep = 8
-	if _, hoarder := neededBlobs(s); hoarder != "" {
-		t.Errorf("job %s still keeps everything", hoarder)
+	if _, legacyJob := neededBlobs(s); legacyJob != "" {
+		t.Errorf("job %s still keeps everything", legacyJob)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestIdleJobKeepsItsBlobs(t *testing.T) {
 		s.Jobs["job"] = &state.Job{Spec: spec, State: how, Keep: 1,
 			Rounds: []*state.Round{{Phase: state.PhaseClosed, Candidates: []state.Digest{variant}}}}
 		needed, _ := neededBlobs(s)
-		if must, may := lastingBlobs(s), keptModels(s); !needed[set] || !needed[variant] ||
+		if must, may := backupBlobs(s), keptModels(s); !needed[set] || !needed[variant] ||
 			slices.Contains(must, variant) || len(must)+len(may) != 2 {
 			t.Errorf("%s: keeps %v; a backup has %v and %v", how, needed, must, may)
 		}

@@ -132,7 +132,7 @@ func TestRenew(t *testing.T) {
 		}
 		for days, want := range map[int]string{7: "", 31: "more than 30 days ago"} {
 			// after the short one ended
-			err := enrolmentService{Coordinator: m.Coordinator}.renewable(&choirv1.RenewRequest{Name: "a",
+			err := enrolmentService{Coordinator: m.Coordinator}.checkRenewable(&choirv1.RenewRequest{Name: "a",
 				Chain: short},
 				time.Now().Add(time.Duration(days)*24*time.Hour))
 			if want == "" && err != nil || want != "" &&
@@ -217,11 +217,11 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := startFederation(t, 1)
 		nodes := f.enrol("a", "b")
-		polls := make(chan error, pollsEach)
+		polls := make(chan error, maxPollsPerCaller)
 		ctx, cancel := context.WithCancel(f.ctx())
 		defer cancel()
 		client := nodes[0].at("c1")
-		for range pollsEach {
+		for range maxPollsPerCaller {
 			go func() {
 				_, err := client.Poll(ctx, &choirv1.PollRequest{Roster: 1, Done: nodes[0].done, WaitMs: 30_000})
 				polls <- err
@@ -231,7 +231,7 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 			l := f.member("c1").limits
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			return l.calls["node a, polling,"] == pollsEach
+			return l.calls["node a, polling,"] == maxPollsPerCaller
 		})
 		if _, err := client.Poll(f.ctx(), &choirv1.PollRequest{Roster: 1,
 			Done: nodes[0].done}); status.Code(err) != codes.ResourceExhausted {
@@ -242,23 +242,23 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 			t.Errorf("another node pays for it: %v", err)
 		}
 		cancel()
-		for range pollsEach {
+		for range maxPollsPerCaller {
 			<-polls
 		}
 		f.eventually("the places are free again", func() bool {
 			_, err := client.Poll(f.ctx(), &choirv1.PollRequest{Roster: 1, Done: nodes[0].done})
 			return err == nil
 		})
-		l := newLimits()
-		done, err := l.carry("a", 80, 100)
+		l := newCallerLimits()
+		done, err := l.acquireBytes("a", 80, 100)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := l.carry("a", 30, 100); status.Code(err) != codes.ResourceExhausted {
+		if _, err := l.acquireBytes("a", 30, 100); status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("bytes in flight: %v", err)
 		}
 		done()
-		if done, err = l.carry("a", 130, 100); err != nil { // alone it is held to the round's own limit
+		if done, err = l.acquireBytes("a", 130, 100); err != nil { // alone it is held to the round's own limit
 			t.Error(err)
 		} else {
 			done()
@@ -269,28 +269,28 @@ func TestLimitsOfOneIdentity(t *testing.T) {
 // One address enrols one at a time; the next waits for it, and those of other addresses do not.
 func TestEnrolmentsOfOneAddressTakeTurns(t *testing.T) {
 	t.Parallel()
-	l := newLimits()
-	done, err := l.alone(t.Context(), "10.0.0.1")
+	l := newCallerLimits()
+	done, err := l.lockEnrolment(t.Context(), "10.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := l.alone(ended, "10.0.0.1"); status.Code(err) != codes.ResourceExhausted {
+	if _, err := l.lockEnrolment(ended, "10.0.0.1"); status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("two at once: %v", err)
 	}
-	if other, err := l.alone(t.Context(), "10.0.0.2"); err != nil {
+	if other, err := l.lockEnrolment(t.Context(), "10.0.0.2"); err != nil {
 		t.Error(err)
 	} else {
 		other()
 	}
 	done()
-	again, err := l.alone(t.Context(), "10.0.0.1")
+	again, err := l.lockEnrolment(t.Context(), "10.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	again()
-	if len(l.lanes)+len(l.users) > 0 {
+	if len(l.enrolmentLocks)+len(l.lockUsers) > 0 {
 		t.Error("addresses are remembered for ever")
 	}
 }

@@ -39,7 +39,7 @@ func TestReleaseForANode(t *testing.T) {
 		c.second(&next)
 		s.Releases["toy"] = []state.Release{usual, next}
 		got := ""
-		for _, ref := range newer(s, "n1", map[string]uint64{"toy": c.held}, protocol.V1) {
+		for _, ref := range newerReleases(s, "n1", map[string]uint64{"toy": c.held}, protocol.V1) {
 			got += fmt.Sprint(ref.Version)
 		}
 		if got != c.want {

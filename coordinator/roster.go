@@ -10,12 +10,12 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-const rosterAgain = time.Second
+const rosterRetry = time.Second
 
-// countersign gathers the voters' signatures for the voter list whenever it changes. Nodes take a
+// runRosterSigning gathers the voters' signatures for the voter list whenever it changes. Nodes take a
 // list that a majority has signed. It continues until all have signed, because a node may know only
 // some of them.
-func (c *Coordinator) countersign(ctx context.Context) {
+func (c *Coordinator) runRosterSigning(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := c.replica.Changed()
 		s := c.replica.State()
@@ -28,7 +28,7 @@ func (c *Coordinator) countersign(ctx context.Context) {
 			continue
 		}
 		if c.gatherRoster(ctx, s) < len(s.Coordinators) {
-			pause.For(ctx, rosterAgain)
+			pause.For(ctx, rosterRetry)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 			signatures[sig.Signer] = sig.Signature
 		}
 	}
-	if c.shows(s) {
+	if c.usesAgreedCertificates(s) {
 		signatures[c.cfg.Name] = r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
 	}
 	for name, reply := range c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{}) {
@@ -61,7 +61,7 @@ func (c *Coordinator) gatherRoster(ctx context.Context, s *state.State) (signed 
 	if held := c.roster.Load(); held == nil || held.Version != r.Version ||
 		len(held.Signatures) < len(r.Signatures) {
 		c.roster.Store(&signedRoster{r, r.Encode()})
-		c.rounds.News.Tell()
+		c.rounds.Notifier.Notify()
 	}
 	return len(r.Signatures)
 }

@@ -21,7 +21,7 @@ import (
 
 const (
 	nonceBytes  = 32
-	resignAgain = 100 * time.Millisecond
+	resignRetry = 100 * time.Millisecond
 )
 
 // signChain commits this coordinator's signature for each roster that lists it. The signatures then
@@ -38,8 +38,8 @@ func (c *Coordinator) signChain(ctx context.Context) {
 			}
 			continue
 		}
-		if !c.shows(s) { // nodes that get the roster expect its certificates in handshakes
-			pause.For(ctx, resignAgain)
+		if !c.usesAgreedCertificates(s) { // nodes that get the roster expect its certificates in handshakes
+			pause.For(ctx, resignRetry)
 			continue
 		}
 		sign := &choirv1.SignRoster{Version: r.Version, Signer: c.cfg.Name,
@@ -47,7 +47,7 @@ func (c *Coordinator) signChain(ctx context.Context) {
 		cmd := &choirv1.Command{Body: &choirv1.Command_SignRoster{SignRoster: sign}}
 		if err := c.proposer.Commit(ctx, cmd, nil); err != nil && ctx.Err() == nil {
 			c.deps.Log.Warn("roster not signed yet", "roster", r.Version, "error", err)
-			pause.For(ctx, rosterAgain)
+			pause.For(ctx, rosterRetry)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (c operatorsService) awaitResignation(
 		if s.PresentRoster().Resigned(leaving, reply.GetResignation()) {
 			return reply.Resignation
 		}
-		if reply == nil || pause.For(ctx, resignAgain) != nil {
+		if reply == nil || pause.For(ctx, resignRetry) != nil {
 			return nil
 		}
 	}

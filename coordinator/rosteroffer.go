@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	eagerOffers = 4                // offers of one roster without a pause; a reply may get lost
-	offerAgain  = 30 * time.Minute // between later ones
+	eagerOffers   = 4                // offers of one roster without a pause; a reply may get lost
+	offerInterval = 30 * time.Minute // between later ones
 )
 
 // offerRoster adds the time to a reply, and the voter list if the node holds an older one. It
@@ -75,7 +75,7 @@ func (o *rosterOffers) next(
 	if last.held != held {
 		last = rosterOffer{}
 	}
-	if last.count >= eagerOffers && now.Sub(last.at).Abs() < offerAgain {
+	if last.count >= eagerOffers && now.Sub(last.at).Abs() < offerInterval {
 		return last.count, false
 	}
 	o.byNode[node] = rosterOffer{held, last.count + 1, now}

@@ -23,7 +23,7 @@ func (c *Coordinator) openRounds() error {
 		Dir: filepath.Join(c.cfg.Dir, "spool"), Gate: c.gate, Keys: c.epochs.All,
 		MaxBytes: c.cfg.MaxUpdate, MaxVerifying: c.cfg.Uploads, Progress: c.presence,
 		Reserve: func(node string, bytes int64) (func(), error) {
-			return c.limits.carry(node, bytes, c.cfg.MaxUpdate)
+			return c.limits.acquireBytes(node, bytes, c.cfg.MaxUpdate)
 		},
 		CountBytes: func(bytes int) { c.metrics.bytes.Add(float64(bytes)) },
 	})

@@ -54,7 +54,7 @@ func (m *runMetrics) Collect(out chan<- prometheus.Metric) {
 	due := map[string]int64{}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		j := s.Jobs[name]
-		if j.Ended() || len(due) == mostJobs || j.MustSpec().EveryMs == 0 {
+		if j.Ended() || len(due) == maxJobSeries || j.MustSpec().EveryMs == 0 {
 			continue
 		}
 		due[name] = cmp.Or(s.Owed(j), m.due[name], now)
@@ -67,7 +67,7 @@ func (m *runMetrics) Collect(out chan<- prometheus.Metric) {
 	m.due = due
 	told := 0
 	for _, model := range slices.Sorted(maps.Keys(s.Releases)) {
-		if r, ok := s.Newest(model); ok && r.Time > 0 && told < mostJobs {
+		if r, ok := s.Newest(model); ok && r.Time > 0 && told < maxJobSeries {
 			told++
 			gauge(m.age, since(r.Time), model)
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	scrubEvery = 24 * time.Hour        // how often each live blob is read
-	scrubLeast = 10 * time.Millisecond // after each blob, however small
+	scrubInterval = 24 * time.Hour        // how often each live blob is read
+	minScrubPause = 10 * time.Millisecond // after each blob, however small
 )
 
 // readTimes says which blobs are to be read again.
@@ -28,7 +28,7 @@ func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest)
 		if !known && *r != nil {
 			at = now
 		}
-		if age := now.Sub(at); age >= scrubEvery || age < 0 { // also if the clock was set back
+		if age := now.Sub(at); age >= scrubInterval || age < 0 { // also if the clock was set back
 			out = append(out, id)
 			at = now
 		}
@@ -40,9 +40,9 @@ func (r *readTimes) due(live []state.Digest, now time.Time) (out []state.Digest)
 
 // scrub reads each live blob after a start and then once a day, slowly. A blob that the disk has
 // damaged is then fetched again while others have it.
-func (u *upkeep) scrub(ctx context.Context) {
+func (u *blobKeeper) scrub(ctx context.Context) {
 	select {
-	case <-u.upToDate.begun:
+	case <-u.freshness.firstSet:
 	case <-ctx.Done():
 	}
 	var read readTimes
@@ -52,22 +52,22 @@ func (u *upkeep) scrub(ctx context.Context) {
 			size, err := u.blobs.Inspect(id)
 			if err != nil {
 				if err := u.blobs.Repair(ctx, id); err != nil && ctx.Err() == nil {
-					u.lackSaid(fmt.Errorf("%s: %w", blobTitle(s, id), err)) // repair goes on asking
+					u.warnMissing(fmt.Errorf("%s: %w", describeBlob(s, id), err)) // repair goes on asking
 				}
 			}
 			pause.For(ctx,
-				max(scrubLeast, time.Duration(size)*time.Second/disk.ScrubRate))
+				max(minScrubPause, time.Duration(size)*time.Second/disk.ScrubRate))
 			if ctx.Err() != nil {
 				return
 			}
 		}
-		pause.For(ctx, lookAgain)
+		pause.For(ctx, inventoryInterval)
 	}
 }
 
-// damage is what was wrong on this disk since the coordinator started.
-type damage struct {
-	of string // what is counted, for people
+// damageLog is what was wrong on this disk since the coordinator started.
+type damageLog struct {
+	kind string // what is counted, for people
 
 	mu    sync.Mutex // guards the fields below
 	count int
@@ -75,47 +75,47 @@ type damage struct {
 	at    time.Time
 }
 
-func (d *damage) found(what string, now time.Time) {
+func (d *damageLog) add(what string, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.count, d.last, d.at = d.count+1, what, now
 }
 
 // total is how many were found damaged.
-func (d *damage) total() float64 {
+func (d *damageLog) total() float64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return float64(d.count)
 }
 
-// remark says what was found, or nothing.
-func (d *damage) remark() string {
+// summary says what was found, or nothing.
+func (d *damageLog) summary() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.count == 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s that its disk has damaged since it started: %d, the last found at %s: "+
-		"%s; look after the disk", d.of, d.count, d.at.UTC().Format(time.DateTime), d.last)
+		"%s; look after the disk", d.kind, d.count, d.at.UTC().Format(time.DateTime), d.last)
 }
 
-// scrubAgain is the pause after damage that could not be repaired.
-const scrubAgain = 10 * time.Minute
+// scrubRetry is the pause after damage that could not be repaired.
+const scrubRetry = 10 * time.Minute
 
 // scrubLog reads raft's log and snapshots once a day; a start has read them already. One damaged
 // entry would keep this coordinator from starting, so it should be found while the others run.
 func (c *Coordinator) scrubLog(ctx context.Context) {
 	last := c.deps.Now()
 	for ctx.Err() == nil {
-		if now := c.deps.Now(); now.Sub(last) >= scrubEvery || now.Before(last) {
+		if now := c.deps.Now(); now.Sub(last) >= scrubInterval || now.Before(last) {
 			last = now
 			if err := c.replica.Scrub(ctx, c.logDamaged); err != nil && ctx.Err() == nil {
 				c.deps.Log.Error("raft's log is damaged on this disk and could not be repaired; "+
 					"do not stop this coordinator before another try", "error", err)
-				last = now.Add(scrubAgain - scrubEvery)
+				last = now.Add(scrubRetry - scrubInterval)
 			}
 		}
-		pause.For(ctx, lookAgain)
+		pause.For(ctx, inventoryInterval)
 	}
 }
 
@@ -123,5 +123,5 @@ func (c *Coordinator) scrubLog(ctx context.Context) {
 func (c *Coordinator) logDamaged(what string) {
 	c.deps.Log.Warn("raft's log is damaged on this disk; a new snapshot replaces the damaged part",
 		"what", what)
-	c.logDamage.found(what, c.deps.Now())
+	c.logDamage.add(what, c.deps.Now())
 }

@@ -62,7 +62,7 @@ func TestDamagedReleaseIsFoundAndRepaired(t *testing.T) {
 				"has damaged since it started: 1,") && strings.Contains(body, "release 1 of toy (float32, ")
 		})
 		f.eventually("it is repaired", func() bool { // it is told of when it is found
-			_, err := f.member("c1").blobs.Local(id)
+			_, err := f.member("c1").blobs.ReadLocal(id)
 			return err == nil
 		})
 		reply, err := f.operatorsAt("c2").GetStatus(f.ctx(), &choirv1.StatusRequest{})

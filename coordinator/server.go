@@ -85,7 +85,7 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 			reasons.New(reasons.WrongRole, cluster.CallerName(id), method))
 	}
 	if slices.Contains(readers, id.Role) {
-		ctx = cluster.For(ctx, id)
+		ctx = cluster.WithPerson(ctx, id)
 	}
 	return context.WithValue(ctx, identityKey{}, id), nil
 }
@@ -93,11 +93,11 @@ func (c *Coordinator) authorise(ctx context.Context, method string) (context.Con
 // admitReplayed is admit with a gRPC code. A log that is being replayed lacks nodes and officers,
 // so it waits for the replay before it refuses one, and sends the caller elsewhere if that fails.
 func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error {
-	early := c.mayLack(id)
+	early := c.mayBeUnapplied(id)
 	err := c.admit(id)
 	if err != nil && early {
-		if doubt := c.upToDate.replayed(ctx); doubt != nil && c.mayLack(id) {
-			return status.Errorf(codes.Unavailable, "%v", doubt)
+		if staleErr := c.freshness.checkReplayed(ctx); staleErr != nil && c.mayBeUnapplied(id) {
+			return status.Errorf(codes.Unavailable, "%v", staleErr)
 		}
 		err = c.admit(id)
 	}
@@ -107,9 +107,9 @@ func (c *Coordinator) admitReplayed(ctx context.Context, id seal.Identity) error
 	return nil
 }
 
-// mayLack reports whether the entry that admits a node or an officer may not be applied yet.
-func (c *Coordinator) mayLack(id seal.Identity) bool {
-	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) && c.upToDate.start() == nil
+// mayBeUnapplied reports whether the entry that admits a node or an officer may not be applied yet.
+func (c *Coordinator) mayBeUnapplied(id seal.Identity) bool {
+	return (id.Role == seal.RoleNode || id.Role == seal.RoleOfficer) && c.freshness.firstFreshState() == nil
 }
 
 func (c *Coordinator) authoriseUnary(
@@ -153,7 +153,7 @@ func (c *Coordinator) authoriseStream(
 // requireFresh refuses a call if the answer could be out of date. It admits the caller once more,
 // because the entries that this coordinator has just caught up with may revoke it.
 func (c *Coordinator) requireFresh(ctx context.Context, method string) error {
-	if err := c.upToDate.require(ctx, calls[method].fresh); err != nil {
+	if err := c.freshness.require(ctx, calls[method].fresh); err != nil {
 		return err
 	}
 	id := caller(ctx)

@@ -55,8 +55,8 @@ func (c encodersService) take(
 	if err := c.rounds.Memory.CheckEncoder(int64(first.Total)); err != nil {
 		return status.Errorf(codes.FailedPrecondition, "store encoder: %v", err)
 	}
-	err := c.blobs.Take(id, first, recv)
-	if _, own := errors.AsType[*blobs.OwnDiskError](err); own {
+	err := c.blobs.PutStream(id, first, recv)
+	if _, own := errors.AsType[*blobs.LocalDiskError](err); own {
 		return status.Errorf(codes.Unavailable, "store encoder: %v", err)
 	} else if err != nil {
 		return status.Errorf(codes.InvalidArgument, "store encoder: %v", err)

@@ -35,10 +35,10 @@ func (c enrolmentService) Enrol(
 		TokenId: req.TokenId, SecretHash: secret[:], Name: req.Name, PublicKey: req.PublicKey,
 		TimeMs: c.deps.Now().UnixMilli(),
 	}}}
-	if _, err := c.rehearse(ctx, req.TokenId, cmd); err != nil {
+	if _, err := c.dryRun(ctx, req.TokenId, cmd); err != nil {
 		return nil, rpcError("enrol", err)
 	}
-	done, err := c.enrolling(ctx)
+	done, err := c.acquireEnrolmentSlot(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -55,23 +55,23 @@ func (c enrolmentService) Enrol(
 	return &choirv1.EnrolReply{Chain: chain, Root: own.root.Raw}, nil
 }
 
-// rehearse applies an enrolment or a request to join to a copy of the state. The callers have no
+// dryRun applies an enrolment or a request to join to a copy of the state. The callers have no
 // certificate yet, so a request that would be refused, or would change nothing, must not take a
 // place in the log. It waits a moment for an unknown token, which another coordinator may just have
 // made.
-func (c enrolmentService) rehearse(
+func (c enrolmentService) dryRun(
 	ctx context.Context, token string, cmd *choirv1.Command,
 ) (news bool, err error) {
 	b, err := state.Encode(cmd)
 	if err != nil {
 		return false, &cluster.RefusedError{Err: err}
 	}
-	within, cancel := context.WithTimeout(ctx, newsTimeout)
+	within, cancel := context.WithTimeout(ctx, replicaLagTimeout)
 	defer cancel()
 	s, err := c.replica.Wait(within, func(s *state.State) bool { _, ok := s.Tokens[token]; return ok })
 	if err != nil {
-		if doubt := c.upToDate.ready(); doubt != nil { // the others may know the token
-			return false, doubt
+		if staleErr := c.freshness.ready(); staleErr != nil { // the others may know the token
+			return false, staleErr
 		}
 		s = c.replica.State()
 	}
@@ -101,12 +101,12 @@ func (c enrolmentService) Join(
 		PublicKey: req.PublicKey,
 		IssuerKey: req.IssuerKey, TimeMs: c.deps.Now().UnixMilli(),
 	}}}
-	news, err := c.rehearse(ctx, req.TokenId, cmd)
+	news, err := c.dryRun(ctx, req.TokenId, cmd)
 	if err != nil {
 		return nil, rpcError("join", err)
 	}
 	if news { // a request that is already known takes no place in the log
-		done, err := c.enrolling(ctx)
+		done, err := c.acquireEnrolmentSlot(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +145,7 @@ func (c enrolmentService) Renew(
 			"renew: the clock of node %s says %s, this coordinator's %s; set the one that is wrong",
 			req.Name, at.UTC().Format(time.DateTime), now.UTC().Format(time.DateTime))
 	}
-	if err := c.renewable(req, now); err != nil {
+	if err := c.checkRenewable(req, now); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "renew: %v", err)
 	}
 	own := c.certificates.Load()
@@ -156,8 +156,8 @@ func (c enrolmentService) Renew(
 	return &choirv1.EnrolReply{Chain: chain, Root: own.root.Raw}, nil
 }
 
-// renewable checks that the certificate is the node's and did not end too long ago.
-func (c enrolmentService) renewable(req *choirv1.RenewRequest, now time.Time) error {
+// checkRenewable checks that the certificate is the node's and did not end too long ago.
+func (c enrolmentService) checkRenewable(req *choirv1.RenewRequest, now time.Time) error {
 	if len(req.Chain) == 0 {
 		return fmt.Errorf("node %s shows no certificate", req.Name)
 	}
@@ -165,13 +165,13 @@ func (c enrolmentService) renewable(req *choirv1.RenewRequest, now time.Time) er
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
-	if now.After(leaf.NotAfter.Add(renewLate)) {
+	if now.After(leaf.NotAfter.Add(renewGrace)) {
 		return fmt.Errorf("the certificate of node %s ended at %s, more than 30 days ago; "+
 			"the node needs a new token",
 			req.Name, leaf.NotAfter.UTC().Format(time.DateTime))
 	}
 	// also by a retired root: the key that signed the request is the enrolled one
-	id, err := c.roots().VerifyChain(req.Chain, whileValid(leaf, now))
+	id, err := c.roots().VerifyChain(req.Chain, clampToValidity(leaf, now))
 	if err != nil {
 		return fmt.Errorf("certificate of node %s: %w", req.Name, err)
 	}
@@ -181,9 +181,9 @@ func (c enrolmentService) renewable(req *choirv1.RenewRequest, now time.Time) er
 	return nil
 }
 
-// enrolling waits for a place to enrol or to ask to join: one for each address, few in all.
-func (c enrolmentService) enrolling(ctx context.Context) (done func(), err error) {
-	leave, err := c.limits.alone(ctx, hostOf(ctx))
+// acquireEnrolmentSlot waits for a place to enrol or to ask to join: one for each address, few in all.
+func (c enrolmentService) acquireEnrolmentSlot(ctx context.Context) (done func(), err error) {
+	leave, err := c.limits.lockEnrolment(ctx, hostOf(ctx))
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func (c operatorsService) ListJobs(
 	ctx context.Context, req *choirv1.ListJobsRequest,
 ) (*choirv1.ListJobsReply, error) {
 	s := c.replica.State()
-	names, next := page(s.ListedJobs(), itself, req)
+	names, next := paginate(s.ListedJobs(), nameKey, req)
 	var jobs []*state.Job
 	for _, name := range names {
 		jobs = append(jobs, s.Jobs[name])
@@ -42,7 +42,7 @@ func (c operatorsService) ControlJob(
 	}
 	if req.Action == state.ActionContinue {
 		// After an error the run is tried all the same. It fails, and the job records the cause.
-		why, _ := c.rounds.WhyCannotWake(ctx, before, was)
+		why, _ := c.rounds.WhyCannotRun(ctx, before, was)
 		if why != "" {
 			return nil, status.Errorf(codes.FailedPrecondition, "job %s cannot begin a run: %s",
 				req.Name, why)
@@ -76,7 +76,7 @@ func (c operatorsService) ControlJob(
 	early := req.Action == state.ActionContinue && was.Shown() == state.JobResting
 	reply := &choirv1.ControlJobReply{Rounds: j.MustSpec().Rounds, Early: early}
 	if req.Action == state.ActionContinue || req.Action == state.ActionResume {
-		reply.Warnings = rounds.PlainCaveats(before, was)
+		reply.Warnings = rounds.PlainJobWarnings(before, was)
 	}
 	return reply, nil
 }
@@ -123,7 +123,7 @@ func (c operatorsService) ListReleases(
 			all = append(all, &choirv1.ReleaseRequest{Model: model, Version: r.Version})
 		}
 	}
-	part, next := page(all, func(r *choirv1.ReleaseRequest) string {
+	part, next := paginate(all, func(r *choirv1.ReleaseRequest) string {
 		return fmt.Sprintf("%s %020d", r.Model, math.MaxUint64-r.Version)
 	}, req)
 	reply := &choirv1.ListReleasesReply{NextPageToken: next}

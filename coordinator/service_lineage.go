@@ -37,33 +37,33 @@ func (c *lineageService) Learnt(
 			return nil, status.Errorf(codes.Internal, "record %d of the audit log: %v", i, err)
 		}
 	}
-	taught := audit.LineageOf(records).Taught(caller(ctx).Name)
-	reply, lessons := &choirv1.LearntReply{}, c.lessons(s)
-	for _, l := range taught.Releases {
+	contributed := audit.LineageOf(records).Taught(caller(ctx).Name)
+	reply, contributions := &choirv1.LearntReply{}, c.contributionEncoder(s)
+	for _, l := range contributed.Releases {
 		reply.Releases = append(reply.Releases,
-			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: lessons(l.Jobs)})
+			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: contributions(l.Jobs)})
 	}
-	for _, l := range taught.Doubtful {
+	for _, l := range contributed.Doubtful {
 		reply.Doubtful = append(reply.Doubtful,
-			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: lessons(l.Jobs)})
+			&choirv1.LearntRelease{Model: l.Model, Version: l.Version, Lessons: contributions(l.Jobs)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
-		if jobs := keptLessons(taught, s, s.Jobs[name]); len(jobs) > 0 {
-			reply.Jobs = append(reply.Jobs, &choirv1.LearntJob{Job: name, Lessons: lessons(jobs)})
+		if jobs := keptContributions(contributed, s, s.Jobs[name]); len(jobs) > 0 {
+			reply.Jobs = append(reply.Jobs, &choirv1.LearntJob{Job: name, Lessons: contributions(jobs)})
 		}
 	}
 	return reply, nil
 }
 
-// keptLessons returns a node's last contribution to any model that a job keeps, by job. The model
+// keptContributions returns a node's last contribution to any model that a job keeps, by job. The model
 // of a push is left out once it is a release.
-func keptLessons(taught audit.Taught, s *state.State, j *state.Job) map[string]audit.Contribution {
+func keptContributions(contributed audit.Taught, s *state.State, j *state.Job) map[string]audit.Contribution {
 	last := map[string]audit.Contribution{}
 	for _, id := range j.Models() {
 		if s.RecallOf(id) != nil || j.Trained == 0 && j.Release > 0 {
 			continue
 		}
-		for job, c := range taught.Model(j.Name, id) {
+		for job, c := range contributed.Model(j.Name, id) {
 			if c.Round >= last[job].Round {
 				last[job] = c
 			}
@@ -72,8 +72,8 @@ func keptLessons(taught audit.Taught, s *state.State, j *state.Job) map[string]a
 	return last
 }
 
-// lessons returns a function that puts contributions into the form of the wire.
-func (c *lineageService) lessons(
+// contributionEncoder returns a function that puts contributions into the form of the wire.
+func (c *lineageService) contributionEncoder(
 	s *state.State,
 ) func(map[string]audit.Contribution) []*choirv1.Lesson {
 	tables := map[string]string{}

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// relayAgain is the pause after the leader did not take a message.
-const relayAgain = 100 * time.Millisecond
+// relayRetry is the pause after the leader did not take a message.
+const relayRetry = 100 * time.Millisecond
 
 // maskingService is what nodes call during masked rounds.
 type maskingService struct {
@@ -39,11 +39,11 @@ func (c maskingService) Exchange(
 		time.Duration(min(req.WaitMs, uint64(presence.MaxPoll/time.Millisecond))) * time.Millisecond)
 	defer due.Stop()
 	for {
-		turned, doubt := c.upToDate.look()
-		if doubt != nil {
-			return nil, status.Errorf(codes.Unavailable, "exchange: %v", doubt)
+		freshnessChanged, staleErr := c.freshness.status()
+		if staleErr != nil {
+			return nil, status.Errorf(codes.Unavailable, "exchange: %v", staleErr)
 		}
-		news, reign := c.rounds.News.Next(), c.replica.Reign()
+		news, reign := c.rounds.Notifier.Changed(), c.replica.LeaderContext()
 		reply, again, err := e.advance(ctx, c.replica.State(), reign)
 		if err != nil {
 			return nil, err
@@ -51,7 +51,7 @@ func (c maskingService) Exchange(
 		if reply == nil {
 			select {
 			case <-news:
-			case <-turned:
+			case <-freshnessChanged:
 			case <-reign.Done():
 			case <-again:
 			case <-due.C:
@@ -63,7 +63,7 @@ func (c maskingService) Exchange(
 			}
 		}
 		if reply != nil {
-			reply.BusyMs = uint32(c.presence.Busy() / time.Millisecond)
+			reply.BusyMs = uint32(c.presence.WorstCaseLatency() / time.Millisecond)
 			return reply, nil
 		}
 	}
@@ -85,7 +85,7 @@ func (e *exchange) advance(
 	key := attempt.Of(e.req.Key)
 	r := key.In(s)
 	if r == nil || !r.Over() && s.Jobs[key.Job].Ended() {
-		if isOver(s, key, e.node) {
+		if isClosedTo(s, key, e.node) {
 			reply = &choirv1.ExchangeReply{Step: e.req.Step, Over: true,
 				Reason: "the federation no longer has the attempt"}
 		}
@@ -93,7 +93,7 @@ func (e *exchange) advance(
 	}
 	r, req := rounds.Adopter(s.Jobs[key.Job], r, e.req)
 	reply, err = e.rounds.Reply(ctx, s, r, e.node, req)
-	if reply != nil || err != nil || r.Masks.Step != rounds.TakenIn(req) || len(req.Message) == 0 ||
+	if reply != nil || err != nil || r.Masks.Step != rounds.AcceptingStep(req) || len(req.Message) == 0 ||
 		e.delivered == reign.Done() {
 		return reply, nil, err
 	}
@@ -108,7 +108,7 @@ func (e *exchange) advance(
 	case reign.Err() != nil:
 		err = nil
 	}
-	return nil, time.After(relayAgain), err
+	return nil, time.After(relayRetry), err
 }
 
 // relaysService is what other coordinators call on the leader during masked rounds.

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	renewSkew = time.Hour           // how far a renewing node's clock may be off
-	renewLate = 30 * 24 * time.Hour // how long after its end a certificate may still be renewed
-	maxTokens = 1000                // made by one call
+	renewSkew  = time.Hour           // how far a renewing node's clock may be off
+	renewGrace = 30 * 24 * time.Hour // how long after its end a certificate may still be renewed
+	maxTokens  = 1000                // made by one call
 )
 
 func certifies(chain [][]byte, key ed25519.PublicKey) bool {
@@ -117,7 +117,7 @@ func (c operatorsService) ListTokens(
 ) (*choirv1.ListTokensReply, error) {
 	tokens := c.replica.State().Tokens
 	byExpiry := func(id string) string { return fmt.Sprintf("%020d %s", tokens[id].Expires, id) }
-	ids, next := page(slices.SortedFunc(maps.Keys(tokens),
+	ids, next := paginate(slices.SortedFunc(maps.Keys(tokens),
 		func(a, b string) int { return strings.Compare(byExpiry(a), byExpiry(b)) }), byExpiry, req)
 	reply := &choirv1.ListTokensReply{NextPageToken: next}
 	for _, id := range ids {
@@ -162,14 +162,14 @@ func (c operatorsService) ListNodes(
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "list nodes: %v", err)
 	}
-	declined := c.leftOutOf(ctx, s)
-	names, next := page(s.NodeNames(), itself, req)
+	declined := c.excludingJobs(ctx, s)
+	names, next := paginate(s.NodeNames(), nameKey, req)
 	reply := &choirv1.ListNodesReply{NextPageToken: next,
 		Nodes: c.nodeStatuses(ctx, s, names, modelNames(s))}
 	for _, n := range reply.Nodes {
 		n.TookPart, n.Rounds, n.LeftOut = took[n.Name], all[n.Name], declined[n.Name]
 	}
-	fitNodes(reply, req.PageSize > 0)
+	truncateNodes(reply, req.PageSize > 0)
 	return reply, nil
 }
 
@@ -259,7 +259,7 @@ func (c operatorsService) RemoveCoordinator(
 	if err := s.CheckRemoval(req.Name); err != nil { // before it signs its resignation
 		return nil, rpcError("remove coordinator "+req.Name, err)
 	}
-	if err := c.quorate(ctx, s, req.Name); err != nil {
+	if err := c.checkRemainingQuorum(ctx, s, req.Name); err != nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "remove coordinator %s: %v", req.Name, err)
 	}
 	if err := c.evacuate(ctx, s, req.Name); err != nil {

@@ -17,7 +17,7 @@ import (
 
 const (
 	// how long a replica may be behind what a node learnt from another
-	newsTimeout = 2 * time.Second
+	replicaLagTimeout = 2 * time.Second
 )
 
 // nodesService is what edge nodes call.
@@ -27,15 +27,15 @@ type nodesService struct {
 	heads choirv1.HeadsServer
 }
 
-// known waits a moment until this replica has heard that the attempt takes updates. The node may
+// awaitAttempt waits a moment until this replica has heard that the attempt takes updates. The node may
 // have learnt of it from another.
-func (c nodesService) known(ctx context.Context, key attempt.ID) (*state.State, error) {
-	ctx, cancel := context.WithTimeout(ctx, newsTimeout)
+func (c nodesService) awaitAttempt(ctx context.Context, key attempt.ID) (*state.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, replicaLagTimeout)
 	defer cancel()
 	s, err := c.replica.Wait(ctx, func(s *state.State) bool {
 		j, ok := s.Jobs[key.Job]
 		return s.Deleted[key.Job] || ok && len(j.Rounds) > 0 &&
-			!rounds.Prepares(j.Find(key.Round, key.Number)) &&
+			!rounds.IsPreparing(j.Find(key.Round, key.Number)) &&
 			(j.Find(key.Round, key.Number) != nil || j.Current().Number > key.Round)
 	})
 	if err != nil {
@@ -56,7 +56,7 @@ func (c nodesService) GetOutcome(
 	if out := c.lostOutcome(key, caller(ctx).Name, state.Digest(req.Update)); out != nil {
 		return out, nil
 	}
-	s, err := c.known(ctx, key)
+	s, err := c.awaitAttempt(ctx, key)
 	if err != nil {
 		return nil, status.Errorf(codes.NotFound, "get outcome: %v", err)
 	}
@@ -87,7 +87,7 @@ func (c nodesService) GetRelease(
 
 // proof returns the proof that a release was committed.
 func (c nodesService) proof(ctx context.Context, model string, version uint64) []byte {
-	return c.attester.prove(ctx, func(held *attested) (leaf uint64, ok bool) {
+	return c.attester.prove(ctx, func(held *attestedHead) (leaf uint64, ok bool) {
 		leaf, ok = held.leaves[releaseName{model, version}]
 		return leaf, ok
 	})

@@ -42,7 +42,7 @@ func (c operatorsService) GetRelease(
 	rel, err := c.release(req)
 	if newest, _ := c.replica.State().Newest(req.Model); err == nil && rel.Canary != nil &&
 		newest.Version == rel.Version {
-		c.judge(ctx, rel)
+		c.evaluateCanary(ctx, rel)
 	}
 	s := c.replica.State()
 	if err == nil && req.Fleet {
@@ -102,22 +102,22 @@ func (c operatorsService) GetBlob(
 func (c operatorsService) GetStatus(
 	ctx context.Context, req *choirv1.StatusRequest,
 ) (*choirv1.StatusReply, error) {
-	doubt := c.upToDate.confirm(ctx)
-	if doubt != nil && !req.Unconfirmed {
-		return nil, status.Errorf(codes.Unavailable, "status: %v", doubt)
+	staleErr := c.freshness.confirm(ctx)
+	if staleErr != nil && !req.Unconfirmed {
+		return nil, status.Errorf(codes.Unavailable, "status: %v", staleErr)
 	}
 	s := c.replica.State()
 	leader, _ := c.replica.Leader()
-	if errors.Is(doubt, errNoLeader) {
+	if errors.Is(staleErr, errNoLeader) {
 		leader = ""
 	}
 	out := &choirv1.StatusReply{
 		Cluster: s.Cluster, Leader: leader, Term: c.replica.Term(), Applied: s.Index,
-		Nodes: enrolled(s), Records: s.Log.Size(), Officers: s.OfficerKeys(), Root: s.Root,
+		Nodes: countEnrolled(s), Records: s.Log.Size(), Officers: s.OfficerKeys(), Root: s.Root,
 		Protocol: s.Speaks(),
 	}
-	if doubt != nil {
-		out.Unconfirmed, out.Unread = doubt.Error(), c.replica.Unapplied()
+	if staleErr != nil {
+		out.Unconfirmed, out.Unread = staleErr.Error(), c.replica.Unapplied()
 	}
 	if s.Cluster == "" {
 		// a coordinator that started alone has only its own certificates and raft's list
@@ -127,7 +127,7 @@ func (c operatorsService) GetStatus(
 	}
 	out.Replicas = c.replicaStatuses(ctx, s)
 	if req.OlderNodes {
-		c.addOlder(ctx, req.OlderThan, out)
+		c.addOlderNodes(ctx, req.OlderThan, out)
 	}
 	return out, nil
 }
@@ -140,9 +140,9 @@ func (c *Coordinator) replicaStatuses(
 	for _, m := range c.members.ByLoad() {
 		load[m.Name] = m.Load
 	}
-	answers := c.answers(ctx, s)
+	answers := c.voterReplies(ctx, s)
 	own := answers[c.cfg.Name]
-	own.Trouble, own.DiskBytes = c.trouble().String(), c.usage.look(c.deps.Now()).bytes
+	own.Trouble, own.DiskBytes = c.healthProblem().String(), c.diskUsage.get(c.deps.Now()).bytes
 	for _, v := range s.Coordinators {
 		r := &choirv1.ReplicaStatus{
 			Name: v.Name, Address: v.Address, State: overview.Unreachable, Load: load[v.Name],
@@ -161,8 +161,8 @@ func (c *Coordinator) replicaStatuses(
 	return out
 }
 
-// enrolled counts the nodes that were not revoked.
-func enrolled(s *state.State) (n uint32) {
+// countEnrolled counts the nodes that were not revoked.
+func countEnrolled(s *state.State) (n uint32) {
 	for _, x := range s.Nodes {
 		if !x.Revoked {
 			n++

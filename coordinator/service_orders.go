@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	maxSecret     = 4 << 10 // bytes
-	ordersAtOnce  = 16      // in one reply to a node
-	maxUnanswered = 256     // orders in a node's news, and confirmations in its request
+	maxSecretBytes    = 4 << 10 // bytes
+	maxOrdersPerReply = 16      // in one reply to a node
+	maxUnanswered     = 256     // orders in a node's news, and confirmations in its request
 )
 
 // ordersService carries orders from people to nodes, and confirmations back.
@@ -51,7 +51,7 @@ func (c ordersService) Give(
 	cmd := &choirv1.Command{Body: &choirv1.Command_GiveOrder{GiveOrder: give}}
 	if o.Action == audit.OrderRecall {
 		_, give.Oldest = c.olderNodes(ctx, c.replica.State(), protocol.Current)
-		cmd.Weights = c.lastWeights(ctx, o)
+		cmd.Weights = c.unrecordedWeights(ctx, o)
 	}
 	if err := c.proposer.Commit(ctx, cmd, recorded); err != nil {
 		return nil, rpcError("order", err)
@@ -59,9 +59,9 @@ func (c ordersService) Give(
 	return &choirv1.GiveOrderReply{}, nil
 }
 
-// lastWeights returns those weights of a release that the log still lacks, as just after an
+// unrecordedWeights returns those weights of a release that the log still lacks, as just after an
 // upgrade. Its recall deletes the files.
-func (c ordersService) lastWeights(ctx context.Context, recall *audit.Order) *choirv1.Weights {
+func (c ordersService) unrecordedWeights(ctx context.Context, recall *audit.Order) *choirv1.Weights {
 	r, _ := c.replica.State().Release(recall.Model, recall.Version)
 	var files [][]byte
 	for _, v := range r.Variants {
@@ -76,9 +76,9 @@ func (c ordersService) keepSecret(ctx context.Context, o *audit.Order, secret []
 	if o.Secret == [32]byte{} && len(secret) == 0 {
 		return nil
 	}
-	if len(secret) == 0 || len(secret) > maxSecret || blob.ID(secret) != o.Secret {
+	if len(secret) == 0 || len(secret) > maxSecretBytes || blob.ID(secret) != o.Secret {
 		return status.Errorf(codes.InvalidArgument,
-			"give order: want the secret that the order names, of at most %d bytes", maxSecret)
+			"give order: want the secret that the order names, of at most %d bytes", maxSecretBytes)
 	}
 	if _, err := c.rounds.StoreBlob(ctx, secret); err != nil {
 		return status.Errorf(codes.Unavailable, "give order: %v", err)
@@ -116,7 +116,7 @@ func (c ordersService) Sync(
 	s, who, member := c.replica.State(), caller(ctx), caller(ctx).Role == seal.RoleNode
 	if !member {
 		var err error
-		who, err = asker(cmp.Or(req.Member, &choirv1.MembershipRequest{}), c.roots(), c.deps.Now())
+		who, err = requester(cmp.Or(req.Member, &choirv1.MembershipRequest{}), c.roots(), c.deps.Now())
 		if err != nil || who.Role != seal.RoleNode || !bytes.Equal(s.NodeKey(who.Name), who.Key) {
 			return nil, status.Error(codes.InvalidArgument, "sync orders: want a node that has enrolled")
 		}
@@ -129,10 +129,10 @@ func (c ordersService) Sync(
 		own = slices.DeleteFunc(slices.Clone(own),
 			func(o audit.OrderState) bool { return o.Order.Action != audit.OrderRecall })
 	}
-	reply := &choirv1.SyncOrdersReply{News: orderNews(own, who.Name, s.Speaks())}
+	reply := &choirv1.SyncOrdersReply{News: orderSummary(own, who.Name, s.Speaks())}
 	for _, o := range own {
 		_, known := slices.BinarySearch(req.Known, o.Order.Number)
-		if known || !o.Order.IsFor(who.Name) || len(reply.Orders) == ordersAtOnce {
+		if known || !o.Order.IsFor(who.Name) || len(reply.Orders) == maxOrdersPerReply {
 			continue
 		}
 		proven, err := c.proveOrder(ctx, s, o)
@@ -148,7 +148,7 @@ func (c ordersService) proveOrder(
 	ctx context.Context, s *state.State, o audit.OrderState,
 ) (_ *choirv1.ProvenOrder, err error) {
 	out := &choirv1.ProvenOrder{Proof: c.attester.prove(ctx,
-		func(held *attested) (uint64, bool) { return o.Leaf, o.Leaf < held.Size })}
+		func(held *attestedHead) (uint64, bool) { return o.Leaf, o.Leaf < held.Size })}
 	if out.Proof == nil {
 		return nil, status.Errorf(codes.Unavailable, "no majority has signed order %d", o.Order.Number)
 	}
@@ -160,8 +160,8 @@ func (c ordersService) proveOrder(
 	return out, nil
 }
 
-// orderNews sums up the orders for a node. It is nil if there are none.
-func orderNews(all audit.Orders, node string, speaks uint32) (news *choirv1.OrderNews) {
+// orderSummary sums up the orders for a node. It is nil if there are none.
+func orderSummary(all audit.Orders, node string, speaks uint32) (news *choirv1.OrderNews) {
 	for _, o := range all {
 		if !o.Order.IsFor(node) {
 			continue

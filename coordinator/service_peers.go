@@ -29,7 +29,7 @@ type peersService struct {
 func (c peersService) Propose(
 	ctx context.Context, req *choirv1.ProposeRequest,
 ) (*choirv1.ProposeReply, error) {
-	if err := mayPropose(caller(ctx), c.replica.State().Cluster, req.Command); err != nil {
+	if err := checkProposal(caller(ctx), c.replica.State().Cluster, req.Command); err != nil {
 		return nil, status.Errorf(codes.PermissionDenied, "propose: %v", err)
 	}
 	index, err := c.replica.Propose(ctx, req.Command)
@@ -49,9 +49,9 @@ func (c peersService) Propose(
 	return nil, status.Errorf(codes.Unavailable, "propose: %v", err)
 }
 
-// mayPropose refuses a command in which a coordinator speaks for another: an epoch key that it has
+// checkProposal refuses a command in which a coordinator speaks for another: an epoch key that it has
 // not signed, or a batch that it did not add up. Apply refuses commands that cannot be decoded.
-func mayPropose(who seal.Identity, cluster string, command []byte) error {
+func checkProposal(who seal.Identity, cluster string, command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil {
 		return nil
@@ -77,37 +77,37 @@ func (c peersService) Presence(
 	_ context.Context, req *choirv1.PresenceRequest,
 ) (*choirv1.PresenceReply, error) {
 	s := c.replica.State()
-	reply := c.self(s)
+	reply := c.selfStatus(s)
 	if req.Masking != "" {
-		reply.Masking = c.rounds.OwnReport(req.Masking)
+		reply.Masking = c.rounds.MaskingReport(req.Masking)
 		return reply, nil
 	}
 	if req.TrainerFailures {
-		reply.TrainerFailures = c.presence.OwnTrainerFailures(req.Job)
+		reply.TrainerFailures = c.presence.LocalTrainerFailures(req.Job)
 		return reply, nil
 	}
 	if len(req.Conditions) > 0 {
-		reply.Conditions = c.presence.OwnConditions(req.Conditions)
+		reply.Conditions = c.presence.LocalConditions(req.Conditions)
 		return reply, nil
 	}
 	if req.Declined == nil && req.Job == "" { // rounds ask often, and do not need it
-		reply.Trouble, reply.TroubleCause = reasonpb.Encode(c.trouble())
-		reply.DiskBytes = c.usage.look(c.deps.Now()).bytes
+		reply.Trouble, reply.TroubleCause = reasonpb.Encode(c.healthProblem())
+		reply.DiskBytes = c.diskUsage.get(c.deps.Now()).bytes
 	}
-	reply.Traffic = c.meter.Own(req.Job)
+	reply.Traffic = c.meter.LocalReading(req.Job)
 	if req.Resign {
 		reply.Resignation = c.resign(s)
 	}
 	if req.Canary != nil {
 		reply.Serving = c.canaries.Of(req.Canary, c.deps.Now())
 	}
-	if s.Cluster != "" && c.shows(s) {
+	if s.Cluster != "" && c.usesAgreedCertificates(s) {
 		// nodes that get the list call its signers, which must show their new certificates by then
 		r := s.PresentRoster()
 		reply.Roster, reply.RosterSignature = r.Version,
 			r.Sign(c.cfg.Name, c.certificates.Load().key()).Signature
 	}
-	c.presence.Answer(req, reply)
+	c.presence.FillReply(req, reply)
 	return reply, nil
 }
 
@@ -138,7 +138,7 @@ func (c peersService) SignHead(
 	}
 	sig := c.attester.signHead(audit.Head{Cluster: s.Cluster, Size: req.Size, Root: root})
 	return &choirv1.SignHeadReply{
-		Signature: &choirv1.Signature{Signer: sig.Signer, Signature: sig.Signature}, Chain: c.shown(),
+		Signature: &choirv1.Signature{Signer: sig.Signer, Signature: sig.Signature}, Chain: c.ownChain(),
 	}, nil
 }
 
@@ -154,8 +154,8 @@ func (c peersService) Committed(
 	return &choirv1.CommittedReply{Index: index}, nil
 }
 
-// self is what this coordinator tells peers about itself.
-func (c *Coordinator) self(s *state.State) *choirv1.PresenceReply {
+// selfStatus is what this coordinator tells peers about itself.
+func (c *Coordinator) selfStatus(s *state.State) *choirv1.PresenceReply {
 	return &choirv1.PresenceReply{Applied: s.Index, Issuer: c.certificates.Load().issuer.Certificate,
 		Protocol: protocol.Current, Version: c.deps.Version}
 }

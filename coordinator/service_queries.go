@@ -31,7 +31,7 @@ func (c queriesService) Ask(
 		return nil, status.Errorf(codes.FailedPrecondition, "ask: queries need protocol %d, and the "+
 			"coordinators have agreed on %d; upgrade all of them",
 			protocol.Queries.Version(), s.Speaks())
-	case c.wasAsked(req.Spec): // the reply was lost
+	case c.isSubmitted(req.Spec): // the reply was lost
 		return &choirv1.AskReply{}, nil
 	}
 	_, err := c.submit(ctx, &choirv1.SubmitJobRequest{Spec: req.Spec}, func() error { return nil })
@@ -41,15 +41,15 @@ func (c queriesService) Ask(
 	return &choirv1.AskReply{}, nil
 }
 
-// wasAsked reports whether the log has this very query, perhaps with its schema in a blob.
-func (c queriesService) wasAsked(spec *choirv1.JobSpec) bool {
+// isSubmitted reports whether the log has this very query, perhaps with its schema in a blob.
+func (c queriesService) isSubmitted(spec *choirv1.JobSpec) bool {
 	s, outline := c.replica.State(), proto.CloneOf(spec)
-	return submitted(s, spec) ||
-		s.Jobs[spec.Name].IsQuery() && jobspec.Outline(outline) == nil && submitted(s, outline)
+	return isSubmitted(s, spec) ||
+		s.Jobs[spec.Name].IsQuery() && jobspec.Outline(outline) == nil && isSubmitted(s, outline)
 }
 
-// answerPiece is the size of an answer's pieces, in bytes.
-const answerPiece = 256 << 10
+// resultChunkBytes is the size of an answer's pieces, in bytes.
+const resultChunkBytes = 256 << 10
 
 // GetAnswer sends a query and its answer. An open round always finishes, so an officer's halt or
 // new policy holds the answer back here.
@@ -76,7 +76,7 @@ func (c queriesService) GetAnswer(
 	if err != nil {
 		return status.Errorf(codes.Unavailable, "read the answer of query %s: %v", j.Name, err)
 	}
-	for piece := range slices.Chunk(answer, answerPiece) {
+	for piece := range slices.Chunk(answer, resultChunkBytes) {
 		if err := stream.Send(&choirv1.GetAnswerReply{Answer: piece, Spec: spec}); err != nil {
 			return err
 		}

@@ -63,7 +63,7 @@ func (c rolloutsService) Promote(
 		return nil, err
 	}
 	if rel.Canary != nil && !req.Force {
-		if err := refusal(rel, c.judge(ctx, rel)); err != nil {
+		if err := promotionError(rel, c.evaluateCanary(ctx, rel)); err != nil {
 			return nil, err
 		}
 	}
@@ -117,8 +117,8 @@ func (c rolloutsService) Push(stream choirv1.Rollouts_PushServer) error {
 	return stream.SendAndClose(reply)
 }
 
-// judge asks all coordinators what nodes reported about a canary, and adds it to its description.
-func (c *Coordinator) judge(ctx context.Context, rel *choirv1.Release) canary.Verdict {
+// evaluateCanary asks all coordinators what nodes reported about a canary, and adds it to its description.
+func (c *Coordinator) evaluateCanary(ctx context.Context, rel *choirv1.Release) canary.Verdict {
 	s := c.replica.State()
 	ref := &choirv1.ReleaseRef{Model: rel.Model, Version: rel.Version}
 	reports := c.canaries.Of(ref, c.deps.Now())
@@ -147,8 +147,8 @@ func (c *Coordinator) judge(ctx context.Context, rel *choirv1.Release) canary.Ve
 	return v
 }
 
-// refusal returns why a release is not promoted, nil if nothing speaks against it.
-func refusal(rel *choirv1.Release, v canary.Verdict) error {
+// promotionError returns why a release is not promoted, nil if nothing speaks against it.
+func promotionError(rel *choirv1.Release, v canary.Verdict) error {
 	reason := rpc.CanaryWorse
 	why := fmt.Sprintf("is worse than release %d: %s", rel.Canary.After, v.Worse)
 	switch {

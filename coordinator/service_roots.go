@@ -32,7 +32,7 @@ func (c operatorsService) ListCertificates(
 			&choirv1.RootStatus{Certificate: r.Root, Cross: r.Cross, Retired: r.Retired})
 	}
 	reply.Roots = append(reply.Roots, &choirv1.RootStatus{Certificate: s.Root})
-	answers := c.answers(ctx, s)
+	answers := c.voterReplies(ctx, s)
 	for _, v := range s.Coordinators {
 		reply.Coordinators = append(reply.Coordinators,
 			&choirv1.CertifiedCoordinator{Name: v.Name, Chain: v.Chain, Issuer: issuerOf(v, answers)})
@@ -55,12 +55,12 @@ func (c operatorsService) ListCertificates(
 	return reply, nil
 }
 
-// answers are what all voters, including this one, tell about themselves.
-func (c *Coordinator) answers(
+// voterReplies are what all voters, including this one, tell about themselves.
+func (c *Coordinator) voterReplies(
 	ctx context.Context, s *state.State,
 ) map[string]*choirv1.PresenceReply {
 	answers := c.peers.Ask(ctx, s.Coordinators, &choirv1.PresenceRequest{})
-	answers[c.cfg.Name] = c.self(s)
+	answers[c.cfg.Name] = c.selfStatus(s)
 	return answers
 }
 

@@ -34,7 +34,7 @@ func (c successionsService) Succeed(
 	s := c.replica.State()
 	switch {
 	case r.From == "" && r.Basis == audit.BasisUnspent:
-		return &choirv1.SucceedReply{}, nobodyElsePaid(s, r.Node)
+		return &choirv1.SucceedReply{}, checkNoOtherSpender(s, r.Node)
 	case s.Nodes[r.From].Key == nil || len(req.Key) > 0 && !bytes.Equal(req.Key, s.Nodes[r.From].Key):
 		return nil, status.Errorf(codes.NotFound, "node %.64q was never in this federation", r.From)
 	case r.From != r.Node: // a node that has lost its own ledger only asks
@@ -84,8 +84,8 @@ func (c successionsService) commitSuccession(ctx context.Context, r *audit.Succe
 	return nil
 }
 
-// nobodyElsePaid answers for a backup that does not name its node.
-func nobodyElsePaid(s *state.State, caller string) error {
+// checkNoOtherSpender answers for a backup that does not name its node.
+func checkNoOtherSpender(s *state.State, caller string) error {
 	for node := range s.Nodes {
 		if node != caller && s.Ledger.HasPaid(node) {
 			return status.Error(codes.FailedPrecondition,

@@ -34,7 +34,7 @@ func (c *Coordinator) streamChain(
 			skip -= d.Bytes
 			continue
 		}
-		err := c.blobs.Serve(ctx, d.Blob, skip, publicChunk, func(part *choirv1.BlobChunk) error {
+		err := c.blobs.Serve(ctx, d.Blob, skip, minPublicChunk, func(part *choirv1.BlobChunk) error {
 			next := m
 			next.Data, m = part.Data, &choirv1.BlobChunk{}
 			return send(next)
@@ -72,10 +72,10 @@ func droppedShadows(was, now *state.Job) []state.Digest {
 		func(id state.Digest) bool { return slices.Contains(stay, id) })
 }
 
-// doneWith returns those of some jobs whose models a node need not keep. They have ended, and have
+// releasableJobs returns those of some jobs whose models a node need not keep. They have ended, and have
 // no canary whose release the node may still get.
-func doneWith(s *state.State, jobs []string) (done []string) {
-	for _, name := range jobs[:min(len(jobs), maxUncertain)] {
+func releasableJobs(s *state.State, jobs []string) (done []string) {
+	for _, name := range jobs[:min(len(jobs), maxOutcomeQueries)] {
 		if s.Jobs[name].Ended() && !slices.ContainsFunc(canary.Running(s),
 			func(ref *choirv1.ReleaseRef) bool {
 				r, _ := s.Release(ref.Model, ref.Version)

@@ -47,7 +47,7 @@ func stopWhileAMachineIsGone(t *testing.T, role string) {
 			return m.replica.Raft.State() == raft.Leader
 		})
 	}
-	hole.Swallow() // it reaches nobody any more
+	hole.Drop() // it reaches nobody any more
 	pause.For(t.Context(), time.Second)
 	f.mu.Lock()
 	delete(f.running, name)

@@ -50,14 +50,14 @@ func (c *Coordinator) submit(
 		return nil, err
 	}
 	if req.FitDuration && protocol.ExtendedAttempts.In(c.replica.State().Speaks()) {
-		req.Spec.LongestMs = uint64(rounds.LongestAttempt.Milliseconds())
+		req.Spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
 	}
 	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
 	if cmd.Baseline, err = c.rounds.FirstBaseline(ctx, req.Spec); err != nil {
 		return nil, rpcError("submit job", err)
 	}
 	cmd.Renews = protocol.RunPlans.In(c.replica.State().Speaks()) && renewsByDefault(req.Spec)
-	if err := c.complete(ctx, "submit job", cmd); err != nil {
+	if err := c.completeSubmission(ctx, "submit job", cmd); err != nil {
 		return nil, err
 	}
 	if err := c.requireOfficer(ctx); err != nil {
@@ -65,7 +65,7 @@ func (c *Coordinator) submit(
 	}
 	err = c.proposer.Commit(ctx, &choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd},
 		Weights: c.rounds.Weights(ctx, req.Spec.StartModel)},
-		func(s *state.State) bool { return submitted(s, cmd.Spec) })
+		func(s *state.State) bool { return isSubmitted(s, cmd.Spec) })
 	if errors.Is(err, state.ErrExists) && c.replica.State().Deleted[req.Spec.Name] {
 		return nil, rpc.WithReason(rpcError("submit job", err), rpc.NameDeleted)
 	}
@@ -78,7 +78,7 @@ func (c *Coordinator) submit(
 	}
 	s := c.replica.State()
 	return &choirv1.SubmitJobReply{Name: req.Spec.Name,
-		Warnings: rounds.Caveats(s, s.Jobs[req.Spec.Name])}, nil
+		Warnings: rounds.PrivacyWarnings(s, s.Jobs[req.Spec.Name])}, nil
 }
 
 // checkJob refuses a job that cannot run, stores its public sets, and returns the memory it needs.
@@ -112,8 +112,8 @@ func (c *Coordinator) checkJob(
 	return needs, nil
 }
 
-// complete adds to a command what Apply needs for the job's terms, and fits it into the log.
-func (c *Coordinator) complete(
+// completeSubmission adds to a command what Apply needs for the job's terms, and fits it into the log.
+func (c *Coordinator) completeSubmission(
 	ctx context.Context, doing string, cmd *choirv1.SubmitJob,
 ) (err error) {
 	speaks := c.replica.State().Speaks()
@@ -127,7 +127,7 @@ func (c *Coordinator) complete(
 	if err != nil {
 		return status.Errorf(codes.InvalidArgument, "%s: %v", doing, err)
 	}
-	return c.fitIntoLog(ctx, cmd)
+	return c.offloadSchema(ctx, cmd)
 }
 
 // renewsByDefault reports whether the terms of a new job say that it renews its statistics. Only
@@ -136,8 +136,8 @@ func renewsByDefault(spec *choirv1.JobSpec) bool {
 	return spec.EveryMs > 0 && len(spec.Schema) > 0 && jobspec.Declare(spec).NeedsSets()
 }
 
-// submitted reports whether the state holds a job with exactly this specification.
-func submitted(s *state.State, spec *choirv1.JobSpec) bool {
+// isSubmitted reports whether the state holds a job with exactly this specification.
+func isSubmitted(s *state.State, spec *choirv1.JobSpec) bool {
 	j, ok := s.Jobs[spec.Name]
 	return ok && proto.Equal(j.MustSpec(), spec)
 }

@@ -12,8 +12,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// trust is a lineage of roots, with the state that it was read from.
-type trust struct {
+// rootCache is a lineage of roots, with the state that it was read from.
+type rootCache struct {
 	present []byte // certificate in the state
 	own     *x509.Certificate
 	roots   seal.Lineage
@@ -23,16 +23,16 @@ type trust struct {
 // Until the state knows the root that certified this coordinator, that root alone counts.
 func (c *Coordinator) roots() seal.Lineage {
 	s, own := c.replica.State(), c.certificates.Load().root
-	if t := c.believed.Load(); t != nil && bytes.Equal(t.present, s.Root) && t.own == own {
+	if t := c.trustedRoots.Load(); t != nil && bytes.Equal(t.present, s.Root) && t.own == own {
 		return t.roots
 	}
-	t := &trust{present: s.Root, own: own, roots: seal.LineageFrom(own)}
+	t := &rootCache{present: s.Root, own: own, roots: seal.LineageFrom(own)}
 	if roots, err := lineageOf(s); err == nil {
 		if _, ok := roots.Find(seal.Fingerprint(own.Raw)); ok {
 			t.roots = roots
 		}
 	}
-	c.believed.Store(t)
+	c.trustedRoots.Store(t)
 	return t.roots
 }
 
@@ -56,7 +56,7 @@ func (c *Coordinator) serverTLS() *tls.Config {
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 			return seal.ServerTLS(c.certificates.Load().credential, c.roots(), c.deps.Now,
 				cluster.Protocols(),
-				c.greet), nil
+				c.admitHandshake), nil
 		},
 	}
 }
@@ -83,7 +83,7 @@ func (c *Coordinator) clientTLS(proto string, want func(seal.Identity) error) *t
 		if err != nil {
 			return err
 		}
-		return c.greet(id)
+		return c.admitHandshake(id)
 	}
 	return config
 }

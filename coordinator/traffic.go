@@ -120,6 +120,6 @@ func (p meteredPeers) AskResponsive(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
 	replies := p.peers.AskResponsive(ctx, voters, req)
-	p.meter.Hear(req.Job, replies)
+	p.meter.RecordPeers(req.Job, replies)
 	return replies
 }

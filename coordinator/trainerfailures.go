@@ -16,7 +16,7 @@ func (c operatorsService) trainerFailures(
 	ctx context.Context, s *state.State, j *state.Job,
 ) []*choirv1.TrainerFailure {
 	if !j.Declared().Family.Has(capability.Trainer) || caller(ctx).Role != seal.RoleOperator ||
-		monitor.WhyNoFigures(s) != "" {
+		monitor.WhyNoMetrics(s) != "" {
 		return nil
 	}
 	return c.presence.TrainerFailures(ctx, s, j.Name)

@@ -40,7 +40,7 @@ func (c faultyConn) Read(b []byte) (int, error) {
 	fresh := c.in.Buffered() == 0
 	n, err := c.in.Read(b)
 	if err == nil && fresh && c.fault() == answersLate {
-		time.Sleep(confirmTry + 200*time.Millisecond)
+		time.Sleep(confirmAttemptTimeout + 200*time.Millisecond)
 	}
 	return n, err
 }
@@ -121,7 +121,7 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 			f.member(v.Name).replica.RaftLog.ReadOnly.Store(true)
 		}
 		for _, v := range f.voters {
-			if err := f.member(v.Name).upToDate.catchUp(f.ctx()); err != nil {
+			if err := f.member(v.Name).freshness.catchUp(f.ctx()); err != nil {
 				t.Errorf("%s: %v", v.Name, err)
 			}
 		}
@@ -130,7 +130,7 @@ func TestReadsAreConfirmedOnFullDisks(t *testing.T) {
 		_ = old.replica.RaftLog.DB.Close() // from now on the write itself fails
 		old.replica.AnnounceCommit()
 		time.Sleep(5 * time.Second)
-		if err := old.upToDate.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err), "disk takes no more") {
+		if err := old.freshness.confirm(f.ctx()); !strings.Contains(fmt.Sprint(err), "disk takes no more") {
 			t.Errorf("without a leader: %v", err)
 		}
 	})

@@ -33,13 +33,13 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	if out := c.lostOutcome(key, node, digest); out != nil {
 		return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
 	}
-	s, err := c.known(stream.Context(), key)
+	s, err := c.awaitAttempt(stream.Context(), key)
 	if err != nil {
 		return status.Errorf(codes.NotFound, "upload: %v", err)
 	}
 	out := c.outcome(s, key, node, digest)
 	switch {
-	case out.GetPending() && !c.opens(s, key):
+	case out.GetPending() && !c.canDecrypt(s, key):
 		return status.Errorf(codes.Unavailable,
 			"upload: coordinator %s came after the round began and cannot open its updates; send to another",
 			c.cfg.Name)
@@ -49,12 +49,12 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 				return status.Errorf(codes.Unavailable, "upload: send to another coordinator: %v", err)
 			}
 		}
-		defer c.busy()()
+		defer c.trackUpload()()
 		u, err := c.rounds.Ingest(stream, s, key, node, h)
 		if err != nil {
 			return c.rounds.Reject(key, node, err)
 		}
-		if out, err = c.decided(stream.Context(), key, node, digest, u.Dropped); err != nil {
+		if out, err = c.awaitOutcome(stream.Context(), key, node, digest, u.Dropped); err != nil {
 			return err
 		}
 	case conflicts(s, key, node, digest):
@@ -69,10 +69,10 @@ func (c nodesService) Upload(stream choirv1.Nodes_UploadServer) error {
 	return stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}})
 }
 
-// opens reports whether updates of the round are sealed to this coordinator.
-func (c nodesService) opens(s *state.State, key attempt.ID) bool {
+// canDecrypt reports whether updates of the round are sealed to this coordinator.
+func (c nodesService) canDecrypt(s *state.State, key attempt.ID) bool {
 	r := key.In(s)
-	return r == nil || c.rounds.Opens(s, r)
+	return r == nil || c.rounds.CanDecrypt(s, r)
 }
 
 // conflicts reports whether a different update of the node is counted in the attempt, and no
@@ -86,8 +86,8 @@ func conflicts(s *state.State, key attempt.ID, node string, digest state.Digest)
 	return counted && a.Update != digest
 }
 
-// decided waits for the outcome of an update that is in a batch here.
-func (c nodesService) decided(
+// awaitOutcome waits for the outcome of an update that is in a batch here.
+func (c nodesService) awaitOutcome(
 	ctx context.Context, key attempt.ID, node string, update state.Digest, dropped <-chan struct{},
 ) (*choirv1.Outcome, error) {
 	for {
@@ -95,13 +95,13 @@ func (c nodesService) decided(
 		if out := c.outcome(c.replica.State(), key, node, update); !out.GetPending() {
 			return out, nil
 		}
-		turned, doubt := c.upToDate.look()
-		if doubt != nil {
-			return nil, status.Errorf(codes.Unavailable, "upload: %v; send to another", doubt)
+		freshnessChanged, staleErr := c.freshness.status()
+		if staleErr != nil {
+			return nil, status.Errorf(codes.Unavailable, "upload: %v; send to another", staleErr)
 		}
 		select {
 		case <-changed:
-		case <-turned:
+		case <-freshnessChanged:
 		case <-dropped:
 			return nil, status.Error(codes.Unavailable, "the batch was not committed; send again")
 		case <-c.stopping:

@@ -16,8 +16,8 @@ func (c *Coordinator) watch(ctx context.Context) {
 		changed := c.replica.Changed()
 		now := c.replica.State()
 		c.report(seen, now)
-		if rounds.IsNews(seen, now) {
-			c.rounds.News.Tell()
+		if rounds.ShouldNotify(seen, now) {
+			c.rounds.Notifier.Notify()
 		}
 		seen = now
 		select {
@@ -46,9 +46,9 @@ func (c *Coordinator) report(old, now *state.State) {
 
 func (c *Coordinator) reportJob(was, now *state.Job) {
 	if was != nil {
-		c.upkeep.past.add(c.deps.Now(), droppedShadows(was, now)...)
+		c.blobKeeper.obsolete.add(c.deps.Now(), droppedShadows(was, now)...)
 	}
-	before := stillKept(was, now)
+	before := retainedRounds(was, now)
 	for i, r := range now.Rounds {
 		var old *state.Round
 		if i < len(before) {
@@ -60,8 +60,8 @@ func (c *Coordinator) reportJob(was, now *state.Job) {
 	}
 }
 
-// stillKept returns a job's earlier rounds without those that it has dropped since. was may be nil.
-func stillKept(was, now *state.Job) []*state.Round {
+// retainedRounds returns a job's earlier rounds without those that it has dropped since. was may be nil.
+func retainedRounds(was, now *state.Job) []*state.Round {
 	if was == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (c *Coordinator) reportRound(job string, old, now *state.Round) {
 		}
 	}
 	if now.Over() && (old == nil || !old.Over()) {
-		c.upkeep.past.add(c.deps.Now(), rounds.Blobs(now)...)
+		c.blobKeeper.obsolete.add(c.deps.Now(), rounds.Blobs(now)...)
 		if c.endedSinceStart(now) {
 			c.roundEnded(job, now)
 		}
@@ -113,10 +113,10 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 		}
 	}
 	defer c.rounds.Openings.Forget(job)
-	if r.Phase == state.PhaseClosed && r.Opened > c.upToDate.start().Index {
+	if r.Phase == state.PhaseClosed && r.Opened > c.freshness.firstFreshState().Index {
 		// otherwise the round opened before this coordinator looked
 		took := c.deps.Now().Sub(c.rounds.Openings.Of(r.Key(job)).At)
-		c.metrics.took.WithLabelValues(rpc.KindName(r.Kind)).Set(took.Seconds())
+		c.metrics.roundSeconds.WithLabelValues(rpc.KindName(r.Kind)).Set(took.Seconds())
 	}
 	if leader, _ := c.replica.Leader(); leader == c.cfg.Name {
 		c.deps.Log.Info("round is "+r.Phase, "job", job, "round", r.Number, "attempt", r.Attempt, "kind",
@@ -128,7 +128,7 @@ func (c *Coordinator) roundEnded(job string, r *state.Round) {
 // endedSinceStart reports whether a round ended after this coordinator was first up to date.
 // Earlier ends are read again from the log at each start.
 func (c *Coordinator) endedSinceStart(r *state.Round) bool {
-	start := c.upToDate.start()
+	start := c.freshness.firstFreshState()
 	return start != nil && r.Ended > start.Index
 }
 

@@ -29,7 +29,7 @@ func (s *State) heldByRecall(j *Job, r Release) *reasons.Reason {
 	if other || !protocol.JobUpdates.In(s.Speaks()) {
 		fix = reasons.New(reasons.FixRollBackOr, fix)
 	}
-	return held(r, reasons.BaselineRecalled, fix)
+	return holdReason(r, reasons.BaselineRecalled, fix)
 }
 
 // reasonAfterRecall returns a job's reason without what a recall has made untrue, and what has

@@ -28,10 +28,10 @@ func TestARestingJobTellsOfARecallAtOnce(t *testing.T) {
 	d.recall(2)
 	want(false, "its release 2 was recalled, and nodes get release 3")
 	d.recall(1)
-	const cure = "release 3 of m was recalled; to train anew, change a setting with choir job update"
-	want(true, cure)
+	const fix = "release 3 of m was recalled; to train anew, change a setting with choir job update"
+	want(true, fix)
 	err := d.control("continue", 0)
-	if !errors.Is(err, state.ErrState) || !strings.Contains(err.Error(), cure) {
+	if !errors.Is(err, state.ErrState) || !strings.Contains(err.Error(), fix) {
 		t.Errorf("continue: %v", err)
 	}
 }

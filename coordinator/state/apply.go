@@ -184,9 +184,9 @@ func (t *transition) record(r audit.Record) {
 	t.Log, t.Ledger = t.Log.Append(audit.Encode(r)), t.Ledger.After(r)
 }
 
-// date records a command's time in Unix milliseconds, if it has one and the day has changed.
+// recordDate records a command's time in Unix milliseconds, if it has one and the day has changed.
 // The time of a person's act has been recorded already, and comes first.
-func (t *transition) date(ms int64) {
+func (t *transition) recordDate(ms int64) {
 	if day := ms / dayMS; ms > 0 && day != t.Day && t.by.person == nil {
 		t.Day = day
 		t.record(&audit.Dated{TimeMS: ms})
@@ -245,8 +245,8 @@ func digest(field string, b []byte) (Digest, error) {
 	return Digest{}, fmt.Errorf("%w: %s: a digest of zeros stands for an absent one", ErrFormat, field)
 }
 
-// optional converts a digest that may be absent. An absent one is zero.
-func optional(field string, b []byte) (Digest, error) {
+// optionalDigest converts a digest that may be absent. An absent one is zero.
+func optionalDigest(field string, b []byte) (Digest, error) {
 	if len(b) == 0 {
 		return Digest{}, nil
 	}

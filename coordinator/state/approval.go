@@ -91,14 +91,14 @@ func (s *State) TermRecords(job string) (records []audit.Record) {
 			kind != audit.KindRestored && !bytes.Contains(raw, []byte(job)) { // saves decoding
 			continue
 		}
-		if r, _ := audit.Decode(raw); concerns(r, job) {
+		if r, _ := audit.Decode(raw); isAboutJob(r, job) {
 			records = append(records, r)
 		}
 	}
 	return records
 }
 
-func concerns(record audit.Record, job string) bool {
+func isAboutJob(record audit.Record, job string) bool {
 	switch r := record.(type) {
 	case *audit.JobSubmitted:
 		return r.Job == job
@@ -125,10 +125,10 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 	for _, record := range s.TermRecords(job) {
 		switch r := record.(type) {
 		case *audit.Decision:
-			j.obey(r)
+			j.applyDecision(r)
 		case *audit.JobControlled:
 			added += r.Rounds
-			j.outgrow(r.Rounds)
+			j.expireLimitedApproval(r.Rounds)
 			if r.Action == ActionRegroup {
 				j.dropApproval()
 			}
@@ -143,10 +143,10 @@ func (s *State) replayTerms(job string) (added uint64, j *Job) {
 	return added, j
 }
 
-// obey notes an officer's approval or halt.
-func (j *Job) obey(d *audit.Decision) {
+// applyDecision notes an officer's approval or halt.
+func (j *Job) applyDecision(d *audit.Decision) {
 	j.Approved, j.Halted, j.Limits = d.Officer, "", d.Limits
-	j.judgeUpdate(d)
+	j.applyDecisionToUpdate(d)
 	if d.Action == audit.DecideHalt {
 		j.dropApproval()
 		j.Halted = strings.TrimSuffix("halted by officer "+d.Officer+": "+d.Reason, ": ")
@@ -155,8 +155,8 @@ func (j *Job) obey(d *audit.Decision) {
 
 func (j *Job) dropApproval() { j.Approved, j.Limits = "", audit.Limits{} }
 
-// outgrow ends an approval with limits when an operator adds rounds. The limits stay, to tell why.
-func (j *Job) outgrow(rounds uint64) {
+// expireLimitedApproval ends an approval with limits when an operator adds rounds. The limits stay, to tell why.
+func (j *Job) expireLimitedApproval(rounds uint64) {
 	if rounds > 0 && j.Limits.Set {
 		j.Approved = ""
 	}

@@ -53,7 +53,7 @@ func (s *State) AvoidsPlain(spec *choirv1.JobSpec) bool {
 // the served release means to replace that release.
 func (t *transition) firstBaseline(j *Job, c *choirv1.SubmitJob) {
 	switch r, ok := t.Baseline(c.Spec); {
-	case !ok || r.Version != c.Baseline.GetVersion(): // whyOvertaken sees a newer one
+	case !ok || r.Version != c.Baseline.GetVersion(): // whySuperseded sees a newer one
 	case c.Baseline.Comparable && !r.Deleted:
 		j.Served = r.Variants[0].Blob
 		t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version})
@@ -83,13 +83,13 @@ func (s *State) whyHeld(
 	case s.IsRecalled(r):
 		return s.heldByRecall(j, r), nil
 	case r.Deleted:
-		return held(r, reasons.BaselineDeleted, fix), nil
+		return holdReason(r, reasons.BaselineDeleted, fix), nil
 	case j.PrivateOnly && !s.IsPrivate(r):
-		return held(r, reasons.BaselineNotPrivate), nil
+		return holdReason(r, reasons.BaselineNotPrivate), nil
 	case !b.Comparable:
-		return held(r, reasons.BaselineOtherSchema, fix), nil
-	case len(b.Start) == 0 && released && !j.mayOutgrow(r): // its model was taken back or replaced
-		return held(r, reasons.BaselineOtherArchitecture, fix), nil
+		return holdReason(r, reasons.BaselineOtherSchema, fix), nil
+	case len(b.Start) == 0 && released && !j.mayLeaveBaseline(r): // its model was taken back or replaced
+		return holdReason(r, reasons.BaselineOtherArchitecture, fix), nil
 	}
 	return s.whyUndecided(j, r), nil
 }
@@ -97,22 +97,22 @@ func (s *State) whyHeld(
 // whyUndecided says which decision about the served release a job waits for, empty if none.
 func (s *State) whyUndecided(j *Job, r Release) *reasons.Reason {
 	if r.IsCanary() && (r.Job != j.Name || r.From > 0) {
-		return held(r, reasons.BaselineIsCanary)
+		return holdReason(r, reasons.BaselineIsCanary)
 	}
-	if s.standing(r.Job).Halted != "" {
-		return held(r, reasons.BaselineHalted, r.Job)
+	if s.jobWithDecisions(r.Job).Halted != "" {
+		return holdReason(r, reasons.BaselineHalted, r.Job)
 	}
 	return nil
 }
 
-// held returns the reason of a job that a release puts on hold.
-func held(r Release, code reasons.Code, more ...any) *reasons.Reason {
+// holdReason returns the reason of a job that a release puts on hold.
+func holdReason(r Release, code reasons.Code, more ...any) *reasons.Reason {
 	args := append([]any{r.Version, r.Model}, more...)
 	return reasons.New(reasons.OnHold, reasons.New(code, args...))
 }
 
-// follow makes the served release the start of a run that whyHeld has allowed.
-func (t *transition) follow(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (err error) {
+// startFromServed makes the served release the start of a run that whyHeld has allowed.
+func (t *transition) startFromServed(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) (err error) {
 	r, ok := t.Baseline(spec)
 	if !ok || r.Version == j.Replaces {
 		return nil
@@ -126,20 +126,20 @@ func (t *transition) follow(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) 
 	if r.Job == j.Name && !j.carriesOver(r, b) { // trainAgain has taken its model as it is
 		return nil
 	}
-	if j.From, err = optional("start", b.Start); err != nil {
+	if j.From, err = optionalDigest("start", b.Start); err != nil {
 		return err
 	}
 	if !j.From.IsZero() {
-		j.startOver(j.From)
+		j.restartFrom(j.From)
 	}
 	t.record(&audit.Baseline{Job: j.Name, Model: r.Model, Version: r.Version, Start: j.From})
 	return nil
 }
 
-// stillToBeat returns the model to beat for a job that an operator gives more rounds. They go on
+// continuedBaseline returns the model to beat for a job that an operator gives more rounds. They go on
 // from the job's last model. If a person has released another meanwhile, it returns zero, and
-// whyOvertaken keeps the result out.
-func (s *State) stillToBeat(j *Job, spec *choirv1.JobSpec) Digest {
+// whySuperseded keeps the result out.
+func (s *State) continuedBaseline(j *Job, spec *choirv1.JobSpec) Digest {
 	r, ok := s.Baseline(spec)
 	switch {
 	case !ok:
@@ -150,14 +150,14 @@ func (s *State) stillToBeat(j *Job, spec *choirv1.JobSpec) Digest {
 	return Digest{}
 }
 
-// whyOvertaken says why a run releases nothing whatever it measured, empty if its figures decide.
-func (s *State) whyOvertaken(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
+// whySuperseded says why a run releases nothing whatever it measured, empty if its figures decide.
+func (s *State) whySuperseded(j *Job, spec *choirv1.JobSpec) *reasons.Reason {
 	r, ok := s.Baseline(spec)
 	switch {
 	case !ok || r.Version == j.Replaces:
 		return nil
 	case r.Variants[0].Blob != j.Served:
-		return held(r, reasons.BaselineIsNewer)
+		return holdReason(r, reasons.BaselineIsNewer)
 	}
 	return s.whyUndecided(j, r)
 }

@@ -61,7 +61,7 @@ func (t *transition) acceptBatch(c *choirv1.AcceptBatch) error {
 	if r.Weight+batch.Weight > fedavg.MaxTotalWeight {
 		return fmt.Errorf("batch of weight %d: %w", batch.Weight, fedavg.ErrTooMuch)
 	}
-	if err := t.counting(j, r, spec).accept(batch); err != nil {
+	if err := t.countingRules(j, r, spec).accept(batch); err != nil {
 		return err
 	}
 	r.count(batch, accepted)

@@ -46,11 +46,11 @@ func CheckSpec(s *choirv1.JobSpec) error {
 		return fieldError(s, "protocol", " is %d, and nodes need %d for this job",
 			protocol.Of(s.Protocol), n)
 	}
-	return checkMakeable(s)
+	return checkVariantSettings(s)
 }
 
-// checkMakeable refuses variants that nobody can make.
-func checkMakeable(s *choirv1.JobSpec) error {
+// checkVariantSettings refuses variants that nobody can make.
+func checkVariantSettings(s *choirv1.JobSpec) error {
 	j, err := jobspec.Parse(s, nil)
 	if err != nil {
 		return err
@@ -119,11 +119,11 @@ func fieldError(s *choirv1.JobSpec, field, format string, args ...any) error {
 	return fmt.Errorf("job %s: %w", s.Name, setting.Errorf(field, format, args...))
 }
 
-// bound is the allowed range of one field of a job.
-type bound struct {
-	field    string // as in fieldError; a dot stands for the colon in the text
-	value    float64
-	low, top float64
+// fieldRange is the allowed range of one field of a job.
+type fieldRange struct {
+	field     string // as in fieldError; a dot stands for the colon in the text
+	value     float64
+	low, high float64
 }
 
 // checkRunnable has the rules that Apply applies to a job. Since protocol V2 Apply passes inside as
@@ -140,8 +140,8 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	if err != nil {
 		return err
 	}
-	bounds = append(bounds, []bound{
-		{"rounds", float64(s.Rounds), fewestRounds(s), 1e6},
+	bounds = append(bounds, []fieldRange{
+		{"rounds", float64(s.Rounds), minRounds(s), 1e6},
 		{"weight_cap", float64(s.WeightCap), 1, fedavg.MaxWeight},
 		{"minimum_cohort", float64(s.MinimumCohort), 1, 1 << 16},
 		{"goal", float64(s.Goal), 0, 1 << 16},
@@ -160,7 +160,7 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 		{"keep_models", float64(s.KeepModels), 0, 1e6},
 	}...)
 	for _, f := range append(bounds, releaseBounds(s)...) {
-		if err := setting.Within(f.field, f.value, f.low, f.top); err != nil {
+		if err := setting.Within(f.field, f.value, f.low, f.high); err != nil {
 			return fmt.Errorf("job %s: %w", s.Name, err)
 		}
 	}
@@ -169,13 +169,13 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 			return err
 		}
 	}
-	if _, err := optional("validation", s.Validation); err != nil {
+	if _, err := optionalDigest("validation", s.Validation); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
-	if _, err := optional("public", s.Public); err != nil {
+	if _, err := optionalDigest("public", s.Public); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
-	if err := cmp.Or(checkNeeds(s, d, d.Evaluated(s)...), checkResults(s),
+	if err := cmp.Or(checkCapabilities(s, d, d.Evaluated(s)...), checkReleaseSettings(s),
 		checkSchemaSize(s)); err != nil {
 		return err
 	}
@@ -195,8 +195,8 @@ func checkRunnable(s *choirv1.JobSpec, d jobspec.Declared, inside bool) error {
 	return nil
 }
 
-// checkNeeds refuses settings that the job's family or protection cannot serve.
-func checkNeeds(s *choirv1.JobSpec, d jobspec.Declared, settings ...capability.Part) error {
+// checkCapabilities refuses settings that the job's family or protection cannot serve.
+func checkCapabilities(s *choirv1.JobSpec, d jobspec.Declared, settings ...capability.Part) error {
 	if err := d.Check(settings...); err != nil {
 		return fmt.Errorf("job %s: %w", s.Name, err)
 	}
@@ -216,14 +216,14 @@ func checkSchemaSize(s *choirv1.JobSpec) error {
 	return nil
 }
 
-// checkResults refuses settings of what a job comes to that exclude each other.
-func checkResults(s *choirv1.JobSpec) error {
+// checkReleaseSettings refuses settings of what a job comes to that exclude each other.
+func checkReleaseSettings(s *choirv1.JobSpec) error {
 	if len(s.Public) > 0 && len(s.Schema) == 0 {
 		return fieldError(s, "public", " rows are of a schema, and the job has none")
 	}
 	switch {
-	case len(s.Student) > maxAlgorithm || len(s.Student) > 0 && !json.Valid(s.Student):
-		return fieldError(s, "student", " is not JSON of at most %d bytes", maxAlgorithm)
+	case len(s.Student) > maxAlgorithmBytes || len(s.Student) > 0 && !json.Valid(s.Student):
+		return fieldError(s, "student", " is not JSON of at most %d bytes", maxAlgorithmBytes)
 	case s.Release != "" && !jobspec.ReleasesBest(s):
 		return fieldError(s, "release", " is %.40q, want %s, or nothing for the last round's model",
 			s.Release, jobspec.ReleaseBest)
@@ -246,9 +246,9 @@ func checkResults(s *choirv1.JobSpec) error {
 			protocol.PredictionRules.Version())
 	case s.Unseen != "" && !jobspec.Publishes(s):
 		return fieldError(s, "unseen", " is %s, and publish is %s", s.Unseen, jobspec.PublishNone)
-	case s.CanaryPercent > maxCanary:
+	case s.CanaryPercent > maxCanaryPercent:
 		return fieldError(s, "canary", " is %d%%, want 1%% to %d%%, or nothing for all nodes at once",
-			s.CanaryPercent, maxCanary)
+			s.CanaryPercent, maxCanaryPercent)
 	case s.CanaryPercent > 0 && !jobspec.Publishes(s):
 		return fieldError(s, "canary", " is for a release, and publish is %s", jobspec.PublishNone)
 	case s.Release != "" && !jobspec.Publishes(s):
@@ -258,11 +258,11 @@ func checkResults(s *choirv1.JobSpec) error {
 }
 
 // releaseBounds returns the allowed ranges of the fields that a release needs.
-func releaseBounds(s *choirv1.JobSpec) []bound {
+func releaseBounds(s *choirv1.JobSpec) []fieldRange {
 	if !jobspec.Publishes(s) {
 		return nil
 	}
-	return []bound{
+	return []fieldRange{
 		{"student_hidden", float64(s.StudentHidden), 0, 1 << 14},
 		{"gate_int8_ppm", float64(s.GateInt8Ppm), 0, 1e6},
 		{"gate_student_ppm", float64(s.GateStudentPpm), 0, 1e6},
@@ -275,22 +275,22 @@ func releaseBounds(s *choirv1.JobSpec) []bound {
 	}
 }
 
-// maxAlgorithm is the maximum size of an algorithm's settings in bytes. They are in the log and in
+// maxAlgorithmBytes is the maximum size of an algorithm's settings in bytes. They are in the log and in
 // every task. From protocol 3 they may list the many layers of an imported network.
 const (
-	maxAlgorithm      = 16 << 10
-	maxLargeAlgorithm = 40 << 10
+	maxAlgorithmBytes      = 16 << 10
+	maxLargeAlgorithmBytes = 40 << 10
 )
 
 // checkTraining checks the fields about examples and training. Of the algorithm it only checks that
 // it is JSON of a limited size.
-func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]bound, error) {
+func checkTraining(s *choirv1.JobSpec, d jobspec.Declared, inside bool) ([]fieldRange, error) {
 	if len(s.Algorithm) == 0 && s.Examples == nil && s.Publish == "" {
 		return nil, jobspec.CheckOldForm(s, inside)
 	}
-	most := maxAlgorithm
+	most := maxAlgorithmBytes
 	if protocol.LargeJobs.In(s.Protocol) {
-		most = maxLargeAlgorithm
+		most = maxLargeAlgorithmBytes
 	}
 	switch {
 	case len(s.Algorithm) == 0 || len(s.Algorithm) > most || !json.Valid(s.Algorithm):
@@ -334,7 +334,7 @@ func checkExamples(s *choirv1.JobSpec, d jobspec.Declared) error {
 	case s.MinimumExamples > 0:
 		return fmt.Errorf("job %s: minimum_examples counts rows of a schema, and it has none", s.Name)
 	case jobspec.Publishes(s):
-		return checkNeeds(s, d, jobspec.WithoutSchema)
+		return checkCapabilities(s, d, jobspec.WithoutSchema)
 	}
 	return nil
 }
@@ -362,9 +362,9 @@ func checkWhere(where []*choirv1.LabelMatch) error {
 	return nil
 }
 
-// fewestRounds is 0 for a query, and for a job that starts from a model: it may release that as it
+// minRounds is 0 for a query, and for a job that starts from a model: it may release that as it
 // is.
-func fewestRounds(s *choirv1.JobSpec) float64 {
+func minRounds(s *choirv1.JobSpec) float64 {
 	if s.Start != nil || len(s.StartStatistics) > 0 || jobspec.IsQuery(s) {
 		return 0
 	}

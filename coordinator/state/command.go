@@ -13,12 +13,12 @@ import (
 // MaxCommand is the largest encoded command: entries carry decisions and digests, never weights.
 const MaxCommand = 64 << 10
 
-// version is the version of all commands so far.
-const version = 1
+// commandVersion is the version of all commands so far.
+const commandVersion = 1
 
 // Encode sets the command's version and encodes it for the log.
 func Encode(c *choirv1.Command) ([]byte, error) {
-	c.Version = version
+	c.Version = commandVersion
 	b, err := canonical(c)
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
@@ -45,10 +45,10 @@ func DecodeCommand(b []byte) (*choirv1.Command, error) {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d are allowed", ErrFormat, len(b), MaxCommand)
 	case proto.Unmarshal(b, c) != nil:
 		return nil, fmt.Errorf("%w: malformed", ErrFormat)
-	case c.Version > version:
-		return nil, fmt.Errorf("%w: version %d, want %d: %w", ErrFormat, c.Version, version, ErrNewer)
-	case c.Version != version:
-		return nil, fmt.Errorf("%w: version %d, want %d", ErrFormat, c.Version, version)
+	case c.Version > commandVersion:
+		return nil, fmt.Errorf("%w: version %d, want %d: %w", ErrFormat, c.Version, commandVersion, ErrNewer)
+	case c.Version != commandVersion:
+		return nil, fmt.Errorf("%w: version %d, want %d", ErrFormat, c.Version, commandVersion)
 	case hasUnknown(c.ProtoReflect()) || writtenByNewer(c):
 		return nil, fmt.Errorf("%w: unknown field: %w", ErrFormat, ErrNewer)
 	case c.Body == nil:

@@ -41,8 +41,8 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	if c.Action == actionUpdate && protocol.JobUpdates.In(t.Speaks()) {
 		return t.beginUpdate(j, c)
 	}
-	if c.Action == actionAgain {
-		return t.trainAgain(j, c)
+	if c.Action == actionRetrain {
+		return t.retrain(j, c)
 	}
 	if j.Halted != "" && (c.Action == ActionResume || c.Action == ActionContinue) {
 		return fmt.Errorf("%s job %s: %w: it needs an officer's approval, because it was %s",
@@ -58,7 +58,7 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 	case ActionStop:
 		changed, err = j.stop()
 	case ActionContinue:
-		if j.State == JobRunning && c.Rounds == 0 && (t.hurry(j) || t.wakeEarly(j)) {
+		if j.State == JobRunning && c.Rounds == 0 && (t.retryNow(j) || t.runNow(j)) {
 			return nil
 		}
 		changed, err = true, t.continueJob(j, c.Rounds)
@@ -69,18 +69,18 @@ func (t *transition) controlJob(c *choirv1.ControlJob) error {
 		return err
 	}
 	if changed && (c.Action == ActionResume || c.Action == ActionContinue) {
-		t.forgetAbsences(j)
+		t.resetAbsences(j)
 	}
 	if changed {
 		t.record(&audit.JobControlled{Job: j.Name, Action: c.Action, Rounds: c.Rounds,
 			Spec: sha256.Sum256(j.Spec)})
-		t.stopIfAsked(j)
+		t.stopIfRequested(j)
 	}
 	return nil
 }
 
-// refuse returns the error for an action that the job's state does not allow.
-func (j *Job) refuse(action string) error {
+// stateError returns the error for an action that the job's state does not allow.
+func (j *Job) stateError(action string) error {
 	is := j.State
 	if j.Stopping {
 		is = "stopping"
@@ -94,7 +94,7 @@ func (j *Job) pauseOrResume(from, to string) (changed bool, err error) {
 	case j.State == to && !j.Stopping:
 		return false, nil
 	case j.State != from || j.Stopping:
-		return false, j.refuse(map[string]string{JobPaused: ActionPause, JobRunning: ActionResume}[to])
+		return false, j.stateError(map[string]string{JobPaused: ActionPause, JobRunning: ActionResume}[to])
 	}
 	j.State = to
 	return true, nil
@@ -105,14 +105,14 @@ func (j *Job) stop() (changed bool, err error) {
 	case j.State == JobStopped || j.Stopping:
 		return false, nil
 	case j.Ended():
-		return false, j.refuse(ActionStop)
+		return false, j.stateError(ActionStop)
 	}
 	j.Stopping = true
 	return true, nil
 }
 
-// stopIfAsked stops a job that was asked to stop, once it has no open round.
-func (t *transition) stopIfAsked(j *Job) {
+// stopIfRequested stops a job that was asked to stop, once it has no open round.
+func (t *transition) stopIfRequested(j *Job) {
 	if j.Stopping && j.Active() == nil {
 		t.end(j, JobStopped, nil)
 	}
@@ -124,7 +124,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	if j.Shown() == JobResting {
 		_, reason := t.Result(j)
 		switch {
-		case j.keepsCalendar():
+		case j.hasFixedSchedule():
 			reason += "; a private, masked or approved job keeps its calendar"
 		case rounds > 0 && j.Ending.Time > 0:
 			reason += "; without --rounds its next run begins now"
@@ -132,7 +132,7 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		return fmt.Errorf("continue job %s, which is resting: %w: %s", j.Name, ErrState, reason)
 	}
 	if j.State != JobStopped && j.State != JobFinished && !failed {
-		return j.refuse(ActionContinue)
+		return j.stateError(ActionContinue)
 	}
 	if j.State == JobFinished && rounds == 0 {
 		return fmt.Errorf("%w: continue job %s, which is finished, for no rounds", ErrFormat, j.Name)
@@ -148,10 +148,10 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 		j.Ending.Interrupted, j.Ending.Resumes = false, false
 		j.restartCurve(spec)
 		if spec.EveryMs > 0 {
-			j.Served = t.stillToBeat(j, spec)
+			j.Served = t.continuedBaseline(j, spec)
 		}
 	}
-	if err := t.checkLonger(j, spec, rounds); err != nil {
+	if err := t.checkExtended(j, spec, rounds); err != nil {
 		return err
 	}
 	if err := j.storeRounds(spec); err != nil {
@@ -159,8 +159,8 @@ func (t *transition) continueJob(j *Job, rounds uint64) error {
 	}
 	j.State = JobRunning
 	t.setReason(j, nil)
-	t.hurry(j)
-	j.outgrow(rounds)
+	t.retryNow(j)
+	j.expireLimitedApproval(rounds)
 	if rounds == 0 {
 		j.interruptForUpdate()
 	}

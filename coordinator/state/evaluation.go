@@ -42,39 +42,39 @@ func (e *Evaluation) counts() model.Evaluation {
 
 // Figures returns the figures of the label's task in millionths, in their order, nil if nothing was
 // evaluated.
-func (e *Evaluation) Figures(judge task.Task) []int64 {
+func (e *Evaluation) Figures(labelTask task.Task) []int64 {
 	if e.Values != nil {
 		return e.Values
 	}
 	counts := e.counts()
-	values := task.Values(judge, &counts)
+	values := task.Values(labelTask, &counts)
 	if len(values) > 0 && e.AUC > 0 { // the histograms may be gone
 		values[0] = e.AUC
 	}
 	return values
 }
 
-// first is the figure that gates bound.
-func (e *Evaluation) first(judge task.Task) int64 {
-	if values := e.Figures(judge); len(values) > 0 {
+// primaryMetric is the figure that gates bound.
+func (e *Evaluation) primaryMetric(labelTask task.Task) int64 {
+	if values := e.Figures(labelTask); len(values) > 0 {
 		return values[0]
 	}
 	return task.Unknown
 }
 
 // Better reports whether the evaluated model is better than another one.
-func (e Evaluation) Better(judge task.Task, than Evaluation) bool {
-	return task.Better(judge, e.Figures(judge), than.Figures(judge))
+func (e Evaluation) Better(labelTask task.Task, than Evaluation) bool {
+	return task.Better(labelTask, e.Figures(labelTask), than.Figures(labelTask))
 }
 
-// forgetCounts drops the histograms and the further sums, by far the largest part.
-func (e *Evaluation) forgetCounts() { e.Positives, e.Negatives, e.Sums = nil, nil, nil }
+// dropHistograms drops the histograms and the further sums, by far the largest part.
+func (e *Evaluation) dropHistograms() { e.Positives, e.Negatives, e.Sums = nil, nil, nil }
 
 // readEvaluation reads a sum of evaluations from the close of a round with this many updates; 0
 // stands for a public set. It refuses a sum over fewer nodes than the minimum cohort. Closes in
 // older logs do not say how many nodes had examples: there, Nodes counts all updates.
 func (t *transition) readEvaluation(
-	judge task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
+	labelTask task.Task, s *choirv1.EvaluationSum, updates, minimum uint32,
 ) (e Evaluation, err error) {
 	most := int64(s.Nodes) * fedavg.MaxExamples
 	if s.Updates > 0 {
@@ -97,10 +97,10 @@ func (t *transition) readEvaluation(
 		Distance: s.DistancePpm,
 	}
 	m := e.counts()
-	switch err := judge.Check(&m, most); {
+	switch err := labelTask.Check(&m, most); {
 	case err != nil:
 		return e, fmt.Errorf("%w: evaluation: %w", ErrFormat, err)
-	case !slices.Equal(m.Sums, updatecodec.EvaluationIn(t.Speaks(), judge, m).Sums):
+	case !slices.Equal(m.Sums, updatecodec.EvaluationIn(t.Speaks(), labelTask, m).Sums):
 		return e, fmt.Errorf("%w: evaluation: windows that do not fit %d examples", ErrFormat, m.Examples)
 	case !gate.ValidDistance(e.Distance) || e.Distance > 0 && e.Examples == 0:
 		return e, fmt.Errorf("%w: evaluation: a distance of %d millionths on %d examples", ErrFormat,
@@ -108,13 +108,13 @@ func (t *transition) readEvaluation(
 	case s.AucMillionths != 0 || len(s.Figures) > 0:
 		return e, fmt.Errorf("%w: evaluation with an AUC; it follows from the histograms", ErrFormat)
 	}
-	t.addFigures(judge, &e)
-	e.Reported, err = readReported(s.Reported)
+	t.addMetrics(labelTask, &e)
+	e.Reported, err = readTrainerMetrics(s.Reported)
 	return e, err
 }
 
-// readReported reads the trainers' metrics, which must be sorted by name.
-func readReported(means []*choirv1.Figure) (map[string]int64, error) {
+// readTrainerMetrics reads the trainers' metrics, which must be sorted by name.
+func readTrainerMetrics(means []*choirv1.Figure) (map[string]int64, error) {
 	if len(means) == 0 {
 		return nil, nil
 	}
@@ -147,12 +147,12 @@ func checkNodes(s *choirv1.EvaluationSum, updates, minimum uint32) error {
 	return nil
 }
 
-// addFigures computes what follows from an evaluation's sums. Protocol V1 knows only the AUC, which
+// addMetrics computes what follows from an evaluation's sums. Protocol V1 knows only the AUC, which
 // is one half there if only positive or only negative examples were evaluated.
-func (t *transition) addFigures(judge task.Task, e *Evaluation) {
+func (t *transition) addMetrics(labelTask task.Task, e *Evaluation) {
 	counts := e.counts()
 	if !protocol.AllLabelKinds.In(t.Speaks()) {
-		if judge.Figures()[0].Key == "auc" {
+		if labelTask.Figures()[0].Key == "auc" {
 			e.AUC = counts.AUCMillionths()
 		}
 		return
@@ -160,7 +160,7 @@ func (t *transition) addFigures(judge task.Task, e *Evaluation) {
 	if !isZero(e.Positives) && !isZero(e.Negatives) {
 		e.AUC = counts.AUCMillionths()
 	}
-	e.Values = task.Values(judge, &counts)
+	e.Values = task.Values(labelTask, &counts)
 }
 
 func isZero(counts []int64) bool {

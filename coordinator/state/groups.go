@@ -101,9 +101,9 @@ func (m *Masks) Totals() (t Totals) {
 		return t
 	}
 	for _, g := range m.Groups {
-		n := size(g.Survivors)
+		n := popcount(g.Survivors)
 		t.Groups, t.Members = t.Groups+1, t.Members+g.Size
-		t.Sharers, t.Survivors = t.Sharers+size(g.Sharers), t.Survivors+n
+		t.Sharers, t.Survivors = t.Sharers+popcount(g.Sharers), t.Survivors+n
 		if g.Viable {
 			t.Viable += n
 		}
@@ -117,7 +117,7 @@ func (m *Masks) Totals() (t Totals) {
 	return t
 }
 
-func size(set uint64) uint32 { return uint32(bits.OnesCount64(set)) }
+func popcount(set uint64) uint32 { return uint32(bits.OnesCount64(set)) }
 
 // Bitmap encodes a flag for each group, as Charge and CloseRound have them.
 func Bitmap(flags []bool) []byte {
@@ -202,7 +202,7 @@ func (r *Round) checkGroups() error {
 			}
 			grouped[name] = true
 		}
-		survivors += int(size(g.Survivors))
+		survivors += int(popcount(g.Survivors))
 	}
 	if survivors != len(r.Accepted) {
 		return errors.New("it holds updates of nodes without a group")

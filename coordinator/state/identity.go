@@ -201,6 +201,6 @@ func (t *transition) revokePerson(c *choirv1.RevokePerson) error {
 	}
 	t.Revoked = put(t.Revoked, fingerprint.String(), true)
 	t.record(&audit.PersonRevoked{Fingerprint: fingerprint})
-	t.nameHolder(fingerprint, c.Certificate)
+	t.recordRevokedHolder(fingerprint, c.Certificate)
 	return nil
 }

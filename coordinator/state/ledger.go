@@ -25,7 +25,7 @@ func Prices(spec *choirv1.JobSpec) (*choirv1.Prices, error) {
 
 // recordTerms records the terms of a new job, which opens its account if it is private.
 func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
-	terms := j.termsBy(c)
+	terms := j.termsFor(c)
 	if err := terms.Check(); err != nil {
 		return fmt.Errorf("job %s: %w", j.Name, err)
 	}
@@ -39,8 +39,8 @@ func (t *transition) recordTerms(j *Job, c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// termsBy returns the terms of a job that has a command's specification.
-func (j *Job) termsBy(c *choirv1.SubmitJob) *audit.JobTerms {
+// termsFor returns the terms of a job that has a command's specification.
+func (j *Job) termsFor(c *choirv1.SubmitJob) *audit.JobTerms {
 	terms := j.Stated()
 	terms.By, terms.Budget = c.By, c.Prices.GetBudget()
 	terms.Scope = scopeOf(c, j.Declared())

@@ -15,8 +15,8 @@ import (
 // MaxMasked is the largest cohort of a masked round, whose groups have to fit into one command.
 const MaxMasked = 1 << 14
 
-// mostInvited is the largest cohort of a job.
-func mostInvited(d jobspec.Declared) uint64 {
+// maxCohort is the largest cohort of a job.
+func maxCohort(d jobspec.Declared) uint64 {
 	if d.Masks.On {
 		return MaxMasked
 	}
@@ -34,9 +34,9 @@ func (j *Job) newMasks(c *choirv1.OpenRound) *Masks {
 		Whole: j.Grouping > 0 && d.WholeGroups(c.Kind, c.Key.Round)}
 }
 
-// counting has the rules in which masked rounds differ from plain ones: which of the accepted
+// countingRules has the rules in which masked rounds differ from plain ones: which of the accepted
 // updates count. Each method checks one command, and changes the round, which editRound returned.
-type counting interface {
+type countingRules interface {
 	accept(Batch) error
 	cut() error
 	// charge returns the nodes whose updates coordinators may read from now on
@@ -44,36 +44,36 @@ type counting interface {
 	close(*choirv1.CloseRound) error
 }
 
-func (t *transition) counting(j *Job, r *Round, spec *choirv1.JobSpec) counting {
+func (t *transition) countingRules(j *Job, r *Round, spec *choirv1.JobSpec) countingRules {
 	if r.Masks == nil {
-		return plain{r, spec.MinimumCohort}
+		return plainRules{r, spec.MinimumCohort}
 	}
-	return masked{t, j, r, spec}
+	return maskedRules{t, j, r, spec}
 }
 
-// plain rounds count every accepted update.
-type plain struct {
+// plainRules rounds count every accepted update.
+type plainRules struct {
 	r       *Round
 	minimum uint32
 }
 
-func (plain) accept(Batch) error { return nil }
+func (plainRules) accept(Batch) error { return nil }
 
-func (p plain) cut() error {
+func (p plainRules) cut() error {
 	if p.r.Count < p.minimum {
 		return fmt.Errorf("%w: %d updates, the minimum cohort is %d", ErrCohort, p.r.Count, p.minimum)
 	}
 	return nil
 }
 
-func (p plain) charge(c *choirv1.Charge) ([]string, error) {
+func (p plainRules) charge(c *choirv1.Charge) ([]string, error) {
 	if len(c.Confirmations)+len(c.Confirmed) > 0 {
 		return nil, fmt.Errorf("%w: confirmations in a round without masks", ErrFormat)
 	}
 	return slices.Sorted(maps.Keys(p.r.Accepted)), nil
 }
 
-func (p plain) close(c *choirv1.CloseRound) error {
+func (p plainRules) close(c *choirv1.CloseRound) error {
 	if len(c.Counted)+len(c.Sets) > 0 {
 		return fmt.Errorf("%w: groups in a round without masks", ErrFormat)
 	}
@@ -83,8 +83,8 @@ func (p plain) close(c *choirv1.CloseRound) error {
 	return nil
 }
 
-// masked rounds count the survivors of the groups that were unmasked.
-type masked struct {
+// maskedRules rounds count the survivors of the groups that were unmasked.
+type maskedRules struct {
 	t    *transition
 	j    *Job
 	r    *Round
@@ -94,22 +94,22 @@ type masked struct {
 // editMasked is editRound for a command that ends a step of an open masked round.
 func (t *transition) editMasked(
 	key *choirv1.RoundKey, term uint64, s choirv1.Step,
-) (masked, error) {
+) (maskedRules, error) {
 	j, r, err := t.editRound(key, PhaseOpen)
 	switch {
 	case err != nil:
-		return masked{}, err
+		return maskedRules{}, err
 	case r.Masks == nil:
-		return masked{}, fmt.Errorf("%w: groups in a round without masks", ErrFormat)
+		return maskedRules{}, fmt.Errorf("%w: groups in a round without masks", ErrFormat)
 	case r.Term != term:
-		return masked{}, fmt.Errorf("groups by the plan of term %d, not %d: %w", term, r.Term, ErrStale)
+		return maskedRules{}, fmt.Errorf("groups by the plan of term %d, not %d: %w", term, r.Term, ErrStale)
 	}
-	m := masked{t, j, r, j.MustSpec()}
-	return m, m.at(s)
+	m := maskedRules{t, j, r, j.MustSpec()}
+	return m, m.checkStep(s)
 }
 
-// at refuses a command that belongs to another step.
-func (m masked) at(s choirv1.Step) error {
+// checkStep refuses a command that belongs to another step.
+func (m maskedRules) checkStep(s choirv1.Step) error {
 	if now := m.r.Masks.Step; now != s {
 		return fmt.Errorf("round %d attempt %d of job %s is at %v, not %v: %w",
 			m.r.Number, m.r.Attempt, m.j.Name, now, s, ErrStale)
@@ -118,7 +118,7 @@ func (m masked) at(s choirv1.Step) error {
 }
 
 // advance begins a step, if the nodes that go on reach the minimum cohort.
-func (m masked) advance(s choirv1.Step, nodes uint32, what string) error {
+func (m maskedRules) advance(s choirv1.Step, nodes uint32, what string) error {
 	if nodes < m.spec.MinimumCohort {
 		return fmt.Errorf("%w: %d %s, the minimum cohort is %d",
 			ErrCohort, nodes, what, m.spec.MinimumCohort)
@@ -154,7 +154,7 @@ func (t *transition) fixGroups(c *choirv1.FixGroups) error {
 		if k := slices.IndexFunc(members, func(n string) bool { return t.Nodes[n].Revoked }); k >= 0 {
 			return fmt.Errorf("node %s of group %d was revoked: %w", members[k], i+1, ErrStale)
 		}
-		if m.whole() && !sets.allow(members) {
+		if m.groupsAreSets() && !sets.allow(members) {
 			return fmt.Errorf("%w: group %d changes a fixed group of the job", ErrFormat, i+1)
 		}
 		share := c.Groups[i].GetShare()
@@ -198,15 +198,15 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 		switch {
 		case bits.Len64(set) > len(g.Members):
 			return fmt.Errorf("%w: group %d has sharers that are no members", ErrFormat, i+1)
-		case set != 0 && size(set) < g.Threshold:
+		case set != 0 && popcount(set) < g.Threshold:
 			return fmt.Errorf("%w: group %d has %d sharers, its threshold is %d",
-				ErrCohort, i+1, size(set), g.Threshold)
-		case m.whole() && !sets.allow(g.Names(set)):
+				ErrCohort, i+1, popcount(set), g.Threshold)
+		case m.groupsAreSets() && !sets.allow(g.Names(set)):
 			return fmt.Errorf("%w: group %d is a fixed group, and not whole", ErrCohort, i+1)
 		}
 		g.Sharers, g.Sets = set, setsWithin(g.Sets, set)
 		for _, within := range g.Sets { // their sums open without a further step
-			m.j.fix(sets, g.Names(within))
+			m.j.addFixedSet(sets, g.Names(within))
 		}
 	}
 	t.shareSets(m.j, m.j.Fixed[known:])
@@ -217,8 +217,8 @@ func (t *transition) fixSharers(c *choirv1.FixSharers) error {
 }
 
 // accept makes the nodes of a batch survivors. A batch has one sum, so it holds one group.
-func (m masked) accept(b Batch) error {
-	if err := m.at(choirv1.Step_STEP_INPUT); err != nil {
+func (m maskedRules) accept(b Batch) error {
+	if err := m.checkStep(choirv1.Step_STEP_INPUT); err != nil {
 		return err
 	}
 	first, _, _ := m.r.Masks.Place(b.Nodes[0])
@@ -231,19 +231,19 @@ func (m masked) accept(b Batch) error {
 		}
 		g.Survivors |= 1 << i
 	}
-	g.Viable = size(g.Survivors) >= g.Threshold && (!m.whole() || m.j.Whole(g.Names(g.Survivors)))
+	g.Viable = popcount(g.Survivors) >= g.Threshold && (!m.groupsAreSets() || m.j.Whole(g.Names(g.Survivors)))
 	return nil
 }
 
-func (m masked) cut() error {
-	if err := m.at(choirv1.Step_STEP_INPUT); err != nil {
+func (m maskedRules) cut() error {
+	if err := m.checkStep(choirv1.Step_STEP_INPUT); err != nil {
 		return err
 	}
 	return m.advance(choirv1.Step_STEP_CONFIRM, m.r.Masks.Totals().Viable,
 		"updates in groups that can be unmasked")
 }
 
-func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
+func (m maskedRules) charge(c *choirv1.Charge) (nodes []string, err error) {
 	own := m.r.Masks
 	if own.Confirmations, err = digest("confirmations", c.Confirmations); err != nil {
 		return nil, err
@@ -265,8 +265,8 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 		}
 		survivors := g.Names(g.Survivors)
 		nodes, record.Survivors[i] = append(nodes, survivors...), g.Survivors
-		if m.whole() {
-			m.j.fix(sets, survivors)
+		if m.groupsAreSets() {
+			m.j.addFixedSet(sets, survivors)
 		}
 	}
 	m.t.shareSets(m.j, m.j.Fixed[known:])
@@ -276,7 +276,7 @@ func (m masked) charge(c *choirv1.Charge) (nodes []string, err error) {
 }
 
 // close reduces the round's count and weight to those of the counted groups.
-func (m masked) close(c *choirv1.CloseRound) error {
+func (m maskedRules) close(c *choirv1.CloseRound) error {
 	r, own := m.r, m.r.Masks
 	if !isBitmap(c.Counted, len(own.Groups)) {
 		return fmt.Errorf("%w: counted is no bitmap of %d groups", ErrFormat, len(own.Groups))

@@ -19,7 +19,7 @@ func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 	}
 	var worked uint64
 	j.Tally, worked = j.Tally.After(m, tally.Change{
-		Index: t.index, Worked: was.works(), Works: j.works(), HadRounds: was.Attempts() > 0,
+		Index: t.index, Worked: was.isActive(), Works: j.isActive(), HadRounds: was.Attempts() > 0,
 		InRound: was.Active() != nil || j.Active() != nil,
 		Woke:    was.Wakes > 0 && j.Wakes == 0 && !was.Ending.Resumes,
 		IsVoter: func(name string) bool {
@@ -36,5 +36,5 @@ func (t *transition) measure(old map[string]*Job, c *choirv1.Command) {
 	}
 }
 
-// works reports whether a job has an open round, or is to open one or to publish.
-func (j *Job) works() bool { return j.Active() != nil || j.State == JobRunning && j.Wakes == 0 }
+// isActive reports whether a job has an open round, or is to open one or to publish.
+func (j *Job) isActive() bool { return j.Active() != nil || j.State == JobRunning && j.Wakes == 0 }

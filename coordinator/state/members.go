@@ -32,9 +32,9 @@ func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 		return err
 	}
 	if !fresh {
-		return t.joinAgain(c)
+		return t.repeatJoin(c)
 	}
-	if err := t.checkVacant(c.Name, c.Address); err != nil {
+	if err := t.checkUnused(c.Name, c.Address); err != nil {
 		return err
 	}
 	t.Joins = put(t.Joins, c.Name, Join{Token: c.TokenId, Address: c.Address, Key: c.PublicKey,
@@ -46,9 +46,9 @@ func (t *transition) requestJoin(c *choirv1.RequestJoin) error {
 	return nil
 }
 
-// joinAgain answers a repeated request. It refuses the request if the coordinator was removed
+// repeatJoin answers a repeated request. It refuses the request if the coordinator was removed
 // since.
-func (t *transition) joinAgain(c *choirv1.RequestJoin) error {
+func (t *transition) repeatJoin(c *choirv1.RequestJoin) error {
 	if j, ok := t.Joins[c.Name]; ok && j.Token == c.TokenId {
 		if j.Address != c.Address || !bytes.Equal(j.IssuerKey, c.IssuerKey) {
 			return fmt.Errorf("%w: coordinator %s asked with another address or issuer key before",
@@ -72,9 +72,9 @@ func (c Coordinator) hasKey(key []byte) bool {
 	return ok && bytes.Equal(own, key)
 }
 
-// checkVacant refuses a name or an address that a coordinator has, or a name that a request to join
+// checkUnused refuses a name or an address that a coordinator has, or a name that a request to join
 // has.
-func (t *transition) checkVacant(name, address string) error {
+func (t *transition) checkUnused(name, address string) error {
 	for _, v := range t.Coordinators {
 		if v.Name == name || v.Address == address {
 			return fmt.Errorf("coordinator %s at %s %w", v.Name, v.Address, ErrExists)
@@ -105,7 +105,7 @@ func (t *transition) approveCoordinator(c *choirv1.ApproveCoordinator) error {
 		return fmt.Errorf("approve coordinator %s: %w", c.Name, err)
 	}
 	t.Joins = without(t.Joins, c.Name)
-	if err := t.checkVacant(c.Name, j.Address); err != nil {
+	if err := t.checkUnused(c.Name, j.Address); err != nil {
 		return err
 	}
 	t.Coordinators = append(slices.Clone(t.Coordinators),

@@ -86,7 +86,7 @@ func (t *transition) decide(c *choirv1.Decide) error {
 		}
 	}
 	t.beginOversight()
-	t.date(c.TimeMs)
+	t.recordDate(c.TimeMs)
 	t.record(d)
 	t.Policy.Decided = d.Number
 	switch d.Action {
@@ -96,9 +96,9 @@ func (t *transition) decide(c *choirv1.Decide) error {
 			t.Policy.Masks = d.Masks
 		}
 	case audit.DecideApprove:
-		j.obey(d)
+		j.applyDecision(d)
 	case audit.DecideHalt:
-		j.obey(d)
+		j.applyDecision(d)
 		if !j.Ended() {
 			return t.controlJob(&choirv1.ControlJob{Job: j.Name, Action: ActionStop})
 		}
@@ -141,22 +141,22 @@ func (s *State) permitRelease(r Release) error {
 	if !protocol.ReleasePermits.In(s.Speaks()) {
 		return nil
 	}
-	j := s.standing(r.Job)
+	j := s.jobWithDecisions(r.Job)
 	why := s.whyUnapproved(j, s.Day)
 	if j.Halted != "" {
 		why = "was halted by an officer"
 	} else if why == "" {
 		return nil
 	}
-	cure := "an officer allows it with choir job approve " + r.Job
+	fix := "an officer allows it with choir job approve " + r.Job
 	if s.Jobs[r.Job] == nil {
-		cure = "the job is deleted, so push the model and have an officer approve the push"
+		fix = "the job is deleted, so push the model and have an officer approve the push"
 	}
-	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, cure)
+	return fmt.Errorf("release %s: %w: its job %s %s; %s", r.Model, ErrState, r.Job, why, fix)
 }
 
-// standing returns a job with what officers decided about it. Of a deleted job only the log knows.
-func (s *State) standing(job string) *Job {
+// jobWithDecisions returns a job with what officers decided about it. Of a deleted job only the log knows.
+func (s *State) jobWithDecisions(job string) *Job {
 	j := s.Jobs[job]
 	if j == nil {
 		_, j = s.replayTerms(job)

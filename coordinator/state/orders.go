@@ -65,7 +65,7 @@ func (t *transition) giveOrder(c *choirv1.GiveOrder) error {
 	if err != nil {
 		return fmt.Errorf("order refused: %w", err)
 	}
-	t.date(c.TimeMs)
+	t.recordDate(c.TimeMs)
 	t.record(o)
 	t.Orders = t.Orders.With(o, t.Log.Size()-1, t.NodeNames())
 	if recalls {
@@ -103,7 +103,7 @@ func (t *transition) confirmOrders(c *choirv1.ConfirmOrders) error {
 	}
 	batch.Confirmations = fresh
 	t.Orders = t.Orders.Confirmed(batch)
-	t.date(c.TimeMs)
+	t.recordDate(c.TimeMs)
 	t.record(batch)
 	return nil
 }

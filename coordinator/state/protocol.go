@@ -287,7 +287,7 @@ var fieldFeatures = map[protoreflect.FullName]protocol.Feature{
 // coordinators speak that version.
 func Needs(c *choirv1.Command) uint32 {
 	spec := c.GetSubmitJob().GetSpec()
-	least := max(needs(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
+	least := max(fieldsNeed(c.ProtoReflect()), SpecNeeds(spec), decisionNeeds(c.GetDecide()))
 	if jobspec.RefusesStudent(spec) { // nodes of any version can do without
 		return max(least, protocol.PredictionGates.Version())
 	}
@@ -300,7 +300,7 @@ func SpecNeeds(s *choirv1.JobSpec) uint32 {
 	later := max(
 		protocol.MinGain.NeededIf(s.GetMinGainPpm() > 0),
 		protocol.ImportedModels.NeededIf(s.GetImported()),
-		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithm),
+		protocol.LargeJobs.NeededIf(len(s.GetAlgorithm()) > maxAlgorithmBytes),
 	)
 	if later > protocol.Oldest { // the student's layers do not count for these jobs
 		return max(base, later)
@@ -359,7 +359,7 @@ func SchemaNeeds(schema []byte) uint32 {
 	return max(version, protocol.InlineHistories.NeededIf(histories))
 }
 
-func needs(m protoreflect.Message) uint32 {
+func fieldsNeed(m protoreflect.Message) uint32 {
 	most := uint32(protocol.Oldest)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		most = max(most, fieldFeatures[f.FullName()].Version())
@@ -367,10 +367,10 @@ func needs(m protoreflect.Message) uint32 {
 		case f.IsMap() || f.Message() == nil:
 		case f.IsList():
 			for i := range v.List().Len() {
-				most = max(most, needs(v.List().Get(i).Message()))
+				most = max(most, fieldsNeed(v.List().Get(i).Message()))
 			}
 		default:
-			most = max(most, needs(v.Message()))
+			most = max(most, fieldsNeed(v.Message()))
 		}
 		return true
 	})
@@ -395,9 +395,9 @@ func (s *State) checkProtocol(c *choirv1.Command) error {
 	return nil
 }
 
-// readsContents reports whether Apply checks the contents of a job's schema and layers, as it did
+// checksSpecContents reports whether Apply checks the contents of a job's schema and layers, as it did
 // before protocol.OpaqueSpecs.
-func (s *State) readsContents() bool { return !protocol.OpaqueSpecs.In(s.Speaks()) }
+func (s *State) checksSpecContents() bool { return !protocol.OpaqueSpecs.In(s.Speaks()) }
 
 // adoptProtocol brings a protocol version into force after all voters have said that they speak it.
 // If the voters have changed since, the leader has to ask again.

@@ -146,7 +146,7 @@ func TestWhatANewerVersionWroteIsRefused(t *testing.T) {
 }
 
 func TestSnapshotOfANewerVersionIsRefused(t *testing.T) {
-	snapshot := func(body string) []byte { return append(header([]byte(body)), body...) }
+	snapshot := func(body string) []byte { return append(encodeHeader([]byte(body)), body...) }
 	b, err := New().Encode()
 	if err != nil {
 		t.Fatal(err)

@@ -85,12 +85,12 @@ func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) erro
 	if moves {
 		next, ok = t.replacement(o.Model, before, protocol.Current)
 	}
-	if !ok || !t.mayReturn(next) {
+	if !ok || !t.canRollBackTo(next) {
 		return nil
 	}
 	for speaks := oldest; speaks < protocol.Of(next.Protocol); speaks++ {
-		if old, ok := t.replacement(o.Model, before, speaks); ok && t.strands(o, speaks) {
-			if err := t.releaseAgain(old); err != nil {
+		if old, ok := t.replacement(o.Model, before, speaks); ok && t.strandsNodes(o, speaks) {
+			if err := t.republish(old); err != nil {
 				return err
 			}
 			moves = true
@@ -99,25 +99,25 @@ func (t *transition) fallBack(o *audit.Order, before uint64, oldest uint32) erro
 	if !moves {
 		return nil
 	}
-	return t.releaseAgain(next)
+	return t.republish(next)
 }
 
 // replacement returns the newest release before a recalled one that nodes of a protocol can get.
 func (t *transition) replacement(model string, before uint64, speaks uint32) (Release, bool) {
 	return t.newest(model, func(r Release) bool {
-		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.mayReturn(r)
+		return r.Version < before && protocol.Of(r.Protocol) <= speaks && t.canRollBackTo(r)
 	})
 }
 
-// mayReturn reports whether a release went to all nodes, has its files, is no copy of a recalled
+// canRollBackTo reports whether a release went to all nodes, has its files, is no copy of a recalled
 // one, and officers allow it.
-func (t *transition) mayReturn(r Release) bool {
+func (t *transition) canRollBackTo(r Release) bool {
 	return !r.Deleted && !r.IsCanary() && t.recallOfCopy(r.Blobs()...) == nil &&
 		t.permitRelease(r) == nil
 }
 
-// strands reports whether a recall leaves nodes of a protocol without a later release.
-func (s *State) strands(o *audit.Order, speaks uint32) bool {
+// strandsNodes reports whether a recall leaves nodes of a protocol without a later release.
+func (s *State) strandsNodes(o *audit.Order, speaks uint32) bool {
 	last, _ := s.newest(o.Model, func(r Release) bool {
 		return protocol.Of(r.Protocol) <= speaks &&
 			(r.Recalled == o.Number || !r.Deleted && !r.IsCanary())
@@ -125,7 +125,7 @@ func (s *State) strands(o *audit.Order, speaks uint32) bool {
 	return last.Recalled == o.Number
 }
 
-func (t *transition) releaseAgain(r Release) error {
+func (t *transition) republish(r Release) error {
 	r.Version, r.Index, r.From, r.By = t.nextRelease(r.Model), t.index, r.Version, ""
 	return t.addRelease(r)
 }
@@ -141,7 +141,7 @@ func (s *State) trainsFrom(j *Job, o *audit.Order) bool {
 	case o.Recalls("", 0, j.Model, j.Served, j.Best.Model), s.sharesWeights(o, j.Model):
 		return true
 	case j.Release == 0:
-		first, _ := optional("start_model", spec.StartModel) // checked at submission
+		first, _ := optionalDigest("start_model", spec.StartModel) // checked at submission
 		return s.sharesWeights(o, first) ||
 			s.recalledBy(spec.Start.GetModel(), spec.Start.GetVersion()) == o.Number
 	}

@@ -50,7 +50,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return err
 	}
 	spec := j.MustSpec()
-	model, ok := j.mayRelease(spec, c.Round)
+	model, ok := j.releasableModel(spec, c.Round)
 	spent := t.BudgetSpent(j)
 	// only the leader hears of the nodes' own budgets
 	if c.Spent != "" && j.Declared().Privacy.Protects() {
@@ -59,7 +59,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		}
 		spent = c.Spent
 	}
-	trained := j.Passed() == spec.Rounds && !j.barren(spec) || spent != "" && t.HasNewModel(j)
+	trained := j.Passed() == spec.Rounds && !j.hasOnlyVoidRounds(spec) || spent != "" && t.HasNewModel(j)
 	if !ok || j.State != JobRunning || j.Active() != nil || !trained || c.Term != t.term {
 		return fmt.Errorf("publish round %d of job %s in term %d: %w", c.Round, j.Name, c.Term, ErrStale)
 	}
@@ -74,26 +74,26 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		return err
 	}
 	if j.Limits.Until != 0 { // older logs date no releases
-		t.date(c.TimeMs)
+		t.recordDate(c.TimeMs)
 	}
 	j.Unjudged = false
 	if spec.EveryMs > 0 {
 		if err := checkTime(c.TimeMs); err != nil {
 			return err
 		}
-		outcome, why := t.verdict(j, spec, c.TimeMs, served, measured[0])
+		outcome, why := t.decideRelease(j, spec, c.TimeMs, served, measured[0])
 		if outcome != RunReleased {
-			t.conclude(j, spec, c.TimeMs, outcome, why)
+			t.finishRun(j, spec, c.TimeMs, outcome, why)
 			return nil
 		}
 	} else {
-		t.callBackers(j, spec, 0, measured[0].Nodes) // for a recurring job that may follow
+		t.recordEvaluators(j, spec, 0, measured[0].Nodes) // for a recurring job that may follow
 	}
 	rel := Release{Model: spec.Model, Version: t.nextRelease(spec.Model), Job: j.Name, Round: c.Round,
 		Index: t.index, Protocol: spec.Protocol, MadeUp: j.Declared().Synthetic,
 		Train: j.Plan.Train, Judge: j.Plan.Judge, Personalise: spec.Personalise,
 		Encoders: EncoderBlobs(spec)}
-	if t.guardsReleases() && spec.EveryMs > 0 {
+	if t.tracksRunOutcomes() && spec.EveryMs > 0 {
 		rel.Time = c.TimeMs
 	}
 	if label := task.LabelKind(spec.Schema); label != schemas.Boolean {
@@ -107,7 +107,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if err != nil {
 			return err
 		}
-		w.Evaluation.forgetCounts()
+		w.Evaluation.dropHistograms()
 		rel.Variants = append(rel.Variants, w)
 	}
 	if o := t.RecallOf(rel.Blobs()...); o != nil {
@@ -115,7 +115,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 	}
 	j.Release = rel.Version
 	if protocol.CompactState.In(t.Speaks()) && len(j.Rounds) > 0 {
-		j.editLastRound().forgetCounts()
+		j.editLastRound().dropHistograms()
 	}
 	if rel.Withheld() == "" {
 		rel.Canary = t.drawCanary(rel.Model, j.Name, spec.CanaryPercent)
@@ -128,7 +128,7 @@ func (t *transition) publishRelease(c *choirv1.PublishRelease) error {
 		if rel.Withheld() != "" {
 			outcome = RunLost
 		}
-		t.conclude(j, spec, c.TimeMs, outcome, nil)
+		t.finishRun(j, spec, c.TimeMs, outcome, nil)
 		return nil
 	}
 	t.end(j, JobFinished, reasons.Plain(spent))
@@ -195,7 +195,7 @@ func (t *transition) variantEvaluations(
 
 // publicEvaluations returns the evaluations of the variants on the job's public set.
 func (t *transition) publicEvaluations(
-	judge task.Task, c *choirv1.PublishRelease,
+	labelTask task.Task, c *choirv1.PublishRelease,
 ) ([]Evaluation, error) {
 	if c.Evaluation != nil {
 		return nil, fmt.Errorf("%w: a release measured on a public set names an evaluation round",
@@ -206,7 +206,7 @@ func (t *transition) publicEvaluations(
 		if v.Evaluation == nil {
 			return nil, fmt.Errorf("%w: variant %s was not evaluated", ErrFormat, v.Name)
 		}
-		e, err := t.readEvaluation(judge, v.Evaluation, 0, 0)
+		e, err := t.readEvaluation(labelTask, v.Evaluation, 0, 0)
 		if err != nil {
 			return nil, fmt.Errorf("variant %s: %w", v.Name, err)
 		}
@@ -228,31 +228,31 @@ func (t *transition) applyGate(
 		return Variant{}, err
 	}
 	w := Variant{Name: v.Name, Blob: blob, Bytes: v.Bytes, Published: true, Evaluation: own}
-	judge, reference, variant := j.task(), float.counts(), own.counts()
-	if judge.Within(&reference, &variant, ppm) {
+	labelTask, reference, variant := j.task(), float.counts(), own.counts()
+	if labelTask.Within(&reference, &variant, ppm) {
 		if spec.GateAnswers {
-			w.Reason = gate.Violation(judge, v.Name, &reference, &variant, own.Distance, ppm)
+			w.Reason = gate.Violation(labelTask, v.Name, &reference, &variant, own.Distance, ppm)
 			w.Published = w.Reason == ""
 		}
 		return w, nil
 	}
 	w.Published = false
-	first, before := own.first(judge), float.first(judge)
+	first, before := own.primaryMetric(labelTask), float.primaryMetric(labelTask)
 	switch {
 	case own.Nodes == 0 && j.Declared().NodesEvaluate:
 		w.Reason = fmt.Sprintf("fewer nodes have validation examples than the minimum cohort of %d",
 			spec.MinimumCohort)
 	case first == task.Unknown:
 		w.Reason = fmt.Sprintf("evaluated on examples of one class: no %s to hold against the gate",
-			judge.Figures()[0].Title)
+			labelTask.Figures()[0].Title)
 	default:
-		w.Reason = t.outsideGate(judge.Figures()[0].Title, first, before, ppm)
+		w.Reason = t.gateReason(labelTask.Figures()[0].Title, first, before, ppm)
 	}
 	return w, nil
 }
 
-// outsideGate says why a variant is not published.
-func (t *transition) outsideGate(figure string, own, float, ppm int64) string {
+// gateReason says why a variant is not published.
+func (t *transition) gateReason(figure string, own, float, ppm int64) string {
 	if !protocol.AllLabelKinds.In(t.Speaks()) {
 		return fmt.Sprintf("%s %d millionths against %d of float32, the gate is %d", figure, own,
 			float, ppm)

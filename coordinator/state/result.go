@@ -26,9 +26,9 @@ func (j *Job) Notes() (notes []string) {
 		return nil
 	}
 	notes = j.voidNotes()
-	judge := j.task()
-	curve := j.curve(judge)
-	trend, evidence := stopping.TrendOf(judge, curve)
+	labelTask := j.task()
+	curve := j.curve(labelTask)
+	trend, evidence := stopping.TrendOf(labelTask, curve)
 	if r := j.Closed(j.Trained); len(curve) == 0 && r != nil && r.Masks != nil && r.Masks.Blind {
 		trend = stopping.Unmeasured
 	}
@@ -36,7 +36,7 @@ func (j *Job) Notes() (notes []string) {
 		max(len(curve)+1, 10))
 	early := stops && j.Early > 0 && trend != stopping.Unmeasured
 	switch {
-	case early && j.stalled(spec):
+	case early && j.hasPlateaued(spec):
 		notes = append(notes, fmt.Sprintf(
 			"training stopped with round %d, because its last %d rounds brought no gain",
 			j.Early, spec.Patience))
@@ -45,7 +45,7 @@ func (j *Job) Notes() (notes []string) {
 			"training stopped with round %d, because too few nodes have budget_rounds left", j.Early))
 		longer = "submit a job with more budget_rounds and start: " + spec.Model
 	}
-	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.stalled(spec)) ||
+	if trend == stopping.Improving && (j.Wakes > 0 || j.Early > 0 && j.hasPlateaued(spec)) ||
 		trend == stopping.Unmeasured && !stops || trend == stopping.Settled {
 		return notes
 	}

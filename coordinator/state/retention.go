@@ -68,7 +68,7 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 		return fmt.Errorf("job %q does not exist", c.Job)
 	}
 	if !j.Ended() || j.Active() != nil {
-		return j.refuse("delete")
+		return j.stateError("delete")
 	}
 	t.Jobs, t.Deleted = maps.Clone(t.Jobs), put(t.Deleted, j.Name, true)
 	delete(t.Jobs, j.Name)
@@ -80,7 +80,7 @@ func (t *transition) deleteJob(c *choirv1.DeleteJob) error {
 	if protocol.PrivateLineage.In(t.Speaks()) && t.AvoidsPlain(j.MustSpec()) {
 		t.editReleasesOf(j, func(r *Release) { r.WasPrivate = true })
 	}
-	t.date(c.TimeMs)
+	t.recordDate(c.TimeMs)
 	t.record(&audit.JobControlled{Job: j.Name, Action: "delete", Spec: sha256.Sum256(j.Spec)})
 	return nil
 }
@@ -106,11 +106,11 @@ func (t *transition) deleteRelease(c *choirv1.DeleteRelease) error {
 	if !ok || c.Version == 0 {
 		return fmt.Errorf("model %q has no release %d", c.Model, c.Version)
 	}
-	if err := t.checkUnneeded(r); err != nil {
+	if err := t.checkDeletable(r); err != nil {
 		return err
 	}
 	if c.TimeMs > 0 && !r.Deleted { // older logs have no such record
-		t.date(c.TimeMs)
+		t.recordDate(c.TimeMs)
 		t.record(&audit.ReleaseDeleted{Model: r.Model, Version: r.Version})
 	}
 	r.Deleted = true

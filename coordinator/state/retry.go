@@ -36,30 +36,30 @@ type Ending struct {
 	Interrupted, Resumes bool `json:",omitempty"`
 }
 
-// firstPause is the longest pause before the first retry.
-const firstPause = time.Minute
+// maxFirstRetryDelay is the longest pause before the first retry.
+const maxFirstRetryDelay = time.Minute
 
-// retryPause returns how long a job rests after so many runs in a row, in milliseconds.
-func retryPause(spec *choirv1.JobSpec, runs uint32) int64 {
+// retryDelay returns how long a job rests after so many runs in a row, in milliseconds.
+func retryDelay(spec *choirv1.JobSpec, runs uint32) int64 {
 	every := int64(spec.EveryMs)
-	return min(min(firstPause.Milliseconds(), every/8)<<min(runs-1, 30), every)
+	return min(min(maxFirstRetryDelay.Milliseconds(), every/8)<<min(runs-1, 30), every)
 }
 
-// conclude makes a job rest after a run that has reached its end.
-func (t *transition) conclude(
+// finishRun makes a job rest after a run that has reached its end.
+func (t *transition) finishRun(
 	j *Job, spec *choirv1.JobSpec, now int64, outcome string, reason *reasons.Reason,
 ) {
 	if outcome != RunHeld {
 		t.endRun(j, spec, now, reason)
-		if t.guardsReleases() {
+		if t.tracksRunOutcomes() {
 			j.Ending = Ending{Outcome: outcome, Time: now, Owed: j.Wakes}
 		}
 		return
 	}
 	t.beginRest(j, spec, now, reason)
-	j.Ending = Ending{Outcome: outcome, Time: now, Owed: j.Ending.owedSince(now),
+	j.Ending = Ending{Outcome: outcome, Time: now, Owed: j.Ending.overdueSince(now),
 		Held: j.Ending.Held + 1}
-	j.retryAt(now+retryPause(spec, j.Ending.Held), j.Runs.Due)
+	j.retryAt(now+retryDelay(spec, j.Ending.Held), j.Runs.Due)
 }
 
 // retryAt makes a job rest until a time. After a trial it owes no run before the next ordinary one
@@ -71,7 +71,7 @@ func (j *Job) retryAt(at, due int64) {
 	}
 }
 
-func (e Ending) owedSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now) }
+func (e Ending) overdueSince(now int64) int64 { return min(cmp.Or(e.Owed, now), now) }
 
 // fail ends a job, or only its run if it recurs. now is the leader's clock in Unix milliseconds.
 // Older logs and final failures have none.
@@ -81,8 +81,8 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		return
 	}
 	e := &j.Ending
-	e.Failed, e.Time, e.Owed = e.Failed+1, now, e.owedSince(now)
-	pause := retryPause(spec, e.Failed)
+	e.Failed, e.Time, e.Owed = e.Failed+1, now, e.overdueSince(now)
+	pause := retryDelay(spec, e.Failed)
 	if j.Wakes == 0 { // otherwise the run could not even begin
 		e.Outcome, e.Held, e.Interrupted = RunFailed, 0, true
 		t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionFail,
@@ -90,7 +90,7 @@ func (t *transition) fail(j *Job, spec *choirv1.JobSpec, now int64, reason *reas
 		// A private job's budget has one run in each period. So within the period it only finishes
 		// that run, and not even that with shared noise, where every attempt is charged.
 		if a := t.Ledger.Accounts[j.Name]; a != nil {
-			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.barren(spec)
+			e.Resumes = pause < int64(spec.EveryMs) && !a.Shared && !j.hasOnlyVoidRounds(spec)
 			if !e.Resumes {
 				pause = int64(spec.EveryMs)
 			}
@@ -114,7 +114,7 @@ func (t *transition) resumeRun(j *Job) {
 	j.Wakes, j.Ending.Interrupted, j.Ending.Resumes = 0, false, false
 	t.setReason(j, nil)
 	j.Forgiven, j.Voids = 0, 0
-	if last := j.Current(); last != nil && last.Phase == PhaseAbandoned && !j.usedUp(last) {
+	if last := j.Current(); last != nil && last.Phase == PhaseAbandoned && !j.isRoundConsumed(last) {
 		j.Forgiven = last.Attempt
 	}
 	t.record(&audit.JobControlled{Job: j.Name, Action: audit.ActionRetry, Spec: sha256.Sum256(j.Spec)})
@@ -129,7 +129,7 @@ func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	}
 	spec.Rounds, j.Forgiven, j.Voids, j.Unjudged = 0, 0, 0, false
 	j.Ending.Interrupted = false
-	j.startOver(j.Model) // the strategy's state may be what was lost or has diverged
+	j.restartFrom(j.Model) // the strategy's state may be what was lost or has diverged
 	switch last := j.Current(); {
 	case last == nil:
 	case last.Phase == PhaseAbandoned && last.Number == 0:
@@ -141,12 +141,14 @@ func (j *Job) dropFailedRun(spec *choirv1.JobSpec) {
 	}
 }
 
-// usedUp reports whether an abandoned round gets no further attempt.
-func (j *Job) usedUp(r *Round) bool { return r.void() || r.Number > 0 && r.Number <= j.Voided }
+// isRoundConsumed reports whether an abandoned round gets no further attempt.
+func (j *Job) isRoundConsumed(r *Round) bool {
+	return r.isVoid() || r.Number > 0 && r.Number <= j.Voided
+}
 
-// hurry ends the pause after a failed run, for an operator who has removed the cause. It reports
+// retryNow ends the pause after a failed run, for an operator who has removed the cause. It reports
 // whether it could: a private job must wait for its next period.
-func (s *State) hurry(j *Job) bool {
+func (s *State) retryNow(j *Job) bool {
 	if j.Wakes == 0 || j.Ending.Failed == 0 || s.Ledger.Accounts[j.Name] != nil && !j.Ending.Resumes {
 		return false
 	}

@@ -59,7 +59,7 @@ func TestAnOperatorStartsTheNextRunEarly(t *testing.T) {
 // each failure follow each other.
 func TestARunMayFailAnywhere(t *testing.T) {
 	tier.Long.Require(t)
-	const planned, anew = `plan { why: "due" }`, `plan { anew: true }`
+	const planned, fromScratch = `plan { why: "due" }`, `plan { anew: true }`
 	failures := []func(*recurring){
 		(*recurring).failRound,
 		func(d *recurring) { d.wake(); d.failBetweenRounds() },
@@ -67,7 +67,7 @@ func TestARunMayFailAnywhere(t *testing.T) {
 		func(d *recurring) { d.wake(); d.train(everybody); d.failRound() },
 		(*recurring).failBetweenRounds, // while it rests
 	}
-	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {anew, ""}, {anew, planned}} {
+	for _, plans := range [][2]string{{"", ""}, {planned, ""}, {fromScratch, ""}, {fromScratch, planned}} {
 		for _, first := range failures {
 			for _, second := range failures {
 				d := newRecurring(t, 4, "")

@@ -26,12 +26,12 @@ type Canary struct {
 	Last    Digest // highest ticket of the nodes that get it
 }
 
-// maxCanary is the largest share of the nodes in a canary, in percent.
-const maxCanary = 99
+// maxCanaryPercent is the largest share of the nodes in a canary, in percent.
+const maxCanaryPercent = 99
 
-// leastCanary is the smallest number of nodes in a canary, if the fleet has more. What one node
+// minCanaryNodes is the smallest number of nodes in a canary, if the fleet has more. What one node
 // says about its predictions is not shown to anybody.
-const leastCanary = 2
+const minCanaryNodes = 2
 
 // IsCanary reports whether only some nodes get the release.
 func (r Release) IsCanary() bool { return r.Canary != (Canary{}) }
@@ -65,40 +65,40 @@ func (s *State) drawCanary(model, job string, percent uint32) Canary {
 		return Canary{}
 	}
 	var tickets []Digest
-	for _, name := range s.users(model, job) {
+	for _, name := range s.canaryCandidates(model, job) {
 		tickets = append(tickets, canaryTicket(model, before.Version, name))
 	}
 	slices.SortStableFunc(tickets, func(a, b Digest) int { return bytes.Compare(a[:], b[:]) })
 	c := Canary{Percent: percent, After: before.Version}
-	share := max(leastCanary, (len(tickets)*int(percent)+99)/100)
+	share := max(minCanaryNodes, (len(tickets)*int(percent)+99)/100)
 	if len(tickets) > 0 {
 		c.Last = tickets[max(1, min(share, len(tickets)-1))-1]
 	}
 	return c
 }
 
-// users returns the nodes that a canary is drawn from: those that took part in its job. A pushed
+// canaryCandidates returns the nodes that a canary is drawn from: those that took part in its job. A pushed
 // model's job may have none, so the jobs of earlier releases add theirs, newest first, until there
 // are enough. Failing that, it returns all nodes. It leaves out revoked ones.
-func (s *State) users(model, job string) (names []string) {
+func (s *State) canaryCandidates(model, job string) (names []string) {
 	revoked := func(name string) bool { return s.Nodes[name].Revoked }
 	jobs := []string{job}
 	for _, r := range slices.Backward(s.Releases[model]) {
 		jobs = append(jobs, r.Job)
 	}
 	for _, job := range slices.Compact(jobs) {
-		names = append(names, slices.DeleteFunc(s.trained(job), revoked)...)
+		names = append(names, slices.DeleteFunc(s.recentTrainers(job), revoked)...)
 		slices.Sort(names)
-		if names = slices.Compact(names); len(names) > leastCanary {
+		if names = slices.Compact(names); len(names) > minCanaryNodes {
 			return names
 		}
 	}
 	return slices.DeleteFunc(s.NodeNames(), revoked)
 }
 
-// trained returns the nodes whose updates counted in the job's last rounds. They have rows that a
+// recentTrainers returns the nodes whose updates counted in the job's last rounds. They have rows that a
 // model of the job can be judged by.
-func (s *State) trained(job string) (names []string) {
+func (s *State) recentTrainers(job string) (names []string) {
 	j := s.Jobs[job]
 	if j == nil {
 		return nil
@@ -132,15 +132,15 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	if err := checkText("by", c.By, maxText); err != nil {
 		return err
 	}
-	if c.CanaryPercent > maxCanary {
+	if c.CanaryPercent > maxCanaryPercent {
 		return fmt.Errorf("%w: canary of %d%% of the nodes, want 1%% to %d%%, or 0 for all nodes",
-			ErrFormat, c.CanaryPercent, maxCanary)
+			ErrFormat, c.CanaryPercent, maxCanaryPercent)
 	}
 	old, ok := t.Release(c.Model, c.Version)
 	if !ok || c.Version == 0 {
 		return fmt.Errorf("model %q has no release %d", c.Model, c.Version)
 	}
-	if why := t.whyNotBack(old); why != "" {
+	if why := t.whyNoRollback(old); why != "" {
 		return fmt.Errorf("roll %s back to release %d: %w: %s", c.Model, c.Version, ErrState, why)
 	}
 	if c.CanaryPercent > 0 && t.Ledger.Accounts[old.Job] != nil {
@@ -153,8 +153,8 @@ func (t *transition) rollBack(c *choirv1.RollBack) error {
 	return t.addRelease(again)
 }
 
-// whyNotBack says why a release cannot be released again, empty if it can.
-func (t *transition) whyNotBack(old Release) string {
+// whyNoRollback says why a release cannot be released again, empty if it can.
+func (t *transition) whyNoRollback(old Release) string {
 	newest, ok := t.Newest(old.Model)
 	same := ok && !newest.Deleted && newest.Variants[0].Blob == old.Variants[0].Blob
 	switch why := old.Withheld(); {

@@ -216,7 +216,7 @@ func (t *transition) admitOfficer(c *choirv1.AdmitOfficer) error {
 	if err != nil {
 		return err
 	}
-	replaces, err := optional("replaced officer's key", c.Replaces)
+	replaces, err := optionalDigest("replaced officer's key", c.Replaces)
 	if err != nil {
 		return err
 	}

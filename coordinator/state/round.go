@@ -50,7 +50,7 @@ func (t *transition) cutRound(c *choirv1.CutRound) error {
 	if r.Term != c.Term {
 		return fmt.Errorf("cut by the plan of term %d, not %d: %w", c.Term, r.Term, ErrStale)
 	}
-	if err := t.counting(j, r, j.MustSpec()).cut(); err != nil {
+	if err := t.countingRules(j, r, j.MustSpec()).cut(); err != nil {
 		return err
 	}
 	if err := r.noteAhead(c); err != nil {
@@ -76,7 +76,7 @@ func (t *transition) charge(c *choirv1.Charge) error {
 	if want := j.Declared().Protection.Noise; c.Mechanism != want {
 		return fmt.Errorf("%w: mechanism %q, want %s", ErrFormat, c.Mechanism, want)
 	}
-	nodes, err := t.counting(j, r, spec).charge(c)
+	nodes, err := t.countingRules(j, r, spec).charge(c)
 	if err != nil {
 		return err
 	}
@@ -104,14 +104,14 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return err
 	}
 	spec := j.MustSpec()
-	if err := t.counting(j, r, spec).close(c); err != nil {
+	if err := t.countingRules(j, r, spec).close(c); err != nil {
 		return err
 	}
 	strategy, err := strategyState(spec, r, c)
 	if err != nil {
 		return err
 	}
-	if err := j.moveSteps(r, c.Steps); err != nil {
+	if err := j.updateSteps(r, c.Steps); err != nil {
 		return err
 	}
 	if r.Evaluation, err = t.evaluations(j, spec, r, c.Evaluations); err != nil {
@@ -126,14 +126,14 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		return fmt.Errorf("%w: %d millionths of a %v round's coordinates were cut or erased",
 			ErrFormat, lost, r.Kind)
 	}
-	if r.Next, err = optional("model", c.Model); err != nil {
+	if r.Next, err = optionalDigest("model", c.Model); err != nil {
 		return err
 	}
-	statistics, err := optional("statistics", c.Statistics)
+	statistics, err := optionalDigest("statistics", c.Statistics)
 	if err != nil {
 		return err
 	}
-	if err := j.moveShadow(r, c.Shadow); err != nil {
+	if err := j.advanceShadow(r, c.Shadow); err != nil {
 		return err
 	}
 	r.Phase, r.Ended, j.Forgiven = PhaseClosed, t.index, 0
@@ -154,11 +154,11 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 		j.Trained, j.Strategy = r.Number, strategy
 	}
 	t.record(closedRecord(j, r, statistics, strategy))
-	if err := t.endEarly(j, spec, r); err != nil {
+	if err := t.stopEarly(j, spec, r); err != nil {
 		return err
 	}
 	if r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && protocol.CompactState.In(t.Speaks()) {
-		r.forgetCounts() // AUC is computed, and gates use only evaluation rounds
+		r.dropHistograms() // AUC is computed, and gates use only evaluation rounds
 	}
 	t.roundEnded(j, r)
 	return nil
@@ -169,9 +169,9 @@ func (t *transition) closeRound(c *choirv1.CloseRound) error {
 func (t *transition) roundEnded(j *Job, r *Round) {
 	r.Epochs = nil
 	t.forgetEpochs()
-	j.regroupIfAsked()
+	j.regroupIfRequested()
 	t.inheritSets(j)
-	t.stopIfAsked(j)
+	t.stopIfRequested(j)
 }
 
 // strategyState returns the blob of the strategy's state for the next round. The algorithm decides
@@ -181,7 +181,7 @@ func strategyState(spec *choirv1.JobSpec, r *Round, c *choirv1.CloseRound) (Dige
 		(jobspec.IsOldForm(spec) || r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN) {
 		return Digest{}, fmt.Errorf("%w: strategy state, but the strategy keeps none", ErrFormat)
 	}
-	return optional("strategy_state", c.StrategyState)
+	return optionalDigest("strategy_state", c.StrategyState)
 }
 
 func closedRecord(j *Job, r *Round, statistics, strategy Digest) *audit.RoundClosed {
@@ -199,9 +199,9 @@ func closedRecord(j *Job, r *Round, statistics, strategy Digest) *audit.RoundClo
 	return record
 }
 
-// evaluated returns how many models the nodes of a round evaluate: a training round's model, or
+// evaluatedModels returns how many models the nodes of a round evaluate: a training round's model, or
 // each candidate.
-func (r *Round) evaluated() int {
+func (r *Round) evaluatedModels() int {
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
 		return 1
@@ -215,17 +215,17 @@ func (r *Round) evaluated() int {
 func (t *transition) evaluations(
 	j *Job, spec *choirv1.JobSpec, r *Round, sums []*choirv1.EvaluationSum,
 ) ([]Evaluation, error) {
-	if want := r.evaluated(); len(sums) != want {
+	if want := r.evaluatedModels(); len(sums) != want {
 		return nil, fmt.Errorf("%w: %d evaluations, want %d", ErrFormat, len(sums), want)
 	}
-	judge, out := j.task(), make([]Evaluation, len(sums))
+	labelTask, out := j.task(), make([]Evaluation, len(sums))
 	for i, s := range sums {
 		evaluated := s.Examples != 0 || len(s.Reported) > 0
 		err := j.Declared().Check(capability.Setting("examples", evaluated, capability.Evaluations))
 		if err != nil {
 			return nil, fmt.Errorf("%w: an evaluation by nodes, which the job's protection hides", ErrFormat)
 		}
-		if out[i], err = t.readEvaluation(judge, s, r.Count, spec.MinimumCohort); err != nil {
+		if out[i], err = t.readEvaluation(labelTask, s, r.Count, spec.MinimumCohort); err != nil {
 			return nil, err
 		}
 	}
@@ -252,7 +252,7 @@ func (t *transition) abandonRound(c *choirv1.AbandonRound) error {
 	r.Phase, r.Reason, r.Ended = PhaseAbandoned, c.Reason, t.index
 	t.record(&audit.RoundAbandoned{Job: j.Name, Round: r.Number, Attempt: r.Attempt, Reason: c.Reason})
 	if used {
-		err = t.useUp(j, r, spec, c)
+		err = t.consumeRound(j, r, spec, c)
 	} else {
 		t.countAttempt(j, r, spec, c)
 	}

@@ -28,8 +28,8 @@ type Runs struct {
 
 // Bounds on plans.
 const (
-	mostMargin = 1000 // in tenths of a standard error
-	mostWhy    = 512  // in bytes
+	maxMargin      = 1000 // in tenths of a standard error
+	maxReasonBytes = 512  // in bytes
 )
 
 // RunsByPlan reports whether a job's runs may have plans. A private job's follow the calendar, and
@@ -62,9 +62,9 @@ func (s *State) checkPlan(j *Job, p review.Plan) (err error) {
 		err = fmt.Errorf("%w: it is private, has public validation rows or has no schema", ErrFormat)
 	case !valid(p.Train) || !valid(p.Judge):
 		err = fmt.Errorf("%w: a window wants a time, and 1 to 1000000 millionths of the rows", ErrFormat)
-	case p.Margin < -mostMargin || p.Margin > mostMargin || len(p.Why) > mostWhy:
+	case p.Margin < -maxMargin || p.Margin > maxMargin || len(p.Why) > maxReasonBytes:
 		err = fmt.Errorf("%w: a margin of %d tenths and a reason of %d bytes, want at most %d and %d",
-			ErrFormat, p.Margin, len(p.Why), mostMargin, mostWhy)
+			ErrFormat, p.Margin, len(p.Why), maxMargin, maxReasonBytes)
 	case p.Anew && !j.MayRenew():
 		err = fmt.Errorf("%w: its terms allow no new statistics", ErrState)
 	default:
@@ -95,14 +95,14 @@ func (t *transition) numberRun(j *Job, spec *choirv1.JobSpec, p review.Plan) (be
 	return began
 }
 
-// checkLonger checks a job that has got more rounds. A recurring job never ends, so the bound on
+// checkExtended checks a job that has got more rounds. A recurring job never ends, so the bound on
 // rounds holds for those that it gets at once.
-func (s *State) checkLonger(j *Job, spec *choirv1.JobSpec, added uint64) error {
+func (s *State) checkExtended(j *Job, spec *choirv1.JobSpec, added uint64) error {
 	if protocol.EndlessJobs.In(s.Speaks()) && spec.EveryMs > 0 {
 		spec = proto.CloneOf(spec)
 		spec.Rounds = max(added, 1)
 	}
-	return checkRunnable(spec, j.Declared(), s.readsContents())
+	return checkRunnable(spec, j.Declared(), s.checksSpecContents())
 }
 
 // beginRun makes a job follow a plan. The job has the model and statistics to train on from.
@@ -122,7 +122,7 @@ func (t *transition) beginRun(j *Job, spec *choirv1.JobSpec, p review.Plan, bega
 	record := &audit.RunPlanned{Job: j.Name, Began: began, Anew: p.Anew, Trial: p.Trial,
 		Train: audit.Window(p.Train), Judge: audit.Window(p.Judge), Margin: int64(p.Margin), Why: p.Why}
 	if p.Anew {
-		t.renew(j, spec)
+		t.resetModel(j, spec)
 		record.Start = j.Model
 	}
 	t.record(record)
@@ -150,13 +150,13 @@ func (s *State) pretrained(spec *choirv1.JobSpec) bool {
 	return first.Start.GetVersion() >= r.Version || s.pretrained(first)
 }
 
-// renew drops a job's statistics and its model.
-func (t *transition) renew(j *Job, spec *choirv1.JobSpec) {
+// resetModel drops a job's statistics and its model.
+func (t *transition) resetModel(j *Job, spec *choirv1.JobSpec) {
 	var weights Digest
 	if t.keepsWeights(j, spec) {
 		weights = j.Model
 	}
-	j.startOver(weights)
+	j.restartFrom(weights)
 	j.Statistics, j.From, j.Steps = Digest{}, Digest{}, nil
 }
 
@@ -179,5 +179,5 @@ func (t *transition) endRun(j *Job, spec *choirv1.JobSpec, now int64, why *reaso
 	run := review.Run{Review: j.Review, Released: served.Index == t.index, Ended: now}
 	run.Winner, run.Served, _ = j.WinnerPlace(spec)
 	r.End(j.Plan, run)
-	r.MayTry = r.Trials < audit.MostTrials && (run.Released || t.whyOvertaken(j, spec) == nil)
+	r.MayTry = r.Trials < audit.MostTrials && (run.Released || t.whySuperseded(j, spec) == nil)
 }

@@ -43,7 +43,7 @@ func (l *life) nextPlanned() *choirv1.Command {
 // Whatever befalls planned runs, the log verifies.
 func TestRandomPlans(t *testing.T) {
 	tier.Long.Require(t)
-	f, planned, anew := newFounders(t), 0, 0
+	f, planned, fromScratch := newFounders(t), 0, 0
 	for seed := range uint64(12) {
 		l := &life{Rand: rand.New(rand.NewPCG(seed, 57)), founders: f, s: state.New(), term: 1,
 			modern: true}
@@ -57,7 +57,7 @@ func TestRandomPlans(t *testing.T) {
 			if plan := c.GetControlJob().GetPlan(); refused == nil && plan != nil {
 				planned++
 				if plan.Anew {
-					anew++
+					fromScratch++
 				}
 			}
 			l.s = next
@@ -69,8 +69,8 @@ func TestRandomPlans(t *testing.T) {
 			t.Errorf("seed %d: the records are no lawful history: %v", seed, err)
 		}
 	}
-	t.Logf("%d planned runs, %d anew", planned, anew)
-	if anew < 10 {
+	t.Logf("%d planned runs, %d anew", planned, fromScratch)
+	if fromScratch < 10 {
 		t.Error("these lives see too little")
 	}
 }

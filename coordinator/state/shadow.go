@@ -60,8 +60,8 @@ func (s Shadow) Blobs() (ids []Digest) {
 	return ids
 }
 
-// moveShadow gives a job the shadow that a closing round has made. c is nil if the round made none.
-func (j *Job) moveShadow(r *Round, c *choirv1.Shadow) error {
+// advanceShadow gives a job the shadow that a closing round has made. c is nil if the round made none.
+func (j *Job) advanceShadow(r *Round, c *choirv1.Shadow) error {
 	training := r.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN
 	if c == nil {
 		if training {
@@ -98,6 +98,6 @@ func smallerThanFile(chain []Difference, file uint64) []Difference {
 	return chain[start:]
 }
 
-// startOver makes a job go on from another model than its last round's. What followed from that
+// restartFrom makes a job go on from another model than its last round's. What followed from that
 // one is dropped.
-func (j *Job) startOver(model Digest) { j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{} }
+func (j *Job) restartFrom(model Digest) { j.Model, j.Strategy, j.Shadow = model, Digest{}, Shadow{} }

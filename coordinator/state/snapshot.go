@@ -27,23 +27,23 @@ func (s *State) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode state: %w", err)
 	}
-	return append(header(body), body...), nil
+	return append(encodeHeader(body), body...), nil
 }
 
-func header(body []byte) []byte { return fmt.Appendf(nil, snapshotHeader, sha256.Sum256(body)) }
+func encodeHeader(body []byte) []byte { return fmt.Appendf(nil, snapshotHeader, sha256.Sum256(body)) }
 
-// formatOf finds the version of the format in the first line of a snapshot.
-var formatOf = regexp.MustCompile(`^choir state ([0-9]{1,9}) `)
+// formatPattern finds the version of the format in the first line of a snapshot.
+var formatPattern = regexp.MustCompile(`^choir state ([0-9]{1,9}) `)
 
 // Decode decodes what Encode returned. It refuses any damage, and a state that breaks a rule that
 // Apply relies on. It computes the audit log's root again. The error is ErrNewer for another
 // format, unknown fields and a protocol version that this program does not speak.
 func Decode(b []byte) (*State, error) {
 	line, body, _ := bytes.Cut(b, []byte("\n"))
-	if m := formatOf.FindSubmatch(line); m != nil && string(m[1]) != "1" {
+	if m := formatPattern.FindSubmatch(line); m != nil && string(m[1]) != "1" {
 		return nil, fmt.Errorf("decode state: format %s, want 1: %w", m[1], ErrNewer)
 	}
-	if !bytes.Equal(append(line, '\n'), header(body)) {
+	if !bytes.Equal(append(line, '\n'), encodeHeader(body)) {
 		return nil, errors.New("decode state: the snapshot is damaged")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -131,7 +131,7 @@ func (s *State) checkJob(name string, j *Job) error {
 			return fmt.Errorf("round %d attempt %d: %w", r.Number, r.Attempt, err)
 		}
 	}
-	return j.checkFixed()
+	return j.checkFixedSets()
 }
 
 func (s *State) checkRound(r *Round) error {
@@ -156,7 +156,7 @@ func (s *State) checkRound(r *Round) error {
 			return fmt.Errorf("it counts node %s, which is not in its cohort", name)
 		}
 	}
-	if want := r.evaluated(); r.Phase == PhaseClosed && len(r.Evaluation) != want {
+	if want := r.evaluatedModels(); r.Phase == PhaseClosed && len(r.Evaluation) != want {
 		return fmt.Errorf("it has %d evaluations, want %d", len(r.Evaluation), want)
 	}
 	return r.checkGroups()

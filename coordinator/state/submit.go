@@ -22,7 +22,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	}
 	parsed := parseSpec(c.Spec)
 	d := parsed.declared
-	if err := cmp.Or(checkRunnable(c.Spec, d, t.readsContents()), checkTime(c.TimeMs)); err != nil {
+	if err := cmp.Or(checkRunnable(c.Spec, d, t.checksSpecContents()), checkTime(c.TimeMs)); err != nil {
 		return err
 	}
 	if err := d.CheckJudged(c.Spec, len(c.Spec.Validation) > 0); err != nil {
@@ -48,7 +48,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	if err != nil {
 		return fmt.Errorf("%w: %v", ErrFormat, err)
 	}
-	model, statistics, err := start(c, d)
+	model, statistics, err := startingModel(c, d)
 	if err != nil {
 		return fmt.Errorf("job %s: %w", c.Spec.Name, err)
 	}
@@ -70,7 +70,7 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 		return err
 	}
 	if c.Prices != nil { // older logs have no dates
-		t.date(c.TimeMs)
+		t.recordDate(c.TimeMs)
 	}
 	t.record(&audit.JobSubmitted{Job: c.Spec.Name, Spec: sha256.Sum256(spec)})
 	if err := t.recordTerms(t.Jobs[c.Spec.Name], c); err != nil {
@@ -86,9 +86,9 @@ func (t *transition) submitJob(c *choirv1.SubmitJob) error {
 	return nil
 }
 
-// start returns the model that a job starts from, which a release or an operator gave, and its
+// startingModel returns the model that a job starts from, which a release or an operator gave, and its
 // statistics. Both are zero if the job begins with a new model.
-func start(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
+func startingModel(c *choirv1.SubmitJob, d jobspec.Declared) (model, statistics Digest, err error) {
 	spec := c.Spec
 	if spec.Start == nil && len(spec.StartModel)+len(spec.StartStatistics) == 0 {
 		return model, statistics, nil

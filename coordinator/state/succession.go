@@ -38,7 +38,7 @@ func (t *transition) succeedNode(c *choirv1.SucceedNode) error {
 		t.Roster++
 	}
 	t.Orders = t.Orders.Inherited(r.Succession)
-	t.date(c.TimeMs)
+	t.recordDate(c.TimeMs)
 	t.record(r)
 	return nil
 }

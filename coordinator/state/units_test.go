@@ -14,11 +14,11 @@ func TestErrorsInAnotherUnitAreNoFall(t *testing.T) {
 		return Evaluation{Examples: examples,
 			Sums: []int64{0, examples * squares, 0, 0, examples * (noExponent + exponent), 0, 0, 0}}
 	}
-	judge, served, own := task.ByKind(schemas.Numeric), of(grid/16, 4), of(grid, 0)
-	if served.first(judge) != 4e6 || own.first(judge) != 1e6 {
-		t.Fatalf("RMSEs of %d and %d millionths", served.first(judge), own.first(judge))
+	labelTask, served, own := task.ByKind(schemas.Numeric), of(grid/16, 4), of(grid, 0)
+	if served.primaryMetric(labelTask) != 4e6 || own.primaryMetric(labelTask) != 1e6 {
+		t.Fatalf("RMSEs of %d and %d millionths", served.primaryMetric(labelTask), own.primaryMetric(labelTask))
 	}
-	if fallsClearly(judge, served, own) {
+	if isSignificantlyWorse(labelTask, served, own) {
 		t.Error("an RMSE of 1 counts as clearly worse than one of 4")
 	}
 }

@@ -30,7 +30,7 @@ func (t *transition) withdraw(c *choirv1.WithdrawNode) error {
 	if n.Withdrawn > 0 {
 		return nil
 	}
-	t.date(c.TimeMs)
+	t.recordDate(c.TimeMs)
 	t.record(r)
 	n.Revoked, n.Withdrawn = true, t.Log.Size()-1
 	t.Nodes = put(t.Nodes, r.Node, n)

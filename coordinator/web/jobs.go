@@ -25,7 +25,7 @@ type jobRow struct {
 	Trained, Of         uint64
 	Doing               string // the open round
 	Release             uint64
-	Figure              figure // of the release; without one, of the last evaluated model
+	Figure              metricValue // of the release; without one, of the last evaluated model
 }
 
 func jobs(_ *http.Request, s *state.State) (view, error) {
@@ -50,7 +50,7 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	}
 	row.Release, row.Reason = s.Result(j)
 	if r := j.Active(); r != nil {
-		row.Doing = fmt.Sprintf("%s round %d, %d of %d counted", kind(r.Kind), r.Number, r.Count, r.Goal)
+		row.Doing = fmt.Sprintf("%s round %d, %d of %d counted", formatKind(r.Kind), r.Number, r.Count, r.Goal)
 		if r.Attempt > 1 {
 			row.Doing += fmt.Sprintf(", attempt %d", r.Attempt)
 		}
@@ -61,31 +61,31 @@ func rowOf(s *state.State, j *state.Job) (jobRow, *choirv1.JobSpec, error) {
 	if j.Stopping {
 		row.Doing = orNone(row.Doing, "a round") + "; stops after it"
 	}
-	row.Figure = jobFigure(s, j, jobspec.Task(spec))
+	row.Figure = jobMetric(s, j, jobspec.Task(spec))
 	return row, spec, nil
 }
 
-// jobFigure returns the figure that stands beside a job's release. Its title says which model was
+// jobMetric returns the figure that stands beside a job's release. Its title says which model was
 // measured, because a round measures the model that it starts from.
-func jobFigure(s *state.State, j *state.Job, judge task.Task) figure {
+func jobMetric(s *state.State, j *state.Job, labelTask task.Task) metricValue {
 	if r, ok := s.Made(j); ok && r.Withheld() == "" && !r.MadeUp {
-		if f := headline(r.Task(), r.Variants[0].Evaluation); f.Value != "" {
+		if f := primaryMetric(r.Task(), r.Variants[0].Evaluation); f.Value != "" {
 			f.Title += fmt.Sprintf(" of release %d", r.Version)
 			return f
 		}
 	}
 	for _, r := range slices.Backward(j.Rounds) {
-		if e, ok := measured(r); ok {
-			f := headline(judge, e)
+		if e, ok := startEvaluation(r); ok {
+			f := primaryMetric(labelTask, e)
 			f.Title += fmt.Sprintf(" before round %d", r.Number)
 			return f
 		}
 	}
-	return figure{}
+	return metricValue{}
 }
 
-// measured returns a closed training round's evaluation of the model that it started from.
-func measured(r *state.Round) (state.Evaluation, bool) {
+// startEvaluation returns a closed training round's evaluation of the model that it started from.
+func startEvaluation(r *state.Round) (state.Evaluation, bool) {
 	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != state.PhaseClosed ||
 		len(r.Evaluation) == 0 || r.Evaluation[0].Examples == 0 {
 		return state.Evaluation{}, false
@@ -101,25 +101,25 @@ type jobBody struct {
 	Terms     []oversight.Line
 	Approved  string // officer whose approval the job has
 	Pager     pager
-	Columns   []figure // what was measured before each attempt; only the titles are shown
+	Columns   []metricValue // what was measured before each attempt; only the titles are shown
 	Attempts  []attemptRow
 	Incidents []incidentRow
 	Forgotten uint32 // incidents of old rounds, of which the state keeps only the number
 	Waits     string // what the job waits for
-	LeftOut   []leftOut
+	LeftOut   []excludedNode
 	Notes     []string // how its training ended
 	Groups    *groupsBody
 }
 
-// leftOut is a present node that the job does not invite.
-type leftOut struct{ Node, Reason string }
+// excludedNode is a present node that the job does not invite.
+type excludedNode struct{ Node, Reason string }
 
 // fact is a name and a value.
 type fact struct{ Name, Value string }
 
 type attemptRow struct {
 	*state.Round
-	Figures []figure
+	Figures []metricValue
 	Reason  string
 	Masking *groups.Attempt
 }
@@ -140,10 +140,10 @@ func (c *console) job(r *http.Request, s *state.State) (view, error) {
 		reason, out := source.Waiting(r.Context(), j.Name)
 		body.Waits = reason
 		for _, node := range slices.Sorted(maps.Keys(out)) {
-			body.LeftOut = append(body.LeftOut, leftOut{node, out[node]})
+			body.LeftOut = append(body.LeftOut, excludedNode{node, out[node]})
 		}
 	}
-	if source, ok := c.source.(fitting); ok {
+	if source, ok := c.source.(schemaFitSource); ok {
 		body.Notes = append(body.Notes, source.Fit(r.Context(), s, j)...)
 	}
 	return view{"job", "jobs", "Job " + j.Name, body}, err
@@ -154,9 +154,9 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	if err != nil {
 		return jobBody{}, err
 	}
-	judge := jobspec.Task(spec)
-	b := jobBody{jobRow: row, Charts: curves(judge, j.Rounds), Facts: factsOf(spec), Pager: p,
-		Columns: figures(judge, latest(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
+	labelTask := jobspec.Task(spec)
+	b := jobBody{jobRow: row, Charts: learningCurves(labelTask, j.Rounds), Facts: factsOf(spec), Pager: p,
+		Columns: metricValues(labelTask, latestEvaluation(j.Rounds)), Notes: j.Notes(), Groups: latestGroups(j)}
 	b.Notes = append(b.Notes, j.DroppedNotes()...)
 	b.Notes = append(b.Notes, timesOf(j)...)
 	b.Facts = append(b.Facts, fact{"Coordinators get", j.Stated().Masks.String()})
@@ -165,9 +165,9 @@ func jobOf(s *state.State, j *state.Job, p pager) (jobBody, error) {
 	}
 	newest := slices.Clone(j.Rounds)
 	slices.Reverse(newest)
-	for _, r := range cut(p, newest) {
-		e, _ := measured(r)
-		b.Attempts = append(b.Attempts, attemptRow{r, figures(judge, e), r.Reason, maskingOf(r)})
+	for _, r := range pageSlice(p, newest) {
+		e, _ := startEvaluation(r)
+		b.Attempts = append(b.Attempts, attemptRow{r, metricValues(labelTask, e), r.Reason, maskingOf(r)})
 	}
 	for _, r := range newest {
 		for _, node := range slices.Sorted(maps.Keys(r.Incidents)) {
@@ -201,18 +201,18 @@ const timedAttempts = 100
 func factsOf(spec *choirv1.JobSpec) []fact {
 	fs := append([]fact{{"Model", spec.Model}}, trainingOf(spec)...)
 	fs = append(fs, []fact{
-		{"Updates wanted", wanted(spec.Goal)},
+		{"Updates wanted", formatGoal(spec.Goal)},
 		{"Smallest cohort", plural(spec.MinimumCohort, "node", "nodes")},
-		{"An attempt lasts", "at most " + span(spec.DurationMs)},
+		{"An attempt lasts", "at most " + formatDuration(spec.DurationMs)},
 		{"Attempts a round", fmt.Sprintf("at most %d", spec.MaxAttempts)},
-		{"Weight cap", num(spec.WeightCap)},
-		{"Rounds a node may take part in", limit(spec.BudgetRounds)},
+		{"Weight cap", formatNumber(spec.WeightCap)},
+		{"Rounds a node may take part in", formatLimit(spec.BudgetRounds)},
 	}...)
 	if spec.OverSelectionPercent > 0 {
 		fs = append(fs, fact{"Invited beyond the goal", fmt.Sprintf("%d %%", spec.OverSelectionPercent)})
 	}
 	if spec.MinimumExamples > 0 {
-		fs = append(fs, fact{"Examples a node needs", num(spec.MinimumExamples)})
+		fs = append(fs, fact{"Examples a node needs", formatNumber(spec.MinimumExamples)})
 	}
 	for _, m := range spec.Where {
 		fs = append(fs, fact{"Nodes whose " + m.Label + " is", strings.Join(m.Values, " or ")})
@@ -267,16 +267,16 @@ func orZero(v float64, zero string) string {
 	return fmt.Sprintf("%g", v)
 }
 
-func wanted(goal uint32) string {
+func formatGoal(goal uint32) string {
 	if goal == 0 {
 		return "one of every enrolled node"
 	}
-	return num(goal) + " a round"
+	return formatNumber(goal) + " a round"
 }
 
-func limit(n uint32) string {
+func formatLimit(n uint32) string {
 	if n == 0 {
 		return "no limit"
 	}
-	return num(n)
+	return formatNumber(n)
 }

@@ -43,11 +43,11 @@ func liveChart(
 	}
 	live.End = true
 	from, to := live.X[0]-.5, max(live.X[len(live.X)-1], dayAt(nowMS))
-	c := plot.Chart{Title: capital(metric) + " on new rows", Days: true,
-		Lines: []plot.Line{live, promises(m, from, to)},
+	c := plot.Chart{Title: capitalize(metric) + " on new rows", Days: true,
+		Lines: []plot.Line{live, validationSteps(m, from, to)},
 		Ticks: plot.Ticks{Name: "release, with its number"}, LeastSpan: math.Abs(live.Y[0]) / 10}
 	for _, l := range others {
-		if l = since(l, from); len(l.X) > 0 {
+		if l = trimBefore(l, from); len(l.X) > 0 {
 			c.Lines = append(c.Lines, l)
 		}
 	}
@@ -60,8 +60,8 @@ func liveChart(
 	return template.HTML(c.SVG()) // our own markup, with its texts escaped
 }
 
-// promises returns a line of steps: each release's figure, from its time to the next release.
-func promises(m *choirv1.ModelOverview, from, to float64) plot.Line {
+// validationSteps returns a line of steps: each release's figure, from its time to the next release.
+func validationSteps(m *choirv1.ModelOverview, from, to float64) plot.Line {
 	all, l := m.GetReleases(), plot.Line{Dashed: true}
 	for i, r := range all {
 		begin, end := max(dayAt(r.TimeMs), from), to
@@ -77,8 +77,8 @@ func promises(m *choirv1.ModelOverview, from, to float64) plot.Line {
 	return l
 }
 
-// since returns a line without its points before an x.
-func since(l plot.Line, x float64) plot.Line {
+// trimBefore returns a line without its points before an x.
+func trimBefore(l plot.Line, x float64) plot.Line {
 	for len(l.X) > 0 && l.X[0] < x {
 		l.X, l.Y = l.X[1:], l.Y[1:]
 	}

@@ -75,8 +75,8 @@ func policyOf(p state.Policy) string {
 	return d.Policy()
 }
 
-// aboutMasks summarizes a record that only masked rounds have, and is empty for any other.
-func aboutMasks(rec audit.Record) string {
+// summarizeMaskedRecord summarizes a record that only masked rounds have, and is empty for any other.
+func summarizeMaskedRecord(rec audit.Record) string {
 	switch r := rec.(type) {
 	case *audit.GroupsFixed:
 		return plural(len(r.Groups), "group", "groups")

@@ -13,9 +13,9 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// conditions is an optional interface of a Source. It returns what a node has last told of itself,
+// conditionSource is an optional interface of a Source. It returns what a node has last told of itself,
 // nil if nothing, the concerns that include the node, and the overview that they are part of.
-type conditions interface {
+type conditionSource interface {
 	Condition(ctx context.Context, s *state.State, node string) (
 		*choirv1.Condition, []*choirv1.Concern, *choirv1.Overview)
 }
@@ -33,11 +33,11 @@ type nodeBody struct {
 // nodeModel says how a model does on one node.
 type nodeModel struct {
 	*choirv1.ModelCondition
-	Newest *newestFigure // nil without any
+	Newest *latestMetric // nil without any
 	Chart  template.HTML
 }
 
-type newestFigure struct {
+type latestMetric struct {
 	Title, Value string
 	Day, Rows    uint32
 }
@@ -60,7 +60,7 @@ func (c *console) node(r *http.Request, s *state.State) (view, error) {
 	}
 	b := nodeBody{nodeRow: nodeRow{all[i], member.Reserved}, Note: verifiedNote(all[i : i+1])}
 	var whole *choirv1.Overview
-	if source, ok := c.source.(conditions); ok && !member.Revoked {
+	if source, ok := c.source.(conditionSource); ok && !member.Revoked {
 		b.Condition, b.Concerns, whole = source.Condition(ctx, s, name)
 	}
 	now := c.now(s)
@@ -89,7 +89,7 @@ func nodeModels(
 		}
 		row, line := nodeModel{ModelCondition: own}, nodeLine(own, now.UnixMilli())
 		if last := len(line.X) - 1; last >= 0 {
-			row.Newest = &newestFigure{capital(title), livequality.Format(line.Y[last]), own.Days[last],
+			row.Newest = &latestMetric{capitalize(title), livequality.Format(line.Y[last]), own.Days[last],
 				own.Rows[last]}
 			row.Chart = liveChart(title, line, all, now.UnixMilli(), fleetLine("all nodes", all))
 		}

@@ -42,7 +42,7 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 			b.Lacking++
 		}
 	}
-	for _, n := range cut(b.Pager, all) {
+	for _, n := range pageSlice(b.Pager, all) {
 		b.Nodes = append(b.Nodes, nodeRow{n, s.Nodes[n.Name].Reserved})
 	}
 	return view{"nodes", "nodes", "Nodes", b}, nil
@@ -50,7 +50,7 @@ func (c *console) nodes(r *http.Request, s *state.State) (view, error) {
 
 // statuses describes all nodes, as far as the source knows them.
 func (c *console) statuses(ctx context.Context, s *state.State) (all []*choirv1.NodeStatus) {
-	if source, ok := c.source.(fleet); ok {
+	if source, ok := c.source.(fleetSource); ok {
 		return source.Nodes(ctx, s)
 	}
 	present := c.source.Present(ctx)

@@ -15,15 +15,15 @@ import (
 // The officer's page has four lists, each with pages of its own, so its size does not grow with
 // the fleet or the years.
 const (
-	awaitingRows = 10 // finding a job's terms takes a pass over the log
-	approvedRows = 25
-	orderRows    = 25
-	namedNodes   = 20 // outstanding nodes that an order's row names
-	periodLines  = 6  // in a node's row; the node's own page has all
+	awaitingRows  = 10 // finding a job's terms takes a pass over the log
+	approvedRows  = 25
+	orderRows     = 25
+	maxNamedNodes = 20 // outstanding nodes that an order's row names
+	periodLines   = 6  // in a node's row; the node's own page has all
 )
 
-// clock is an optional interface of a Source. Without it, approvals end by the log's last date.
-type clock interface{ Now() time.Time }
+// clockSource is an optional interface of a Source. Without it, approvals end by the log's last date.
+type clockSource interface{ Now() time.Time }
 
 // officerBody is what a privacy officer has to decide or to chase, and what nodes have spent.
 type officerBody struct {
@@ -67,10 +67,10 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 	b.Awaiting, b.AwaitingPager = awaiting(r, s, c.now(s))
 	b.Approved, b.ApprovedPager = approved(r, s, c.now(s))
 	b.Orders, b.OrderPager = openOrders(r, s)
-	b.Advice = advice(s, b.Orders)
+	b.Advice = orderAdvice(s, b.Orders)
 	names := s.NodeNames()
 	b.NodePager = pageBy(r, "nodes", pageRows, len(names))
-	for _, one := range s.Ledger.Spending(cut(b.NodePager, names), b.Delta) {
+	for _, one := range s.Ledger.Spending(pageSlice(b.NodePager, names), b.Delta) {
 		b.Nodes = append(b.Nodes, spendingRow{one, s.Nodes[one.Node].Revoked,
 			oversight.Merge(oversight.Periods(one.Periods), periodLines)})
 	}
@@ -78,7 +78,7 @@ func (c *console) officer(r *http.Request, s *state.State) (view, error) {
 }
 
 func (c *console) now(s *state.State) time.Time {
-	if source, ok := c.source.(clock); ok {
+	if source, ok := c.source.(clockSource); ok {
 		return source.Now()
 	}
 	return time.Unix(s.Day*24*3600, 0)
@@ -97,7 +97,7 @@ func awaiting(r *http.Request, s *state.State, now time.Time) ([]awaitingRow, pa
 		}
 	}
 	p := pageBy(r, "jobs", awaitingRows, len(all))
-	rows := cut(p, all)
+	rows := pageSlice(p, all)
 	for i, row := range rows {
 		if terms := oversight.TermsOf(s.TermRecords(row.Job), row.Job); terms != nil {
 			rows[i].Terms = terms.Lines()
@@ -121,7 +121,7 @@ func approved(r *http.Request, s *state.State, now time.Time) (rows []approvedRo
 	}
 	all = append(all, ended...)
 	p = pageBy(r, "approved", approvedRows, len(all))
-	for _, j := range cut(p, all) {
+	for _, j := range pageSlice(p, all) {
 		rows = append(rows, approvedRow{j, j.MustSpec().Purpose})
 	}
 	return rows, p
@@ -137,16 +137,16 @@ func openOrders(r *http.Request, s *state.State) (rows []orderRow, p pager) {
 		}
 	}
 	p = pageBy(r, "orders", orderRows, len(open))
-	for _, one := range cut(p, open) {
+	for _, one := range pageSlice(p, open) {
 		o := oversight.OrderOf(one, func(node string) bool { return s.Nodes[node].Revoked })
-		rows = append(rows, orderRow{o, oversight.Some(o.Outstanding, namedNodes)})
+		rows = append(rows, orderRow{o, oversight.Some(o.Outstanding, maxNamedNodes)})
 	}
 	return rows, p
 }
 
-// advice says how to close the shown orders, and counts the erasures that were answered under the
+// orderAdvice says how to close the shown orders, and counts the erasures that were answered under the
 // older rules, which are not open.
-func advice(s *state.State, shown []orderRow) []string {
+func orderAdvice(s *state.State, shown []orderRow) []string {
 	var orders []oversight.Order
 	for _, row := range shown {
 		row.Unchecked = nil
@@ -182,6 +182,6 @@ func periods(r *http.Request, s *state.State) (view, error) {
 	all := oversight.Periods(b.Periods)
 	slices.Reverse(all)
 	b.Pager = pageOf(r, uint64(len(all)))
-	b.Lines = cut(b.Pager, all)
+	b.Lines = pageSlice(b.Pager, all)
 	return view{"periods", "officer", "Epsilon of " + name, b}, nil
 }

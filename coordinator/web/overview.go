@@ -12,8 +12,8 @@ import (
 // modelRows is the number of models on one page of the overview.
 const modelRows = 20
 
-// monitor is an optional interface of a Source. It returns what choir status shows.
-type monitor interface {
+// overviewSource is an optional interface of a Source. It returns what choir status shows.
+type overviewSource interface {
 	Overview(ctx context.Context, s *state.State) *choirv1.Overview
 }
 
@@ -32,9 +32,9 @@ type modelRow struct {
 	Chart template.HTML
 }
 
-// first is the overview, or the cluster's page if the source has none.
-func (c *console) first(r *http.Request, s *state.State) (view, error) {
-	source, ok := c.source.(monitor)
+// home is the overview, or the cluster's page if the source has none.
+func (c *console) home(r *http.Request, s *state.State) (view, error) {
+	source, ok := c.source.(overviewSource)
 	if !ok {
 		return c.cluster(r, s)
 	}
@@ -42,11 +42,11 @@ func (c *console) first(r *http.Request, s *state.State) (view, error) {
 	b := overviewBody{Overview: o,
 		ModelPager:   pageBy(r, "models", modelRows, len(o.Models)),
 		ConcernPager: pageBy(r, "concerns", pageRows, len(o.Concerns))}
-	for _, m := range cut(b.ModelPager, o.Models) {
+	for _, m := range pageSlice(b.ModelPager, o.Models) {
 		b.ModelRows = append(b.ModelRows,
 			modelRow{m, liveChart(metricOf(m).GetTitle(), fleetLine("live", m), m, o.TimeMs)})
 	}
-	b.ConcernRows = cut(b.ConcernPager, o.Concerns)
+	b.ConcernRows = pageSlice(b.ConcernPager, o.Concerns)
 	for _, concern := range o.Concerns {
 		if concern.Critical {
 			b.Critical++

@@ -99,7 +99,7 @@ func TestNodePage(t *testing.T) {
 
 func TestEachPromiseLastsUntilTheNextRelease(t *testing.T) {
 	noon := func(day int64) int64 { return day*dayMS + dayMS/2 }
-	l := promises(&choirv1.ModelOverview{Releases: []*choirv1.ReleasePoint{
+	l := validationSteps(&choirv1.ModelOverview{Releases: []*choirv1.ReleasePoint{
 		{TimeMs: noon(1), Promised: auc(500_000)}, {TimeMs: noon(12), Promised: auc(750_000)},
 		{TimeMs: noon(15)}}}, 10, 20)
 	if !slices.Equal(l.X, []float64{10, 12, 12, 15}) ||

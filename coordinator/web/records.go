@@ -46,7 +46,7 @@ func records(r *http.Request, s *state.State) (view, error) {
 			return view{}, fmt.Errorf("record %d: %w", index, err)
 		}
 		b.Records = append(b.Records, recordRow{index, rec.Kind().String(),
-			cmp.Or(actAt(s, index), about(rec))})
+			cmp.Or(actAt(s, index), summarizeRecord(rec))})
 	}
 	return view{"records", "records", "Records", b}, nil
 }
@@ -193,7 +193,7 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 		if strings.HasSuffix(name, "MS") {
 			return time.UnixMilli(x).UTC().Format("2006-01-02 15:04:05 MST"), false
 		}
-		return num(x), false
+		return formatNumber(x), false
 	case string:
 		return orNone(x, "none"), len(x) > 60 && !strings.Contains(x, " ")
 	case bool:
@@ -204,12 +204,12 @@ func textOf(name string, v reflect.Value) (text string, code bool) {
 	}
 	if v.CanUint() {
 		if name == "Epoch" {
-			return epoch(v.Uint()), false
+			return formatEpoch(v.Uint()), false
 		}
 		if name == "RoundKind" {
-			return kind(choirv1.RoundKind(v.Uint())), false
+			return formatKind(choirv1.RoundKind(v.Uint())), false
 		}
-		return num(v.Uint()), false
+		return formatNumber(v.Uint()), false
 	}
 	return fmt.Sprint(v.Interface()), false
 }
@@ -229,8 +229,8 @@ func title(name string) string {
 	return b.String()
 }
 
-// about summarizes a record in half a line.
-func about(rec audit.Record) string {
+// summarizeRecord summarizes a record in half a line.
+func summarizeRecord(rec audit.Record) string {
 	v := reflect.Indirect(reflect.ValueOf(rec))
 	text := func(name string) string {
 		f := v.FieldByName(name)
@@ -254,15 +254,15 @@ func about(rec audit.Record) string {
 		return fmt.Sprintf("%s, round %d: %s by %s",
 			rec.Job, rec.Round, plural(len(rec.Accepted), "update", "updates"), rec.Coordinator)
 	case *audit.RoundOpened:
-		return fmt.Sprintf("%s, %s round %d: %s invited", rec.Job, kind(choirv1.RoundKind(rec.RoundKind)),
+		return fmt.Sprintf("%s, %s round %d: %s invited", rec.Job, formatKind(choirv1.RoundKind(rec.RoundKind)),
 			rec.Round, plural(len(rec.Cohort), "node", "nodes"))
 	case *audit.RootRotated:
-		said := fmt.Sprintf("to %.16s…, for %s",
+		summary := fmt.Sprintf("to %.16s…, for %s",
 			seal.Fingerprint(rec.Root), plural(len(rec.Coordinators), "coordinator", "coordinators"))
 		if rec.Retired {
-			said += "; the one before is retired"
+			summary += "; the one before is retired"
 		}
-		return said
+		return summary
 	case *audit.JobUpdated:
 		return rec.Terms.Job + ", by " + rec.Terms.By
 	case *audit.OrdersConfirmed:
@@ -302,7 +302,7 @@ func about(rec audit.Record) string {
 		"Action", "Reason"} {
 		add(text(name))
 	}
-	add(aboutMasks(rec))
+	add(summarizeMaskedRecord(rec))
 	if n := text("Epoch"); n != "" {
 		add("epoch " + n)
 	}

@@ -27,27 +27,27 @@ func releases(r *http.Request, s *state.State) (view, error) {
 		all = append(all, of...)
 	}
 	p := pageOf(r, uint64(len(all)))
-	return view{"releases", "releases", "Releases", releasesBody{p, cut(p, all)}}, nil
+	return view{"releases", "releases", "Releases", releasesBody{p, pageSlice(p, all)}}, nil
 }
 
 // releaseBody is the page of one release.
 type releaseBody struct {
 	state.Release
-	Columns []figure // what was measured, without values
+	Columns []metricValue // what was measured, without values
 	Rows    []variantRow
-	Basis   string // what the figures were measured on
-	Trial   *trial // nil: all nodes get it
+	Basis   string            // what the figures were measured on
+	Trial   *canaryComparison // nil: all nodes get it
 	Fleet   []*choirv1.UptakeGroup
 	Note    string
 }
 
 type variantRow struct {
 	state.Variant
-	Figures []figure
+	Figures []metricValue
 }
 
-// trial says how a canary does, beside the release before.
-type trial struct {
+// canaryComparison says how a canary does, beside the release before.
+type canaryComparison struct {
 	*choirv1.Canary
 	Rows []servingRow
 }
@@ -59,8 +59,8 @@ type servingRow struct {
 	Right  string        // share of the known outcomes that were predicted, empty if there are none
 }
 
-func newTrial(version uint64, c *choirv1.Canary) *trial {
-	t := &trial{Canary: c}
+func newCanaryComparison(version uint64, c *choirv1.Canary) *canaryComparison {
+	t := &canaryComparison{Canary: c}
 	if c.Own == nil { // a newer release has replaced it
 		return t
 	}
@@ -83,9 +83,9 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 		// version 0, the newest, would be a second address of a page
 		return view{}, errNotFound
 	}
-	body := releaseBody{Release: rel, Columns: figures(rel.Task(), state.Evaluation{})}
+	body := releaseBody{Release: rel, Columns: metricValues(rel.Task(), state.Evaluation{})}
 	for _, v := range rel.Variants {
-		body.Rows = append(body.Rows, variantRow{v, figures(rel.Task(), v.Evaluation)})
+		body.Rows = append(body.Rows, variantRow{v, metricValues(rel.Task(), v.Evaluation)})
 	}
 	if rel.Variants[0].Evaluation.MeanRatio > 0 {
 		body.Columns = append(body.Columns, meanRatio(state.Evaluation{}))
@@ -105,7 +105,7 @@ func (c *console) release(r *http.Request, s *state.State) (view, error) {
 			return view{}, err
 		}
 		if c != nil { // it may have been promoted since
-			body.Trial = newTrial(version, c)
+			body.Trial = newCanaryComparison(version, c)
 		}
 	}
 	return view{"release", "releases", fmt.Sprintf("%s version %d", rel.Model, rel.Version), body}, nil

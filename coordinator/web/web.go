@@ -30,7 +30,7 @@ import (
 type Source interface {
 	// State returns the agreed state. It may wait a moment for a leader to confirm that the state is
 	// up to date. If none does, doubt says why.
-	State(ctx context.Context) (s *state.State, doubt error)
+	State(ctx context.Context) (s *state.State, staleErr error)
 	// Cluster returns what this coordinator knows about all coordinators.
 	Cluster(ctx context.Context) (Cluster, error)
 	// Present returns the nodes that any coordinator heard from lately. It may take about a second to
@@ -44,8 +44,8 @@ type Waiting interface {
 	Waiting(ctx context.Context, job string) (reason string, leftOut map[string]string)
 }
 
-// fitting is an optional interface of a Source. It says how the nodes' rows do not fit a job.
-type fitting interface {
+// schemaFitSource is an optional interface of a Source. It says how the nodes' rows do not fit a job.
+type schemaFitSource interface {
 	Fit(ctx context.Context, s *state.State, j *state.Job) []string
 }
 
@@ -55,8 +55,8 @@ type Canaries interface {
 	Canary(ctx context.Context, model string, version uint64) (*choirv1.Canary, error)
 }
 
-// fleet is an optional interface of a Source. It describes all nodes of a state, sorted by name.
-type fleet interface {
+// fleetSource is an optional interface of a Source. It describes all nodes of a state, sorted by name.
+type fleetSource interface {
 	Nodes(ctx context.Context, s *state.State) []*choirv1.NodeStatus
 }
 
@@ -77,8 +77,8 @@ type Replica struct {
 //go:embed files
 var files embed.FS
 
-// policy allows only our style sheet and our icon.
-const policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+// contentSecurityPolicy allows only our style sheet and our icon.
+const contentSecurityPolicy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // errNotFound leads to the page for addresses where nothing exists.
 var errNotFound = errors.New("not found")
@@ -90,8 +90,8 @@ type view struct {
 	body             any
 }
 
-// frame is the data for the layout around a page's content.
-type frame struct {
+// layoutData is the data for the layout around a page's content.
+type layoutData struct {
 	Cluster, Self string
 	Tab, Title    string
 	Doubt         string // why the page may be out of date
@@ -116,7 +116,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	c := &console{self: self, source: source, log: log, pages: map[string]*template.Template{},
 		icon: file("icon.svg")}
 	c.style = append(file("style.css"), plot.Style...)
-	layout := template.Must(template.New("layout.html").Funcs(words).ParseFS(files,
+	layout := template.Must(template.New("layout.html").Funcs(templateFuncs).ParseFS(files,
 		"files/layout.html"))
 	for _, page := range []string{"overview", "cluster", "nodes", "node", "jobs", "job", "releases",
 		"release", "records", "record", "officer", "periods", "missing"} {
@@ -125,7 +125,7 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /style.css", c.static("text/css; charset=utf-8", c.style))
 	mux.HandleFunc("GET /icon.svg", c.static("image/svg+xml", c.icon))
-	mux.HandleFunc("GET /{$}", c.page(c.first))
+	mux.HandleFunc("GET /{$}", c.page(c.home))
 	mux.HandleFunc("GET /cluster", c.page(c.cluster))
 	mux.HandleFunc("GET /nodes", c.page(c.nodes))
 	mux.HandleFunc("GET /nodes/{node}", c.page(c.node))
@@ -139,14 +139,14 @@ func New(self string, source Source, log *slog.Logger) http.Handler {
 	mux.HandleFunc("GET /records/{index}", c.page(record))
 	mux.HandleFunc("GET /",
 		c.page(func(*http.Request, *state.State) (view, error) { return view{}, errNotFound }))
-	return guard(mux)
+	return securityHeaders(mux)
 }
 
-// guard sets the security headers of every answer. The patterns in New allow only GET and HEAD.
-func guard(next http.Handler) http.Handler {
+// securityHeaders sets the security headers of every answer. The patterns in New allow only GET and HEAD.
+func securityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy)
+		h.Set("Content-Security-Policy", contentSecurityPolicy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("X-Frame-Options", "DENY")
 		h.Set("Referrer-Policy", "no-referrer")
@@ -180,7 +180,7 @@ const Unconfirmed = "Choir-Unconfirmed"
 // every few seconds.
 func (c *console) page(make func(r *http.Request, s *state.State) (view, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s, doubt := c.source.State(r.Context())
+		s, staleErr := c.source.State(r.Context())
 		code := http.StatusOK
 		v, err := make(r, s)
 		if errors.Is(err, errNotFound) {
@@ -191,13 +191,13 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 			c.fail(w, r, err)
 			return
 		}
-		f := frame{Cluster: s.Cluster, Self: c.self, Tab: v.tab, Title: v.title, Body: v.body}
-		_, f.Overview = c.source.(monitor)
-		if doubt != nil {
-			f.Doubt = doubt.Error()
+		f := layoutData{Cluster: s.Cluster, Self: c.self, Tab: v.tab, Title: v.title, Body: v.body}
+		_, f.Overview = c.source.(overviewSource)
+		if staleErr != nil {
+			f.Doubt = staleErr.Error()
 			w.Header().Set(Unconfirmed, "1")
 		}
-		f.follow(r, w.Header())
+		f.setRefresh(r, w.Header())
 		var b bytes.Buffer
 		if err := c.pages[v.page].Execute(&b, f); err != nil {
 			c.fail(w, r, err)
@@ -209,16 +209,16 @@ func (c *console) page(make func(r *http.Request, s *state.State) (view, error))
 	}
 }
 
-// followSeconds is how often a followed page reloads itself.
-const followSeconds = 5
+// refreshSeconds is how often a followed page reloads itself.
+const refreshSeconds = 5
 
-// follow sets the header that reloads the page, if the request asks for that, and the link that
+// setRefresh sets the header that reloads the page, if the request asks for that, and the link that
 // turns reloading on or off.
-func (f *frame) follow(r *http.Request, h http.Header) {
+func (f *layoutData) setRefresh(r *http.Request, h http.Header) {
 	q := r.URL.Query()
 	f.Follow = q.Has("follow")
 	if f.Follow {
-		h.Set("Refresh", fmt.Sprint(followSeconds))
+		h.Set("Refresh", fmt.Sprint(refreshSeconds))
 		q.Del("follow")
 	} else {
 		q.Set("follow", "1")

@@ -27,14 +27,14 @@ const hostile = `"><script>alert(1)</script>`
 
 // fixed is a source that does not change.
 type fixed struct {
-	state   *state.State
-	doubt   error
-	cluster Cluster
-	present map[string]bool
-	err     error
+	state    *state.State
+	staleErr error
+	cluster  Cluster
+	present  map[string]bool
+	err      error
 }
 
-func (f fixed) State(context.Context) (*state.State, error) { return f.state, f.doubt }
+func (f fixed) State(context.Context) (*state.State, error) { return f.state, f.staleErr }
 func (f fixed) Cluster(context.Context) (Cluster, error)    { return f.cluster, f.err }
 func (f fixed) Present(context.Context) map[string]bool     { return f.present }
 
@@ -157,7 +157,7 @@ func TestClusterPage(t *testing.T) {
 func TestUnconfirmed(t *testing.T) {
 	s := site(t)
 	never(t, page(t, s, "/jobs"), "may be old")
-	s.doubt = errors.New("coordinator c1 is behind")
+	s.staleErr = errors.New("coordinator c1 is behind")
 	for _, target := range []string{"/", "/nodes", "/jobs", "/records"} {
 		want(t, page(t, s, target), "may be old: coordinator c1 is behind.")
 		if w, _ := get(t, s, http.MethodGet, target); w.Header().Get(Unconfirmed) == "" {
@@ -478,7 +478,7 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 	list := page(t, s, "/records")
 	for i, r := range records {
 		body := page(t, s, fmt.Sprintf("/records/%d", i))
-		want(t, body, "Record "+num(i)+": "+r.Kind().String())
+		want(t, body, "Record "+formatNumber(i)+": "+r.Kind().String())
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(r).Elem()) {
 			if f.Type.Kind() != reflect.Struct { // whose fields stand for it
 				want(t, body, "<dt>"+title(f.Name)+"</dt>")
@@ -497,12 +497,12 @@ func TestEveryKindOfRecordIsReadable(t *testing.T) {
 
 func TestWords(t *testing.T) {
 	for got, want := range map[string]string{
-		num(0): "0", num(999): "999", num(1000): "1\u202f000", num(-1234567): "-1\u202f234\u202f567",
-		num(2.5): "2.5", num(1234.04): "1\u202f234",
-		span(30_000): "30 s", span(1500): "1.5 s", span(60_000): "1 minute",
-		span(7_200_000): "120 minutes",
-		span(1 << 63):   "9\u202f223\u202f372\u202f036\u202f854\u202f775\u202f808 ms",
-		epoch(2):        "2", epoch(1_700_000_000): "2023-11-14 22:13 UTC",
+		formatNumber(0): "0", formatNumber(999): "999", formatNumber(1000): "1\u202f000", formatNumber(-1234567): "-1\u202f234\u202f567",
+		formatNumber(2.5): "2.5", formatNumber(1234.04): "1\u202f234",
+		formatDuration(30_000): "30 s", formatDuration(1500): "1.5 s", formatDuration(60_000): "1 minute",
+		formatDuration(7_200_000): "120 minutes",
+		formatDuration(1 << 63):   "9\u202f223\u202f372\u202f036\u202f854\u202f775\u202f808 ms",
+		formatEpoch(2):            "2", formatEpoch(1_700_000_000): "2023-11-14 22:13 UTC",
 		title("ExpiresMS"): "Expires", title("RoundKind"): "Round kind", title("ID"): "ID",
 		title("EvalExamples"): "Eval examples",
 	} {

@@ -20,14 +20,14 @@ var ErrOffset = errors.New("the offset is behind the blob's end")
 
 // Send streams a blob in chunks. The first chunk carries the id and the length.
 func Send(id, body []byte, send func(*choirv1.BlobChunk) error) error {
-	c := newChunks(&choirv1.BlobChunk{Id: id, Total: uint64(len(body))}, rpc.ChunkBytes, send)
+	c := newChunker(&choirv1.BlobChunk{Id: id, Total: uint64(len(body))}, rpc.ChunkBytes, send)
 	return c.write(body)
 }
 
 // IsShared reports whether a blob is on this disk, and fits into the store's memory.
 func (s *Store) IsShared(id [32]byte) bool {
 	file := s.Size(id)
-	return file > 0 && file <= memoryBytes
+	return file > 0 && file <= cacheBytes
 }
 
 // Serve streams a blob from an offset on, in chunks of at least a size. Callers share a blob that
@@ -36,9 +36,9 @@ func (s *Store) Serve(
 	ctx context.Context, id [32]byte, offset uint64, size int, send func(*choirv1.BlobChunk) error,
 ) error {
 	if !s.IsShared(id) {
-		return s.ServeFromDisk(ctx, id, offset, size, keeping(send))
+		return s.ServeFromDisk(ctx, id, offset, size, copyingSender(send))
 	}
-	c := newChunks(&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send)
+	c := newChunker(&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send)
 	body, err := s.Get(ctx, id)
 	if err != nil {
 		return err
@@ -51,19 +51,19 @@ func (s *Store) Serve(
 
 // sendAll is Send for a reader.
 func sendAll(id []byte, r *Reader, send func(*choirv1.BlobChunk) error) error {
-	return newChunks(&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, keeping(send)).copy(r)
+	return newChunker(&choirv1.BlobChunk{Id: id}, rpc.ChunkBytes, copyingSender(send)).copy(r)
 }
 
-// keeping gives a sender chunks that it may keep.
-func keeping(send func(*choirv1.BlobChunk) error) func(*choirv1.BlobChunk) error {
+// copyingSender gives a sender chunks that it may keep.
+func copyingSender(send func(*choirv1.BlobChunk) error) func(*choirv1.BlobChunk) error {
 	return func(m *choirv1.BlobChunk) error {
 		m.Data = slices.Clone(m.Data)
 		return send(m)
 	}
 }
 
-// chunks cuts a blob into messages.
-type chunks struct {
+// chunker cuts a blob into messages.
+type chunker struct {
 	next *choirv1.BlobChunk
 	size int
 	send func(*choirv1.BlobChunk) error
@@ -72,20 +72,20 @@ type chunks struct {
 	sent  int // bytes
 }
 
-func newChunks(first *choirv1.BlobChunk, size int, send func(*choirv1.BlobChunk) error) *chunks {
-	return &chunks{next: first, size: size, send: send, began: time.Now()}
+func newChunker(first *choirv1.BlobChunk, size int, send func(*choirv1.BlobChunk) error) *chunker {
+	return &chunker{next: first, size: size, send: send, began: time.Now()}
 }
 
 const (
-	// paceKnown is how many bytes show a line's pace. Buffers on the way take the first at once.
-	paceKnown = 256 << 10
+	// rateSampleBytes is how many bytes show a line's pace. Buffers on the way take the first at once.
+	rateSampleBytes = 256 << 10
 	// chunkTime is what a larger chunk may take at that pace.
 	chunkTime = 20 * time.Millisecond
 )
 
 // nextSize lets chunks grow on a fast line, where each message costs more than its bytes.
-func (c *chunks) nextSize() int {
-	if c.sent < paceKnown {
+func (c *chunker) nextSize() int {
+	if c.sent < rateSampleBytes {
 		return c.size
 	}
 	chunkTimes := max(time.Since(c.began)/chunkTime, 2)
@@ -93,7 +93,7 @@ func (c *chunks) nextSize() int {
 }
 
 // write sends at least one chunk. gRPC reads b later, so it must not change.
-func (c *chunks) write(b []byte) error {
+func (c *chunker) write(b []byte) error {
 	for {
 		n := min(len(b), c.nextSize())
 		c.sent += n
@@ -106,7 +106,7 @@ func (c *chunks) write(b []byte) error {
 }
 
 // copy sends r from the first chunk's offset on. A chunk's data are valid until its send returns.
-func (c *chunks) copy(r *Reader) error {
+func (c *chunker) copy(r *Reader) error {
 	if c.next.Total = uint64(r.Size()); c.next.Offset > c.next.Total {
 		return ErrOffset
 	}

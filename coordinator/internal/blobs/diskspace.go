@@ -17,12 +17,12 @@ type diskSpace struct {
 	tried time.Time  // last attempt of CheckWritable
 }
 
-// probeEvery is the least time between two test writes to a disk that refuses blobs.
-const probeEvery = time.Second
+// probeInterval is the least time between two test writes to a disk that refuses blobs.
+const probeInterval = time.Second
 
-// note records the result of writing a blob of this size. After a refused blob, only one at least
+// record records the result of writing a blob of this size. After a refused blob, only one at least
 // as large shows that there is room again.
-func (r *diskSpace) note(err error, bytes int) {
+func (r *diskSpace) record(err error, bytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -38,13 +38,13 @@ func (r *diskSpace) note(err error, bytes int) {
 func (r *diskSpace) due(now time.Time) (bytes int, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if due = r.err != nil && now.Sub(r.tried) >= probeEvery; due {
+	if due = r.err != nil && now.Sub(r.tried) >= probeInterval; due {
 		r.tried = now
 	}
 	return r.bytes, due
 }
 
-func (r *diskSpace) look() error {
+func (r *diskSpace) lastError() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.err
@@ -55,16 +55,16 @@ func (r *diskSpace) look() error {
 // come.
 func (s *Store) CheckWritable() error {
 	if bytes, due := s.space.due(time.Now()); due {
-		s.space.note(s.probe(bytes), bytes)
+		s.space.record(s.probe(bytes), bytes)
 	}
-	return s.space.look()
+	return s.space.lastError()
 }
 
 // probe writes a blob of this size and removes it. Sealed, its zeros are no longer zeros, so the
 // file system cannot skip them.
 func (s *Store) probe(bytes int) error {
 	file := sealedFile{store: s}
-	defer file.abandon()
+	defer file.discard()
 	zeros := make([]byte, min(bytes, blob.LeafBytes))
 	for left := bytes; left > 0; left -= len(zeros) {
 		if err := file.add(zeros[:min(left, len(zeros))]); err != nil {

@@ -20,7 +20,7 @@ func TestRoomForBlobs(t *testing.T) {
 	small := fixture.SmallDisk(t, 512)
 	synctest.Test(t, func(t *testing.T) { // its clock stands in for the waits between tries
 		s := &Store{Gate: &disk.Gate{}, Dir: filepath.Join(small, "blobs"), Box: fixture.NewBox(t),
-			Log: fixture.Quiet()}
+			Log: fixture.DiscardLogger()}
 		put := func(n int) error { _, err := s.Put(body(1, n)); return err }
 		full := func(when string) {
 			t.Helper()
@@ -28,7 +28,7 @@ func TestRoomForBlobs(t *testing.T) {
 				if err := s.CheckWritable(); !errors.Is(err, syscall.ENOSPC) {
 					t.Errorf("%s: %v", when, err)
 				}
-				time.Sleep(probeEvery / 2)
+				time.Sleep(probeInterval / 2)
 			}
 		}
 		if err := put(1000); err != nil || s.CheckWritable() != nil {
@@ -45,7 +45,7 @@ func TestRoomForBlobs(t *testing.T) {
 		if err := syscall.Mount("tmpfs", small, "tmpfs", syscall.MS_REMOUNT, "size=4m"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(probeEvery)
+		time.Sleep(probeInterval)
 		if err := s.CheckWritable(); err != nil {
 			t.Errorf("with room again: %v", err)
 		}

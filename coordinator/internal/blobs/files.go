@@ -25,12 +25,12 @@ func (s *Store) Inspect(id [32]byte) (size int64, err error) {
 		return 0, nil
 	case err != nil && !errors.Is(err, ErrMissing): // the disk cannot read it
 		s.Log.Warn("blob on disk cannot be read; it will be fetched from a peer", "error", err)
-		s.tellDamage(id)
+		s.reportDamage(id)
 	}
 	return size, err
 }
 
-func (s *Store) tellDamage(id [32]byte) {
+func (s *Store) reportDamage(id [32]byte) {
 	if s.Damaged != nil {
 		s.Damaged(id)
 	}
@@ -62,12 +62,12 @@ func (s *Store) Each(f func(id state.Digest, written time.Time) error) error {
 	})
 }
 
-// Recent reports whether a blob was stored within a time, even if its file is older. It does not
+// StoredWithin reports whether a blob was stored within a time, even if its file is older. It does not
 // depend on the wall clock.
-func (s *Store) Recent(id state.Digest, within time.Duration) bool {
+func (s *Store) StoredWithin(id state.Digest, within time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, ok := s.kept[id]
+	at, ok := s.storedAt[id]
 	return ok && time.Since(at) < within
 }
 
@@ -75,7 +75,7 @@ func (s *Store) Recent(id state.Digest, within time.Duration) bool {
 func (s *Store) ForgetOlder(than time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.kept, func(_ [32]byte, at time.Time) bool { return time.Since(at) >= than })
+	maps.DeleteFunc(s.storedAt, func(_ [32]byte, at time.Time) bool { return time.Since(at) >= than })
 }
 
 // Remove deletes a blob.

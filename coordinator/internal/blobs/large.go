@@ -11,17 +11,17 @@ import (
 // These calls are for blobs that are large and seldom read, such as encoders. None of them leaves
 // the blob in the store's memory.
 
-// Take writes a stream to this disk, if it is the blob.
-func (s *Store) Take(
+// PutStream writes a stream to this disk, if it is the blob.
+func (s *Store) PutStream(
 	id [32]byte, first *choirv1.BlobChunk, recv func() (*choirv1.BlobChunk, error),
 ) error {
 	s.touch(id)
 	return s.receive(id, first, recv)
 }
 
-// Spread brings a blob that some coordinator has to a majority, including this one. It returns
+// Replicate brings a blob that some coordinator has to a majority, including this one. It returns
 // ErrMissing if none has it.
-func (s *Store) Spread(ctx context.Context, id [32]byte) error {
+func (s *Store) Replicate(ctx context.Context, id [32]byte) error {
 	s.touch(id)
 	if err := s.Repair(ctx, id); err != nil {
 		return err
@@ -35,10 +35,10 @@ func (s *Store) Spread(ctx context.Context, id [32]byte) error {
 func (s *Store) touch(id [32]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.kept == nil {
-		s.kept = map[[32]byte]time.Time{}
+	if s.storedAt == nil {
+		s.storedAt = map[[32]byte]time.Time{}
 	}
-	s.kept[id] = time.Now()
+	s.storedAt[id] = time.Now()
 }
 
 // ReadOnce returns a blob for one caller.
@@ -62,5 +62,5 @@ func (s *Store) ServeFromDisk(
 		return err
 	}
 	defer r.Close()
-	return newChunks(&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send).copy(r)
+	return newChunker(&choirv1.BlobChunk{Id: id[:], Offset: offset}, size, send).copy(r)
 }

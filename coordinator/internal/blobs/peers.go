@@ -15,24 +15,24 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// errOtherBytes says that a peer has sent something else than the blob.
-var errOtherBytes = errors.New("the bytes are not the blob announced")
+// errDigestMismatch says that a peer has sent something else than the blob.
+var errDigestMismatch = errors.New("the bytes are not the blob announced")
 
 // A blobStream returns the next chunk of a blob.
 type blobStream = func() (*choirv1.BlobChunk, error)
 
 // fetchAny gets a blob from a peer into memory, and stores it if the disk has room.
 func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err error) {
-	err = s.askPeers(ctx, id, func(recv blobStream) (err error) {
+	err = s.tryPeers(ctx, id, func(recv blobStream) (err error) {
 		if body, _, err = Receive(recv); err == nil && blob.ID(body) != id {
-			err = errOtherBytes
+			err = errDigestMismatch
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Keep(id, body); err != nil {
+	if err := s.PutWithID(id, body); err != nil {
 		s.putFailed(err)
 	}
 	return body, nil
@@ -40,7 +40,7 @@ func (s *Store) fetchAny(ctx context.Context, id [32]byte) (body []byte, err err
 
 // copyAny gets a blob from a peer onto this disk.
 func (s *Store) copyAny(ctx context.Context, id [32]byte) error {
-	return s.askPeers(ctx, id, func(recv blobStream) error {
+	return s.tryPeers(ctx, id, func(recv blobStream) error {
 		first, err := recv()
 		if err != nil {
 			return err
@@ -51,7 +51,7 @@ func (s *Store) copyAny(ctx context.Context, id [32]byte) error {
 
 // receive writes a stream to the disk, and stores it if it is the blob.
 func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) error {
-	d := &draft{store: s, file: &sealedFile{store: s, id: id},
+	d := &blobWriter{store: s, file: &sealedFile{store: s, id: id},
 		size: int(min(first.Total, MaxBytes))}
 	defer d.close()
 	d.pending = make([]byte, 0, min(d.size, blob.LeafBytes))
@@ -61,7 +61,7 @@ func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) 
 	}
 	d.flush()
 	if d.err == nil && d.leaves.ID() != id {
-		return errOtherBytes
+		return errDigestMismatch
 	}
 	d.commit()
 	if d.err != nil {
@@ -70,12 +70,12 @@ func (s *Store) receive(id [32]byte, first *choirv1.BlobChunk, recv blobStream) 
 	return d.err
 }
 
-// askPeers asks the peers one by one for a blob, until take accepts a stream.
-func (s *Store) askPeers(ctx context.Context, id [32]byte, take func(blobStream) error) error {
+// tryPeers asks the peers one by one for a blob, until take accepts a stream.
+func (s *Store) tryPeers(ctx context.Context, id [32]byte, take func(blobStream) error) error {
 	reasons := []error{fmt.Errorf("get blob %x: %w", id, ErrMissing)}
 	for _, p := range s.Peers() {
 		err := fetch(ctx, p, id, take)
-		if own := (*OwnDiskError)(nil); err == nil || errors.As(err, &own) {
+		if own := (*LocalDiskError)(nil); err == nil || errors.As(err, &own) {
 			return err
 		}
 		reasons = append(reasons, fmt.Errorf("%s: %w", p.Name, err))
@@ -112,13 +112,13 @@ func (s *Store) PutQuorum(
 ) (_ [32]byte, holders []string, err error) {
 	// Not the result, which the return would write while slow peers are still being served.
 	id := blob.ID(body)
-	if len(body) > memoryBytes { // a slow peer must not keep it in memory
-		if err := s.Keep(id, body); err != nil {
-			return id, nil, &OwnDiskError{err}
+	if len(body) > cacheBytes { // a slow peer must not keep it in memory
+		if err := s.PutWithID(id, body); err != nil {
+			return id, nil, &LocalDiskError{err}
 		}
 		return s.replicate(ctx, id)
 	}
-	return s.quorum(ctx, id, func() error { return s.Keep(id, body) },
+	return s.writeQuorum(ctx, id, func() error { return s.PutWithID(id, body) },
 		func(ctx context.Context, p Peer) error {
 			return put(ctx, p, int64(len(body)),
 				func(send func(*choirv1.BlobChunk) error) error { return Send(id[:], body, send) })
@@ -127,12 +127,12 @@ func (s *Store) PutQuorum(
 
 // replicate is PutQuorum for a blob that is on this disk.
 func (s *Store) replicate(ctx context.Context, id [32]byte) ([32]byte, []string, error) {
-	return s.quorum(ctx, id, func() error { return nil },
+	return s.writeQuorum(ctx, id, func() error { return nil },
 		func(ctx context.Context, p Peer) error { return s.Send(ctx, p, id) })
 }
 
-// quorum calls keep for this disk and send for each peer, and waits for a majority.
-func (s *Store) quorum(
+// writeQuorum calls keep for this disk and send for each peer, and waits for a majority.
+func (s *Store) writeQuorum(
 	ctx context.Context, id [32]byte, keep func() error, send func(context.Context, Peer) error,
 ) (_ [32]byte, holders []string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -150,7 +150,7 @@ func (s *Store) quorum(
 		})
 	}
 	if err := keep(); err != nil {
-		return id, nil, &OwnDiskError{err}
+		return id, nil, &LocalDiskError{err}
 	}
 	holders = []string{s.Self} // Apply requires the proposer among the holders
 	var reasons []error
@@ -177,17 +177,17 @@ func (s *Store) quorum(
 	return id, holders, nil
 }
 
-// OwnDiskError says that this coordinator's disk did not take a blob.
-type OwnDiskError struct{ error }
+// LocalDiskError says that this coordinator's disk did not take a blob.
+type LocalDiskError struct{ error }
 
-func (e *OwnDiskError) Unwrap() error { return e.error }
+func (e *LocalDiskError) Unwrap() error { return e.error }
 
 // offer waits for a free slot to a peer while the caller waits for the quorum. It then sends the
 // blob, even if the caller no longer waits.
 func (s *Store) offer(
 	background, caller context.Context, p Peer, send func(context.Context, Peer) error,
 ) error {
-	lane := s.lane(p.Name)
+	lane := s.sendSlots(p.Name)
 	select {
 	case lane <- struct{}{}:
 		defer func() { <-lane }()
@@ -197,16 +197,16 @@ func (s *Store) offer(
 	}
 }
 
-func (s *Store) lane(peer string) chan struct{} {
+func (s *Store) sendSlots(peer string) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lanes == nil {
-		s.lanes = map[string]chan struct{}{}
+	if s.slotsByPeer == nil {
+		s.slotsByPeer = map[string]chan struct{}{}
 	}
-	if s.lanes[peer] == nil {
-		s.lanes[peer] = make(chan struct{}, blobLane)
+	if s.slotsByPeer[peer] == nil {
+		s.slotsByPeer[peer] = make(chan struct{}, maxSendsPerPeer)
 	}
-	return s.lanes[peer]
+	return s.slotsByPeer[peer]
 }
 
 // Send sends a blob to a peer. The peer answers when the blob is synced, or at once if it already
@@ -257,7 +257,7 @@ func (s *Store) ServePut(stream choirv1.Peers_PutBlobServer) error {
 		return stream.SendAndClose(&choirv1.PutBlobReply{})
 	}
 	if err := s.receive(id, first, stream.Recv); err != nil {
-		if own := (*OwnDiskError)(nil); errors.As(err, &own) {
+		if own := (*LocalDiskError)(nil); errors.As(err, &own) {
 			return status.Errorf(codes.Unavailable, "put blob: %v", err)
 		}
 		return status.Errorf(codes.InvalidArgument, "put blob: %v", err)

@@ -14,8 +14,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// sealedLeaf is the size of a whole leaf on disk.
-const sealedLeaf = blob.LeafBytes + seal.Overhead
+// sealedLeafBytes is the size of a whole leaf on disk.
+const sealedLeafBytes = blob.LeafBytes + seal.Overhead
 
 // A Reader reads a blob without holding it in memory. It returns only verified bytes. It is not for
 // concurrent use.
@@ -38,11 +38,11 @@ func readerOf(body []byte) *Reader {
 // Open returns a reader of a blob, which it first copies from a peer if this disk lacks it. ctx
 // also limits the reads, as one that finds damage fetches the blob again.
 func (s *Store) Open(ctx context.Context, id [32]byte) (*Reader, error) {
-	if body, ok := s.recall(id); ok {
+	if body, ok := s.cached(id); ok {
 		return readerOf(body), nil
 	}
 	f, err := s.openOrFetch(ctx, id)
-	if own := (*OwnDiskError)(nil); errors.As(err, &own) { // only memory is left
+	if own := (*LocalDiskError)(nil); errors.As(err, &own) { // only memory is left
 		body, err := s.Get(ctx, id)
 		if err != nil {
 			return nil, err
@@ -102,8 +102,8 @@ func (s *Store) verify(id [32]byte) error {
 	return f.verify(func([]byte) {})
 }
 
-// Local is verify that also returns the blob.
-func (s *Store) Local(id [32]byte) ([]byte, error) {
+// ReadLocal is verify that also returns the blob.
+func (s *Store) ReadLocal(id [32]byte) ([]byte, error) {
 	f, err := s.openFile(id)
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (s *Store) openFile(id [32]byte) (leafFile, error) {
 		file.close()
 		return leafFile{}, err
 	}
-	whole, rest := info.Size()/sealedLeaf, info.Size()%sealedLeaf
+	whole, rest := info.Size()/sealedLeafBytes, info.Size()%sealedLeafBytes
 	if rest > 0 && rest <= seal.Overhead {
 		file.close()
 		return leafFile{}, s.discard(id)
@@ -152,18 +152,18 @@ func (f leafFile) count() int { return int((f.size + blob.LeafBytes - 1) / blob.
 // leaf reads the i-th leaf into buf, which has room for it and its seal.
 func (f leafFile) leaf(i int, buf []byte) ([]byte, error) {
 	buf = buf[:min(f.size-int64(i)*blob.LeafBytes, blob.LeafBytes)+seal.Overhead]
-	if _, err := f.f.ReadAt(buf, int64(i)*sealedLeaf); errors.Is(err, io.EOF) {
+	if _, err := f.f.ReadAt(buf, int64(i)*sealedLeafBytes); errors.Is(err, io.EOF) {
 		return nil, seal.ErrSealed // cut since it was opened
 	} else if err != nil {
 		return nil, fmt.Errorf("read blob %x: %w", f.id, err)
 	}
-	return f.store.Box.OpenInPlace(leafPlace(f.id, i), buf)
+	return f.store.Box.OpenInPlace(leafAssociatedData(f.id, i), buf)
 }
 
 // verify hands each leaf to use, which must not keep it, and checks the blob's id.
 func (f leafFile) verify(use func(leaf []byte)) error {
 	var leaves blob.Leaves
-	buf := make([]byte, min(f.size+seal.Overhead, sealedLeaf))
+	buf := make([]byte, min(f.size+seal.Overhead, sealedLeafBytes))
 	for i := range f.count() {
 		leaf, err := f.leaf(i, buf)
 		if errors.Is(err, seal.ErrSealed) {
@@ -178,7 +178,7 @@ func (f leafFile) verify(use func(leaf []byte)) error {
 	if leaves.ID() != f.id {
 		return f.store.discard(f.id)
 	}
-	f.store.lengths.note(f.id, f.size)
+	f.store.lengths.add(f.id, f.size)
 	return nil
 }
 

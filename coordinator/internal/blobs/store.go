@@ -29,7 +29,7 @@ const (
 	blobTimeout  = 30 * time.Second // to send one blob to a peer, plus one second per MiB
 	stallTimeout = 3 * time.Second  // a fetch from a silent peer ends after this time
 	// blobs being sent to one peer; a slow peer fetches the others when it needs them
-	blobLane = 4
+	maxSendsPerPeer = 4
 )
 
 // ErrMissing says that no reachable coordinator has a blob.
@@ -52,14 +52,14 @@ type Store struct {
 	Damaged   func(id [32]byte) // is called for each damaged blob; may be nil
 
 	space   diskSpace
-	lengths lengths
-	leaves  sharedLeaves
+	lengths lengthCache
+	leaves  leafCache
 
-	mu      sync.Mutex                 // guards the fields below
-	lanes   map[string]chan struct{}   // by peer
-	reading map[[32]byte]chan struct{} // closed when the reader is done
-	memory  blobMemory
-	kept    map[[32]byte]time.Time // see Recent
+	mu          sync.Mutex                 // guards the fields below
+	slotsByPeer map[string]chan struct{}   // by peer
+	reading     map[[32]byte]chan struct{} // closed when the reader is done
+	cache       blobCache
+	storedAt    map[[32]byte]time.Time // see Recent
 }
 
 // Peer is another voter that stores blobs.
@@ -74,7 +74,7 @@ func (s *Store) Path(id [32]byte) string {
 	return filepath.Join(s.Dir, name[:2], name[2:])
 }
 
-func leafPlace(id [32]byte, i int) []byte { return fmt.Appendf(nil, "%x|%d", id, i) }
+func leafAssociatedData(id [32]byte, i int) []byte { return fmt.Appendf(nil, "%x|%d", id, i) }
 
 // Has reports whether the blob is on this disk. It does not verify it.
 func (s *Store) Has(id [32]byte) bool {
@@ -95,33 +95,33 @@ func (s *Store) Size(id [32]byte) int64 {
 // this coordinator then counts towards the quorum.
 func (s *Store) Put(body []byte) ([32]byte, error) {
 	id := blob.ID(body)
-	return id, s.Keep(id, body)
+	return id, s.PutWithID(id, body)
 }
 
-// Keep is Put for a blob whose id the caller has computed.
-func (s *Store) Keep(id [32]byte, body []byte) error {
+// PutWithID is Put for a blob whose id the caller has computed.
+func (s *Store) PutWithID(id [32]byte, body []byte) error {
 	if len(body) > MaxBytes {
-		return tooLarge(len(body))
+		return tooLargeError(len(body))
 	}
 	s.touch(id)
 	if s.verify(id) == nil {
 		return s.Check()
 	}
 	file := sealedFile{store: s, id: id}
-	defer file.abandon()
+	defer file.discard()
 	err := file.add(body)
 	if err == nil {
 		err = file.commit()
 	}
-	s.space.note(err, len(body))
+	s.space.record(err, len(body))
 	if err != nil {
 		return fmt.Errorf("store blob %x: %w", id, err)
 	}
 	return nil
 }
 
-// sweep removes temporary files that a crash left.
-func (s *Store) sweep() {
+// removeTempFiles removes temporary files that a crash left.
+func (s *Store) removeTempFiles() {
 	left, _ := filepath.Glob(filepath.Join(s.Dir, ".new-*")) // the pattern is well formed
 	for _, path := range left {
 		if err := os.Remove(path); err != nil {
@@ -147,7 +147,7 @@ func makeDirs(dirs ...string) error {
 func (s *Store) discard(id [32]byte) error {
 	s.Log.Warn("blob on disk is damaged; it will be fetched from a peer", "blob",
 		hex.EncodeToString(id[:]))
-	s.tellDamage(id)
+	s.reportDamage(id)
 	err := s.Write(func() error { return os.Remove(s.Path(id)) })
 	if err != nil && !errors.Is(err, disk.ErrKilled) {
 		s.Log.Warn("damaged blob not removed", "error", err)
@@ -163,10 +163,10 @@ func (s *Store) Get(ctx context.Context, id [32]byte) ([]byte, error) {
 		return nil, fmt.Errorf("get blob %x: %w", id, err)
 	}
 	defer done()
-	if body, ok := s.recall(id); ok {
+	if body, ok := s.cached(id); ok {
 		return body, nil
 	}
-	body, err := s.Local(id)
+	body, err := s.ReadLocal(id)
 	if err != nil {
 		body, err = s.fetchAny(ctx, id)
 	}
@@ -175,7 +175,7 @@ func (s *Store) Get(ctx context.Context, id [32]byte) ([]byte, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.memory.add(id, body)
+	s.cache.add(id, body)
 	return body, nil
 }
 
@@ -190,12 +190,12 @@ func (s *Store) Repair(ctx context.Context, id [32]byte) error {
 	if s.verify(id) == nil {
 		return nil
 	}
-	body, ok := s.recall(id)
+	body, ok := s.cached(id)
 	if !ok {
 		return s.copyAny(ctx, id)
 	}
-	if err := s.Keep(id, body); err != nil {
-		return &OwnDiskError{err}
+	if err := s.PutWithID(id, body); err != nil {
+		return &LocalDiskError{err}
 	}
 	return nil
 }
@@ -211,22 +211,22 @@ func (s *Store) putFailed(err error) {
 func (s *Store) Cache(id [32]byte, body []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, ok := s.memory.get(id); !ok {
-		s.memory.keep(id, body)
+	if _, ok := s.cache.get(id); !ok {
+		s.cache.keep(id, body)
 	}
 }
 
-func (s *Store) recall(id [32]byte) ([]byte, bool) {
+func (s *Store) cached(id [32]byte) ([]byte, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.memory.get(id)
+	return s.cache.get(id)
 }
 
 // DropCache empties the memory, so the next read of every blob uses the disk.
 func (s *Store) DropCache() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.memory = blobMemory{}
+	s.cache = blobCache{}
 	s.leaves.drop()
 }
 

@@ -91,7 +91,7 @@ func holders(t *testing.T, names ...string) []*holder {
 		h := &holder{stored: make(chan struct{}, 100)}
 		h.Store = &Store{
 			Gate: &disk.Gate{}, Dir: filepath.Join(t.TempDir(), "blobs"), Self: name, Box: fixture.NewBox(t),
-			Log: fixture.Quiet(), Spawn: tasks.Spawn,
+			Log: fixture.DiscardLogger(), Spawn: tasks.Spawn,
 		}
 		h.Peers = func() (out []Peer) {
 			for _, p := range all {
@@ -224,7 +224,7 @@ func TestPutQuorumReachesTheRestLater(t *testing.T) {
 	cancel() // the caller is gone
 	close(hs[2].frozen)
 	<-hs[2].stored
-	if got, err := hs[2].Local(id); err != nil || !bytes.Equal(got, want) {
+	if got, err := hs[2].ReadLocal(id); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the third voter holds %d bytes, %v", len(got), err)
 	}
 }
@@ -233,16 +233,16 @@ func TestPutQuorumDoesNotPileUpBeforeAFrozenPeer(t *testing.T) {
 	t.Parallel()
 	hs := holders(t, "ada", "bob", "cyd")
 	hs[2].frozen = make(chan struct{})
-	for i := range 3 * blobLane {
+	for i := range 3 * maxSendsPerPeer {
 		if _, _, err := hs[0].PutQuorum(t.Context(), body(uint64(i), 100)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := len(hs[0].lane("cyd")); n > blobLane {
-		t.Errorf("%d blobs wait for a frozen peer, at most %d may", n, blobLane)
+	if n := len(hs[0].sendSlots("cyd")); n > maxSendsPerPeer {
+		t.Errorf("%d blobs wait for a frozen peer, at most %d may", n, maxSendsPerPeer)
 	}
 	close(hs[2].frozen)
-	for range blobLane {
+	for range maxSendsPerPeer {
 		<-hs[2].stored
 	}
 }
@@ -311,7 +311,7 @@ func TestDamagedBlobIsFetchedAgain(t *testing.T) {
 			if got, err := hs[0].Get(t.Context(), id); err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("got %d bytes, %v", len(got), err)
 			}
-			if got, err := hs[0].Local(id); err != nil || !bytes.Equal(got, want) {
+			if got, err := hs[0].ReadLocal(id); err != nil || !bytes.Equal(got, want) {
 				t.Errorf("not repaired on disk: %d bytes, %v", len(got), err)
 			}
 		})
@@ -334,7 +334,7 @@ func TestDamagedBlobDoesNotCountTowardsAQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, h := range hs {
-		if got, err := h.Local(id); err != nil || !bytes.Equal(got, want) {
+		if got, err := h.ReadLocal(id); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s was counted and holds %d bytes, %v", h.Self, len(got), err)
 		}
 	}
@@ -401,7 +401,7 @@ func TestConcurrentPutsOfOneBlob(t *testing.T) {
 	wg.Wait()
 	for _, h := range hs {
 		fixture.Eventually(t, "held by "+h.Self, func() bool {
-			got, err := h.Local(blob.ID(want))
+			got, err := h.ReadLocal(blob.ID(want))
 			return err == nil && bytes.Equal(got, want)
 		})
 	}
@@ -417,21 +417,21 @@ func TestKilledBlobStoreWritesNothing(t *testing.T) {
 	if err := os.WriteFile(h.Path(id), []byte("rotten"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	before := fixture.Contents(t, h.Dir)
+	before := fixture.DirDigests(t, h.Dir)
 	if _, err := h.Put(body(2, 1000)); !errors.Is(err, disk.ErrKilled) {
 		t.Errorf("put after the kill: %v", err)
 	}
 	if _, _, err := h.PutQuorum(t.Context(), body(1, 1000)); !errors.Is(err, disk.ErrKilled) {
 		t.Errorf("put on a quorum after the kill: %v", err)
 	}
-	if _, err := h.Local(id); err == nil {
+	if _, err := h.ReadLocal(id); err == nil {
 		t.Error("a damaged blob was read")
 	}
 	if got, err := h.Get(t.Context(), id); err == nil && !bytes.Equal(got, body(1, 1000)) {
 		// bob may have got it before the put failed
 		t.Error("a damaged blob was fetched")
 	}
-	if fixture.Contents(t, h.Dir) != before {
+	if fixture.DirDigests(t, h.Dir) != before {
 		t.Error("the directory changed after the kill")
 	}
 }
@@ -478,7 +478,7 @@ func (s *stalledStream) Recv() (*choirv1.BlobChunk, error) {
 func TestStalledPeerIsGivenUp(t *testing.T) {
 	dir, box := t.TempDir(), fixture.NewBox(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := &Store{Gate: &disk.Gate{}, Dir: dir, Box: box, Log: fixture.Quiet(), Peers: func() []Peer {
+		s := &Store{Gate: &disk.Gate{}, Dir: dir, Box: box, Log: fixture.DiscardLogger(), Peers: func() []Peer {
 			return []Peer{{"bob", func() (choirv1.PeersClient, error) { return stalledPeer{}, nil }}}
 		}}
 		began := time.Now()
@@ -490,7 +490,7 @@ func TestStalledPeerIsGivenUp(t *testing.T) {
 }
 
 func TestMemoryKeepsWhatIsAskedForAgain(t *testing.T) {
-	var m blobMemory
+	var m blobCache
 	id := func(i int) [32]byte { return blob.ID(fmt.Append(nil, i)) }
 	for i := range 10 {
 		m.add(id(i), make([]byte, 100))
@@ -502,12 +502,12 @@ func TestMemoryKeepsWhatIsAskedForAgain(t *testing.T) {
 		m.add(id(i), make([]byte, 100))
 		m.get(id(0)) // stays the most used
 	}
-	if _, ok := m.get(id(0)); !ok || len(m.kept) != memoryBlobs {
+	if _, ok := m.get(id(0)); !ok || len(m.kept) != cacheBlobs {
 		t.Errorf("%d blobs kept, the first among them: %v", len(m.kept), ok)
 	}
 	for range 2 {
-		m.add(id(77), make([]byte, memoryBytes+1))
-		m.add(id(78), make([]byte, memoryBytes))
+		m.add(id(77), make([]byte, cacheBytes+1))
+		m.add(id(78), make([]byte, cacheBytes))
 	}
 	if len(m.kept) != 1 || m.kept[0].id != id(78) {
 		t.Errorf("%d blobs kept beside the largest", len(m.kept))
@@ -542,9 +542,9 @@ func FuzzReceiveChunks(f *testing.F) {
 
 func TestTheStoreForgetsWhenItStoredOlderBlobs(t *testing.T) {
 	now := time.Now()
-	s := &Store{kept: map[[32]byte]time.Time{{1}: now.Add(-2 * time.Hour), {2}: now}}
+	s := &Store{storedAt: map[[32]byte]time.Time{{1}: now.Add(-2 * time.Hour), {2}: now}}
 	s.ForgetOlder(time.Hour)
-	if len(s.kept) != 1 || !s.Recent([32]byte{2}, time.Hour) {
-		t.Errorf("it remembers %v", s.kept)
+	if len(s.storedAt) != 1 || !s.StoredWithin([32]byte{2}, time.Hour) {
+		t.Errorf("it remembers %v", s.storedAt)
 	}
 }

@@ -45,12 +45,12 @@ func readAll(t *testing.T, h *holder, id [32]byte) ([]byte, error) {
 func TestDraftsAreOrdinaryBlobs(t *testing.T) {
 	tier.Long.Require(t)
 	hs := holders(t, "ada", "bob")
-	all := body(1, draftBytes+77)
+	all := body(1, maxBufferedBytes+77)
 	for _, c := range []struct{ about, n int }{{0, 0}, {0, 1000}, {0, len(all)}, {MaxBytes, 0},
 		{MaxBytes, blob.LeafBytes}, {MaxBytes, blob.LeafBytes + 1}} {
 		id := drafted(t, hs[0], c.about, all[:c.n])
 		for _, h := range hs {
-			whole, err := h.Local(id)
+			whole, err := h.ReadLocal(id)
 			read, err2 := readAll(t, h, id)
 			if !bytes.Equal(whole, all[:c.n]) || !bytes.Equal(read, whole) || err != nil || err2 != nil {
 				t.Errorf("%+v at %s: %d and %d bytes, %v, %v", c, h.Self, len(whole), len(read), err, err2)
@@ -74,8 +74,8 @@ func TestReaderRepairsDamage(t *testing.T) {
 	want := body(1, 2*blob.LeafBytes+100)
 	for name, damage := range map[string]func([]byte) []byte{
 		"flipped bit in the last leaf": func(b []byte) []byte { b[len(b)-1] ^= 1; return b },
-		"torn between leaves":          func(b []byte) []byte { return b[:2*sealedLeaf] },
-		"torn in a seal":               func(b []byte) []byte { return b[:2*sealedLeaf+5] },
+		"torn between leaves":          func(b []byte) []byte { return b[:2*sealedLeafBytes] },
+		"torn in a seal":               func(b []byte) []byte { return b[:2*sealedLeafBytes+5] },
 	} {
 		hs := holders(t, "ada", "bob")
 		id := drafted(t, hs[0], 0, want)
@@ -111,7 +111,7 @@ func TestOpenPassesOverALyingPeer(t *testing.T) {
 func TestDownloadersShareMemory(t *testing.T) {
 	tier.Long.Require(t)
 	h := holders(t, "ada")[0]
-	want := bytes.Repeat(body(1, 1<<16+1), memoryBytes>>16)
+	want := bytes.Repeat(body(1, 1<<16+1), cacheBytes>>16)
 	id := drafted(t, h, len(want), want)
 	held := func(nodes int) int64 {
 		var halfway, done sync.WaitGroup

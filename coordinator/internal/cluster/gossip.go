@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	maxPacket   = 64 << 10
-	packetQueue = 256         // packets waiting for one peer; further ones are dropped, like datagrams
-	packetLife  = time.Minute // how long a connection for packets is used
+	maxPacket          = 64 << 10
+	packetQueueSize    = 256         // packets waiting for one peer; further ones are dropped, like datagrams
+	packetConnLifetime = time.Minute // how long a connection for packets is used
 )
 
 // Kinds of gossip connections, sent as the first byte.
@@ -35,16 +35,16 @@ var _ memberlist.NodeAwareTransport = (*gossipTransport)(nil)
 // length-prefixed frames on one connection per peer, and each stream has its own connection. Peers
 // are found by name.
 type gossipTransport struct {
-	wire      *Wire
-	self      string
-	addressOf func(name string) (address string, ok bool)
-	packets   chan *memberlist.Packet
-	streams   chan net.Conn
-	stopped   chan struct{}
-	once      sync.Once
-	wg        sync.WaitGroup
-	ctx       context.Context // of all dials
-	hangUp    context.CancelFunc
+	wire        *Wire
+	self        string
+	addressOf   func(name string) (address string, ok bool)
+	packets     chan *memberlist.Packet
+	streams     chan net.Conn
+	stopped     chan struct{}
+	once        sync.Once
+	wg          sync.WaitGroup
+	ctx         context.Context // of all dials
+	cancelDials context.CancelFunc
 
 	mu    sync.Mutex // guards the fields below
 	ended bool
@@ -61,7 +61,7 @@ func newGossipTransport(
 		stopped: make(chan struct{}),
 		peers:   map[string]chan []byte{}, conns: map[net.Conn]bool{},
 	}
-	t.ctx, t.hangUp = context.WithCancel(context.Background())
+	t.ctx, t.cancelDials = context.WithCancel(context.Background())
 	t.wg.Go(t.accept)
 	return t
 }
@@ -155,7 +155,7 @@ func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.
 	t.mu.Lock()
 	queue, ok := t.peers[to.Name]
 	if !ok && !t.ended {
-		queue = make(chan []byte, packetQueue)
+		queue = make(chan []byte, packetQueueSize)
 		t.peers[to.Name] = queue
 		t.wg.Go(func() { t.send(to.Name, queue) })
 	}
@@ -171,7 +171,7 @@ func (t *gossipTransport) WriteToAddress(b []byte, to memberlist.Address) (time.
 // queued packets if the connection takes them, as one may be a goodbye.
 func (t *gossipTransport) send(name string, queue <-chan []byte) {
 	p := packetConn{}
-	defer p.hangUp()
+	defer p.close()
 	for {
 		select {
 		case b := <-queue:
@@ -189,10 +189,10 @@ func (t *gossipTransport) send(name string, queue <-chan []byte) {
 type packetConn struct {
 	conn    net.Conn
 	address string
-	made    time.Time
+	opened  time.Time
 }
 
-func (p *packetConn) hangUp() {
+func (p *packetConn) close() {
 	if p.conn != nil {
 		_ = p.conn.Close()
 		p.conn = nil
@@ -203,8 +203,8 @@ func (p *packetConn) hangUp() {
 // every minute: nothing comes back on this connection, so a dead peer would go unnoticed.
 func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout time.Duration) {
 	address, _ := t.addressOf(name)
-	if t.ctx.Err() == nil && (p.address != address || time.Since(p.made) > packetLife) {
-		p.hangUp()
+	if t.ctx.Err() == nil && (p.address != address || time.Since(p.opened) > packetConnLifetime) {
+		p.close()
 	}
 	if p.conn == nil {
 		conn, err := t.open(address, gossipPackets, timeout)
@@ -215,7 +215,7 @@ func (t *gossipTransport) deliver(p *packetConn, name string, b []byte, timeout 
 	}
 	_ = p.conn.SetWriteDeadline(time.Now().Add(timeout))
 	if _, err := p.conn.Write(b); err != nil {
-		p.hangUp()
+		p.close()
 	}
 }
 
@@ -243,18 +243,18 @@ func (t *gossipTransport) DialAddressTimeout(
 	if err != nil {
 		return nil, err
 	}
-	return &exchange{conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
+	return &gossipStreamConn{conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
 }
 
-// exchange is a stream to a peer. It ends when the transport stops dialling, so stopping does not
+// gossipStreamConn is a stream to a peer. It ends when the transport stops dialling, so stopping does not
 // wait for a dead machine.
-type exchange struct {
+type gossipStreamConn struct {
 	net.Conn
 	release func() bool
 }
 
 // Close closes the connection.
-func (e *exchange) Close() error {
+func (e *gossipStreamConn) Close() error {
 	e.release()
 	return e.Conn.Close()
 }
@@ -282,7 +282,7 @@ func (t *gossipTransport) StreamCh() <-chan net.Conn { return t.streams }
 
 // Shutdown closes all connections and waits for their goroutines.
 func (t *gossipTransport) Shutdown() error {
-	t.hangUp()
+	t.cancelDials()
 	t.once.Do(func() { close(t.stopped) })
 	t.mu.Lock()
 	t.ended = true

@@ -6,41 +6,41 @@ import (
 	"choir.example/internal/platform/sockets"
 )
 
-// turnConn lets a handshake compute only during its turn, so that thousands of handshakes leave
+// throttledConn lets a handshake compute only during its turn, so that thousands of handshakes leave
 // processors for raft and for calls. A turn begins when data has arrived, and ends at the next read
 // or write, so a slow or silent caller holds none.
-type turnConn struct {
+type throttledConn struct {
 	net.Conn
-	turns chan struct{} // nil after the handshake
-	holds bool
+	cpuSlots chan struct{} // nil after the handshake
+	holds    bool
 }
 
-func (c *turnConn) Read(b []byte) (int, error) {
+func (c *throttledConn) Read(b []byte) (int, error) {
 	c.yield()
 	n, err := c.Conn.Read(b)
-	if c.turns != nil && err == nil {
-		c.turns <- struct{}{}
+	if c.cpuSlots != nil && err == nil {
+		c.cpuSlots <- struct{}{}
 		c.holds = true
 	}
 	return n, err
 }
 
-func (c *turnConn) Write(b []byte) (int, error) {
+func (c *throttledConn) Write(b []byte) (int, error) {
 	c.yield()
 	return c.Conn.Write(b)
 }
 
-func (c *turnConn) yield() {
+func (c *throttledConn) yield() {
 	if c.holds {
 		c.holds = false
-		<-c.turns
+		<-c.cpuSlots
 	}
 }
 
 // end is called after the handshake, before anybody else has the connection.
-func (c *turnConn) end() {
+func (c *throttledConn) end() {
 	c.yield()
-	c.turns = nil
+	c.cpuSlots = nil
 }
 
 // handshakeLimit returns how many handshakes may be under way: enough for a fleet that returns at

@@ -29,18 +29,18 @@ var (
 // errNotFound has the text by which raft recognizes a stable key that was never set.
 var errNotFound = errors.New("not found")
 
-// deleteSlice is the most log entries that one transaction deletes.
-const deleteSlice = 1000
+// deleteBatchSize is the most log entries that one transaction deletes.
+const deleteBatchSize = 1000
 
 // LogStore is raft's log and stable store on bbolt. Every value is sealed under the coordinator's
 // data key, with its bucket and key as associated data, so a changed, swapped or torn record does
 // not verify. One StoreLogs is one fsync.
 type LogStore struct {
 	*disk.Gate
-	path   string
-	DB     *bbolt.DB
-	box    *seal.Box
-	failed func(error) // is called after a failed write, such as on a full disk; may be nil
+	path         string
+	DB           *bbolt.DB
+	box          *seal.Box
+	onWriteError func(error) // is called after a failed write, such as on a full disk; may be nil
 
 	writeError atomic.Pointer[error] // of the last write; nil if it succeeded
 
@@ -104,7 +104,7 @@ func emptyRaftLog(path string, box *seal.Box) error {
 // openFile opens the database and calls f to prepare it. If f fails, it closes the database.
 func (s *LogStore) openFile(readOnly bool, f func() error) error {
 	s.DB = nil
-	err := catchDamage(func() (err error) {
+	err := recoverCorruption(func() (err error) {
 		s.DB, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
 			Timeout: time.Second, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType,
 			ReadOnly: readOnly,
@@ -139,9 +139,9 @@ func (s *LogStore) makeBuckets() error {
 	})
 }
 
-// catchDamage turns the panics and memory faults that bbolt raises on a damaged file into an error
+// recoverCorruption turns the panics and memory faults that bbolt raises on a damaged file into an error
 // with advice.
-func catchDamage(f func() error) (err error) {
+func recoverCorruption(f func() error) (err error) {
 	faults := debug.SetPanicOnFault(true) // a page number may point past the end of a torn file
 	defer func() {
 		debug.SetPanicOnFault(faults)
@@ -159,9 +159,9 @@ const DamageHint = "this replica must not vote with it: " + RejoinHint
 const RejoinHint = "remove it from the cluster and join again with an empty directory (choir " +
 	"cluster remove NAME, then choir coordinator --join TOKEN)"
 
-// complete checks that no entry is missing after the last one of a snapshot. Gaps before it are
+// checkComplete checks that no entry is missing after the last one of a snapshot. Gaps before it are
 // normal: raft keeps its old entries when it installs another replica's snapshot.
-func (s *LogStore) complete(snapshot uint64) error {
+func (s *LogStore) checkComplete(snapshot uint64) error {
 	return s.DB.View(func(tx *bbolt.Tx) error {
 		c, want := tx.Bucket(LogBucket).Cursor(), snapshot+1
 		for k, _ := c.Seek(IndexKey(want)); k != nil; k, _ = c.Next() {
@@ -215,12 +215,12 @@ func (s *LogStore) verify() error {
 	})
 }
 
-func place(bucket, key []byte) []byte {
+func associatedData(bucket, key []byte) []byte {
 	return append(append(append([]byte(nil), bucket...), '|'), key...)
 }
 
 func (s *LogStore) open(bucket, key, sealed []byte) ([]byte, error) {
-	plain, err := s.box.Open(place(bucket, key), sealed)
+	plain, err := s.box.Open(associatedData(bucket, key), sealed)
 	if err != nil {
 		what := fmt.Sprintf("raft's stable value %s", key)
 		if string(bucket) == string(LogBucket) {
@@ -238,15 +238,15 @@ func (s *LogStore) Close() error { return s.DB.Close() }
 
 // FirstIndex returns the first index in the log, or 0 if the log is empty.
 func (s *LogStore) FirstIndex() (uint64, error) {
-	return s.edge(func(c *bbolt.Cursor) []byte { k, _ := c.First(); return k })
+	return s.boundaryIndex(func(c *bbolt.Cursor) []byte { k, _ := c.First(); return k })
 }
 
 // LastIndex returns the last index in the log, or 0 if the log is empty.
 func (s *LogStore) LastIndex() (uint64, error) {
-	return s.edge(func(c *bbolt.Cursor) []byte { k, _ := c.Last(); return k })
+	return s.boundaryIndex(func(c *bbolt.Cursor) []byte { k, _ := c.Last(); return k })
 }
 
-func (s *LogStore) edge(at func(*bbolt.Cursor) []byte) (i uint64, err error) {
+func (s *LogStore) boundaryIndex(at func(*bbolt.Cursor) []byte) (i uint64, err error) {
 	err = s.DB.View(func(tx *bbolt.Tx) error {
 		if k := at(tx.Bucket(LogBucket).Cursor()); k != nil {
 			i = binary.BigEndian.Uint64(k)
@@ -282,7 +282,7 @@ func (s *LogStore) StoreLogs(ls []*raft.Log) error {
 		b.FillPercent = 0.95
 		for _, l := range ls {
 			k := IndexKey(l.Index)
-			if err := b.Put(k, s.box.Seal(place(LogBucket, k), encodeLog(l))); err != nil {
+			if err := b.Put(k, s.box.Seal(associatedData(LogBucket, k), encodeLog(l))); err != nil {
 				return err
 			}
 		}
@@ -301,8 +301,8 @@ func (s *LogStore) update(f func(tx *bbolt.Tx) error) error {
 	} else {
 		s.writeError.Store(&err)
 	}
-	if err != nil && s.failed != nil && !errors.Is(err, disk.ErrKilled) {
-		s.failed(err)
+	if err != nil && s.onWriteError != nil && !errors.Is(err, disk.ErrKilled) {
+		s.onWriteError(err)
 	}
 	return err
 }
@@ -354,7 +354,7 @@ func (s *LogStore) DeleteRange(lo, hi uint64) error {
 			n := 0
 			first := IndexKey(lo)
 			for k, _ := c.Seek(first); k != nil && binary.BigEndian.Uint64(k) <= hi; k, _ = c.Seek(first) {
-				if n++; n > deleteSlice {
+				if n++; n > deleteBatchSize {
 					more = true
 					return nil
 				}
@@ -375,7 +375,7 @@ func (s *LogStore) DeleteRange(lo, hi uint64) error {
 func (s *LogStore) Set(k, v []byte) error {
 	put := func() error {
 		return s.update(func(tx *bbolt.Tx) error {
-			return tx.Bucket(stableBucket).Put(k, s.box.Seal(place(stableBucket, k), v))
+			return tx.Bucket(stableBucket).Put(k, s.box.Seal(associatedData(stableBucket, k), v))
 		})
 	}
 	err := put()

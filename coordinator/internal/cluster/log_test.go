@@ -115,7 +115,7 @@ func TestRaftStoreDeletes(t *testing.T) {
 		{"beyond both ends", 0, 9999, 0, 0, 3, 0},
 		{"nothing", 3000, 4000, 1, 2500, 1, 2500},
 		{"the other way round", 9, 3, 1, 2500, 1, 2500},
-		{"exactly one slice", 1, deleteSlice, deleteSlice + 1, 2500, 1, 1500},
+		{"exactly one slice", 1, deleteBatchSize, deleteBatchSize + 1, 2500, 1, 1500},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
@@ -193,7 +193,7 @@ func TestRaftKeepsItsTermWhereWeThink(t *testing.T) {
 	s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
 	_, trans := raft.NewInmemTransport("ada")
 	conf := raft.DefaultConfig()
-	conf.LocalID, conf.Logger = "ada", NewRaftLogger(fixture.Quiet())
+	conf.LocalID, conf.Logger = "ada", NewRaftLogger(fixture.DiscardLogger())
 	voters := raft.Configuration{Servers: []raft.Server{{ID: "ada", Address: "ada"}}}
 	if err := raft.BootstrapCluster(conf, s, s, raft.NewInmemSnapshotStore(), trans,
 		voters); err != nil {
@@ -279,7 +279,7 @@ func TestMissingEntriesAreNoticed(t *testing.T) {
 		if err := s.DeleteRange(c.without, c.without); err != nil {
 			t.Fatal(err)
 		}
-		err := s.complete(c.snapshot)
+		err := s.checkComplete(c.snapshot)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -379,7 +379,7 @@ func TestKilledStoreWritesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := fixture.Contents(t, path)
+	before := fixture.DirDigests(t, path)
 	s.Kill()
 	if err := s.SetUint64([]byte(keyTerm), 5); err != nil {
 		t.Errorf("raft would panic: %v", err)
@@ -396,7 +396,7 @@ func TestKilledStoreWritesNothing(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if after := fixture.Contents(t, path); after != before {
+	if after := fixture.DirDigests(t, path); after != before {
 		t.Error("the file changed after the kill")
 	}
 	s = openStore(t, path, box)
@@ -457,7 +457,7 @@ func FuzzDecodeLog(f *testing.F) {
 func TestFailedWriteIsTold(t *testing.T) {
 	s := openStore(t, filepath.Join(t.TempDir(), "raft.db"), fixture.NewBox(t))
 	var out bytes.Buffer
-	s.failed = disk.RateLimitedError(slog.New(slog.NewTextHandler(&out, nil)),
+	s.onWriteError = disk.RateLimitedError(slog.New(slog.NewTextHandler(&out, nil)),
 		"the disk takes nothing")
 	full := errors.New("no space left on device")
 	for range 3 {

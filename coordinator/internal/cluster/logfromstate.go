@@ -27,7 +27,7 @@ func CreateLogFromState(
 		return fmt.Errorf("open snapshots: %w", err)
 	}
 	dir := filepath.Join(path, SnapshotsDir)
-	if err := ownersOnly(dir); err != nil {
+	if err := restrictToOwner(dir); err != nil {
 		return err
 	}
 	snaps := &SnapshotStore{files: files, Dir: dir, box: box.Sub("snapshot"), gate: g, logs: store}

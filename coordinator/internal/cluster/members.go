@@ -91,7 +91,7 @@ func (m *Members) addressOf(name string) (string, bool) {
 func (m *Members) Run(ctx context.Context) {
 	var joining sync.WaitGroup
 	defer joining.Wait()
-	defer m.trans.hangUp()
+	defer m.trans.cancelDials()
 	joining.Go(func() {
 		for ctx.Err() == nil {
 			m.join()

@@ -85,7 +85,7 @@ func TestHostNameIsLookedUpAgain(t *testing.T) {
 		go func() { _ = server.Serve(ada.ListenerFor(ProtoGRPC)) }()
 		fixture.Eventually(t, "an answer", func() bool {
 			// the first call may still meet the end of the old connection
-			_, err := healthpb.NewHealthClient(conn).Check(fixture.Within(t, tier.Timeout),
+			_, err := healthpb.NewHealthClient(conn).Check(fixture.Context(t, tier.Timeout),
 				&healthpb.HealthCheckRequest{}, grpc.WaitForReady(true))
 			return err == nil
 		})

@@ -49,9 +49,9 @@ func TestDeadConnectionToAPeerIsLeft(t *testing.T) {
 	if err := ask(tier.Timeout); err != nil {
 		t.Fatal(err)
 	}
-	hole.Swallow()
+	hole.Drop()
 	hole.Heal()
-	if err := ask(silentLimit + 200*time.Millisecond); err == nil {
+	if err := ask(maxIdleOnTimeout + 200*time.Millisecond); err == nil {
 		t.Fatal("answered over a dead connection")
 	}
 	// one may still begin on the dead connection

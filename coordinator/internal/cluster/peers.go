@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc"
 )
 
-// askTimeout bounds one question to other coordinators.
-const askTimeout = time.Second
+// broadcastTimeout bounds one question to other coordinators.
+const broadcastTimeout = time.Second
 
-// answerBytes bounds an answer. The reports of thousands of nodes can exceed gRPC's 4 MiB.
-const answerBytes = 128 << 20
+// maxReplyBytes bounds an answer. The reports of thousands of nodes can exceed gRPC's 4 MiB.
+const maxReplyBytes = 128 << 20
 
 // Peers calls the other coordinators. It keeps one connection to each.
 type Peers struct {
@@ -25,10 +25,10 @@ type Peers struct {
 	dial  func(name, address string) (*grpc.ClientConn, error)
 	spawn func(func(ctx context.Context)) // background work
 
-	mu      sync.Mutex // guards the fields below
-	conns   map[string]peerConn
-	silent  map[string]bool // did not answer the last question
-	probing bool            // a goroutine is asking the silent ones
+	mu           sync.Mutex // guards the fields below
+	conns        map[string]peerConn
+	unresponsive map[string]bool // did not answer the last question
+	probing      bool            // a goroutine is asking the silent ones
 }
 
 type peerConn struct {
@@ -42,7 +42,7 @@ func NewPeers(
 	spawn func(func(ctx context.Context)),
 ) *Peers {
 	return &Peers{self: self, dial: dial, spawn: spawn, conns: map[string]peerConn{},
-		silent: map[string]bool{}}
+		unresponsive: map[string]bool{}}
 }
 
 // Client returns a client for a peer. The TLS handshake checks the peer's name.
@@ -101,7 +101,7 @@ func (p *Peers) Close() {
 func (p *Peers) Ask(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex // guards answers
@@ -112,7 +112,7 @@ func (p *Peers) Ask(
 		}
 		wg.Go(func() {
 			reply, err := p.ask(ctx, v, req)
-			p.note(v.Name, err != nil)
+			p.setResponsive(v.Name, err != nil)
 			if err == nil {
 				mu.Lock()
 				answers[v.Name] = reply
@@ -129,8 +129,8 @@ func (p *Peers) Ask(
 func (p *Peers) AskResponsive(
 	ctx context.Context, voters []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
-	responsive, silent := p.sorted(voters)
-	if len(silent) > 0 && p.probe() {
+	responsive, silent := p.splitByResponsiveness(voters)
+	if len(silent) > 0 && p.beginProbe() {
 		p.spawn(func(ctx context.Context) {
 			p.Ask(ctx, silent, &choirv1.PresenceRequest{})
 			p.mu.Lock()
@@ -143,7 +143,7 @@ func (p *Peers) AskResponsive(
 
 // Applied asks a coordinator for the index of the last log entry that it has applied.
 func (p *Peers) Applied(ctx context.Context, v state.Coordinator) (uint64, bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, broadcastTimeout)
 	defer cancel()
 	reply, err := p.ask(ctx, v, &choirv1.PresenceRequest{})
 	return reply.GetApplied(), err == nil
@@ -156,22 +156,22 @@ func (p *Peers) ask(
 	if err != nil {
 		return nil, err
 	}
-	return peer.Presence(ctx, req, grpc.MaxCallRecvMsgSize(answerBytes))
+	return peer.Presence(ctx, req, grpc.MaxCallRecvMsgSize(maxReplyBytes))
 }
 
-// note remembers whether a peer answered.
-func (p *Peers) note(name string, silent bool) {
+// setResponsive remembers whether a peer answered.
+func (p *Peers) setResponsive(name string, silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.silent[name] = silent
+	p.unresponsive[name] = silent
 }
 
-// sorted splits voters by whether they answered the last question.
-func (p *Peers) sorted(voters []state.Coordinator) (responsive, silent []state.Coordinator) {
+// splitByResponsiveness splits voters by whether they answered the last question.
+func (p *Peers) splitByResponsiveness(voters []state.Coordinator) (responsive, silent []state.Coordinator) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, v := range voters {
-		if p.silent[v.Name] {
+		if p.unresponsive[v.Name] {
 			silent = append(silent, v)
 		} else {
 			responsive = append(responsive, v)
@@ -180,9 +180,9 @@ func (p *Peers) sorted(voters []state.Coordinator) (responsive, silent []state.C
 	return responsive, silent
 }
 
-// probe reports whether the caller should ask the silent coordinators. Only one goroutine does at a
+// beginProbe reports whether the caller should ask the silent coordinators. Only one goroutine does at a
 // time.
-func (p *Peers) probe() bool {
+func (p *Peers) beginProbe() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	was := p.probing

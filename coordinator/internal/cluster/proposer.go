@@ -83,7 +83,7 @@ func (p *Proposer) Retry(ctx context.Context, f func() error) error {
 		if err == nil || IsRefusal(err) || errors.Is(err, state.ErrStale) {
 			return err
 		}
-		if p.Replica.Pause(ctx, wait) != nil {
+		if p.Replica.WaitForChange(ctx, wait) != nil {
 			return err
 		}
 	}
@@ -110,13 +110,13 @@ func (p *Proposer) forward(ctx context.Context, cmd []byte) error {
 	if reply.Refused == "" {
 		return nil
 	}
-	return &RefusedError{p.whyRefused(reply)}
+	return &RefusedError{p.refusalError(reply)}
 }
 
-// whyRefused returns why a forwarded command was refused. This replica applied the command too and
+// refusalError returns why a forwarded command was refused. This replica applied the command too and
 // usually knows the error. The leader's text counts if the entry arrived in a snapshot or never
 // reached the log.
-func (p *Proposer) whyRefused(reply *choirv1.ProposeReply) error {
+func (p *Proposer) refusalError(reply *choirv1.ProposeReply) error {
 	own := p.Replica.refused.of(reply.Index)
 	switch {
 	case own != nil:

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leadCheck is how often a read that waits for answers checks whether this replica still leads.
-const leadCheck = 50 * time.Millisecond
+// leaderCheckInterval is how often a read that waits for answers checks whether this replica still leads.
+const leaderCheckInterval = 50 * time.Millisecond
 
 // ReadIndex returns the index of the last command committed at some moment after the call. A
 // replica that has applied that index has seen everything that anybody was told before the call
@@ -18,29 +18,29 @@ const leadCheck = 50 * time.Millisecond
 // leaders committed.
 func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 	term := r.Term()
-	if !r.leads(term) || r.leadTerm.Load() != term {
+	if !r.isLeaderIn(term) || r.leadTerm.Load() != term {
 		return 0, ErrNotLeader
 	}
 	commit := r.Raft.CommitIndex()
-	if err := r.confirmLead(ctx, term); err != nil {
+	if err := r.confirmLeadership(ctx, term); err != nil {
 		return 0, err
 	}
 	return r.lastCommand(commit)
 }
 
-func (r *Replica) leads(term uint64) bool {
+func (r *Replica) isLeaderIn(term uint64) bool {
 	return r.Raft.State() == raft.Leader && r.Term() == term
 }
 
-// confirmLead waits until a majority of the voters has accepted a message of this term that left
+// confirmLeadership waits until a majority of the voters has accepted a message of this term that left
 // after the call. VerifyLeader only serves to send heartbeats at once. Its success proves too
 // little: it also counts answers to earlier messages, and replicas without a vote.
-func (r *Replica) confirmLead(ctx context.Context, term uint64) error {
+func (r *Replica) confirmLeadership(ctx context.Context, term uint64) error {
 	since := r.acks.stamp(term)
 	_, lost := await(ctx, r, r.Raft.VerifyLeader)
 	for ctx.Err() == nil {
 		servers, err := r.Servers()
-		if lost != nil || err != nil || !r.leads(term) {
+		if lost != nil || err != nil || !r.isLeaderIn(term) {
 			return ErrNotLeader
 		}
 		more, enough := r.acks.majority(servers, raft.ServerID(r.name), since)
@@ -49,7 +49,7 @@ func (r *Replica) confirmLead(ctx context.Context, term uint64) error {
 		}
 		select {
 		case <-more:
-		case <-time.After(leadCheck):
+		case <-time.After(leaderCheckInterval):
 		case <-ctx.Done():
 		}
 	}

@@ -78,7 +78,7 @@ func inMemory(t *testing.T, nonvoters int) (lead *Replica, wire *lateAnswers, cu
 	}
 	time.Sleep(5 * time.Second)
 	for i, r := range all {
-		if _, leads := r.takeLead(t.Context()); leads {
+		if _, leads := r.awaitLeaderBarrier(t.Context()); leads {
 			return r, wires[i], func() {
 				for _, o := range wires[:3] {
 					wires[i].Disconnect(o.LocalAddr())

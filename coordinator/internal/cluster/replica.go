@@ -31,31 +31,31 @@ var ErrNotLeader = errors.New("this coordinator does not lead")
 // ApplyTimeout bounds the wait for a place in the leader's queue.
 const ApplyTimeout = 2 * time.Second
 
-// raftBatch is the most log entries in one message; raftBytes also limits it. Raft's default of 64
+// maxAppendEntries is the most log entries in one message; raftBytes also limits it. Raft's default of 64
 // stalls under a backlog.
-const raftBatch = 512
+const maxAppendEntries = 512
 
 // Replica connects the pure state to raft: it applies committed commands in order and returns the
 // latest state.
 type Replica struct {
-	name      string
-	log       *slog.Logger
-	Raft      *raft.Raft
-	RaftLog   *LogStore
-	Snapshots *SnapshotStore
-	trans     raftTransport
-	acks      *acks
-	awaited   atomic.Int64 // operations that raft has not answered
-	closing   atomic.Bool
+	name           string
+	log            *slog.Logger
+	Raft           *raft.Raft
+	RaftLog        *LogStore
+	Snapshots      *SnapshotStore
+	trans          raftTransport
+	acks           *acks
+	pendingFutures atomic.Int64 // operations that raft has not answered
+	closing        atomic.Bool
 
 	state atomic.Pointer[state.State]
 	// the term in which this replica leads and has applied everything committed before
-	leadTerm atomic.Uint64
-	mu       sync.Mutex // guards changed and the reign
-	changed  chan struct{}
-	reign    context.Context
-	endReign context.CancelFunc // nil if nobody has asked for the present reign
-	refused  refusals
+	leadTerm        atomic.Uint64
+	mu              sync.Mutex // guards changed and the reign
+	changed         chan struct{}
+	leaderCtx       context.Context
+	cancelLeaderCtx context.CancelFunc // nil if nobody has asked for the present reign
+	refused         refusals
 	// why this replica no longer applies entries; only raft's state machine goroutine uses it
 	haltError    error
 	NewerVersion chan error // receives haltError
@@ -127,30 +127,30 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 		cfg.Gate); err != nil {
 		return err
 	}
-	r.RaftLog.failed = disk.RateLimitedError(cfg.Log,
+	r.RaftLog.onWriteError = disk.RateLimitedError(cfg.Log,
 		"the disk takes no log entry, so this coordinator confirms none; is the disk full?")
 	logger := NewRaftLogger(cfg.Log)
 	files, err := raft.NewFileSnapshotStoreWithLogger(cfg.Dir, 2, logger)
 	if err == nil {
-		err = cfg.Gate.Write(func() error { return ownersOnly(filepath.Join(cfg.Dir, SnapshotsDir)) })
+		err = cfg.Gate.Write(func() error { return restrictToOwner(filepath.Join(cfg.Dir, SnapshotsDir)) })
 	}
 	if err != nil {
 		return errors.Join(fmt.Errorf("open snapshots: %w", err), r.RaftLog.Close())
 	}
-	logs, err := raft.NewLogCache(raftBatch, r.RaftLog)
+	logs, err := raft.NewLogCache(maxAppendEntries, r.RaftLog)
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), r.RaftLog.Close())
 	}
 	r.Snapshots = &SnapshotStore{files: files, Dir: filepath.Join(cfg.Dir, SnapshotsDir),
 		box: cfg.Box.Sub("snapshot"), gate: cfg.Gate, logs: logs}
-	r.Snapshots.failed = disk.RateLimitedError(cfg.Log,
+	r.Snapshots.onWriteError = disk.RateLimitedError(cfg.Log,
 		"the disk takes no snapshot, so the previous one and the log since then stay; is the disk full?")
 	newest, err := r.Snapshots.Verify()
 	if err == nil {
 		err = r.Snapshots.sweep()
 	}
 	if err == nil {
-		err = r.RaftLog.complete(newest.Index)
+		err = r.RaftLog.checkComplete(newest.Index)
 	}
 	if err == nil {
 		err = r.Snapshots.anchor(newest.Index, newest.Term)
@@ -166,7 +166,7 @@ func (r *Replica) Open(cfg ReplicaConfig) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = cfg.Heartbeat,
 		cfg.Heartbeat, cfg.Heartbeat/2
 	conf.CommitTimeout = min(conf.CommitTimeout, cfg.Heartbeat/4)
-	conf.MaxAppendEntries, conf.BatchApplyCh = raftBatch, true
+	conf.MaxAppendEntries, conf.BatchApplyCh = maxAppendEntries, true
 	conf.Logger = logger
 	if err := r.bootstrap(conf, cfg.Voters); err != nil {
 		return errors.Join(err, r.trans.Close(), r.RaftLog.Close())
@@ -260,7 +260,7 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (index uint64, er
 	if err := ctx.Err(); err != nil {
 		return 0, err
 	}
-	if err := r.mayApprove(command); err != nil {
+	if err := r.checkApproval(command); err != nil {
 		return 0, err
 	}
 	f, err := await(ctx, r, func() raft.ApplyFuture { return r.Raft.Apply(command, ApplyTimeout) })
@@ -289,13 +289,13 @@ func await[F raft.Future](ctx context.Context, r *Replica, ask func() F) (none F
 		err    error
 	}
 	answered := make(chan answer, 1)
-	r.awaited.Add(1)
+	r.pendingFutures.Add(1)
 	if r.closing.Load() {
-		r.awaited.Add(-1)
+		r.pendingFutures.Add(-1)
 		return none, raft.ErrRaftShutdown
 	}
 	go func() {
-		defer r.awaited.Add(-1)
+		defer r.pendingFutures.Add(-1)
 		f := ask()
 		answered <- answer{f, f.Error()}
 	}()
@@ -326,8 +326,8 @@ func (r *Replica) lastCommand(commit uint64) (uint64, error) {
 	return r.State().Index, nil
 }
 
-// Pause waits until the state changes or d has passed.
-func (r *Replica) Pause(ctx context.Context, d time.Duration) error {
+// WaitForChange waits until the state changes or d has passed.
+func (r *Replica) WaitForChange(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -342,8 +342,8 @@ func (r *Replica) Pause(ctx context.Context, d time.Duration) error {
 // StepDown hands leadership to another replica. It fails if there is no other.
 func (r *Replica) StepDown() error { return r.Raft.LeadershipTransfer().Error() }
 
-// StepDownFor hands leadership to a certain voter.
-func (r *Replica) StepDownFor(ctx context.Context, v state.Coordinator) error {
+// TransferLeadership hands leadership to a certain voter.
+func (r *Replica) TransferLeadership(ctx context.Context, v state.Coordinator) error {
 	_, err := await(ctx, r, func() raft.Future {
 		return r.Raft.LeadershipTransferToServer(raft.ServerID(v.Name), raft.ServerAddress(v.Address))
 	})
@@ -367,14 +367,14 @@ func (r *Replica) Leader() (name, address string) {
 	return string(id), string(a)
 }
 
-// Reign returns a context that ends when Leader has another answer. Call it before Leader.
-func (r *Replica) Reign() context.Context {
+// LeaderContext returns a context that ends when Leader has another answer. Call it before Leader.
+func (r *Replica) LeaderContext() context.Context {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.endReign == nil {
-		r.reign, r.endReign = context.WithCancel(context.Background())
+	if r.cancelLeaderCtx == nil {
+		r.leaderCtx, r.cancelLeaderCtx = context.WithCancel(context.Background())
 	}
-	return r.reign
+	return r.leaderCtx
 }
 
 // observe is called by raft for each of its events, and has none delivered.
@@ -382,9 +382,9 @@ func (r *Replica) observe(o *raft.Observation) bool {
 	if _, ok := o.Data.(raft.LeaderObservation); ok {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.endReign != nil {
-			r.endReign()
-			r.endReign = nil
+		if r.cancelLeaderCtx != nil {
+			r.cancelLeaderCtx()
+			r.cancelLeaderCtx = nil
 		}
 	}
 	return false
@@ -406,28 +406,28 @@ func (r *Replica) RunWhileLeader(ctx context.Context, f func(ctx context.Context
 		case <-r.Raft.LeaderCh(): // only the latest change arrives, so an earlier leadership has ended
 			stop()
 			stop = func() {}
-			term, leads := r.takeLead(ctx)
+			term, leads := r.awaitLeaderBarrier(ctx)
 			if !leads {
 				continue
 			}
-			reign, cancel := context.WithCancel(ctx)
+			leaderCtx, cancel := context.WithCancel(ctx)
 			done := make(chan struct{})
 			go func() {
 				defer close(done)
-				f(reign, term)
+				f(leaderCtx, term)
 			}()
 			stop = func() { cancel(); <-done }
 		}
 	}
 }
 
-// takeLead waits until this replica has applied everything committed before. leads is false if it
+// awaitLeaderBarrier waits until this replica has applied everything committed before. leads is false if it
 // lost leadership meanwhile.
-func (r *Replica) takeLead(ctx context.Context) (term uint64, leads bool) {
+func (r *Replica) awaitLeaderBarrier(ctx context.Context) (term uint64, leads bool) {
 	for ctx.Err() == nil && r.Raft.State() == raft.Leader {
 		term := r.Term()
 		_, err := await(ctx, r, func() raft.Future { return r.Raft.Barrier(ApplyTimeout) })
-		if err == nil && r.leads(term) {
+		if err == nil && r.isLeaderIn(term) {
 			r.leadTerm.Store(term)
 			return term, true
 		}
@@ -455,7 +455,7 @@ func (r *Replica) Close(handOn bool) error {
 func (r *Replica) drain() {
 	const moment = 5 * time.Millisecond
 	r.closing.Store(true)
-	for end := time.Now().Add(moment); r.awaited.Load() > 0 && time.Now().Before(end); {
+	for end := time.Now().Add(moment); r.pendingFutures.Load() > 0 && time.Now().Before(end); {
 		time.Sleep(moment / 5)
 	}
 }

@@ -44,7 +44,7 @@ type seat struct {
 
 func (s *site) seat(t *testing.T, name string) *seat {
 	t.Helper()
-	return &seat{name: name, dir: t.TempDir(), box: fixture.NewBox(t), log: fixture.Quiet()}
+	return &seat{name: name, dir: t.TempDir(), box: fixture.NewBox(t), log: fixture.DiscardLogger()}
 }
 
 // open starts a replica on a seat's directory.
@@ -162,7 +162,7 @@ func agreeAt(t *testing.T, index uint64, all ...*seat) {
 	t.Helper()
 	var want []byte
 	for _, x := range all {
-		s, err := x.Wait(fixture.Within(t, tier.Timeout),
+		s, err := x.Wait(fixture.Context(t, tier.Timeout),
 			func(s *state.State) bool { return s.Index >= index })
 		if err != nil {
 			t.Fatalf("%s has applied %d of %d entries: %v", x.name, x.State().Index, index, err)
@@ -233,7 +233,7 @@ func testLeaderKilled(t *testing.T) {
 	propose(t, old, s.genesis(t))
 	index := epochs(t, old, 1, 5)
 	old.kill()
-	began, files := time.Now(), fixture.Contents(t, old.dir)
+	began, files := time.Now(), fixture.DirDigests(t, old.dir)
 	next, rest := leader(t, others)
 	took := time.Since(began)
 	t.Logf("%s leads %v after %s was killed", next.name, took, old.name)
@@ -249,7 +249,7 @@ func testLeaderKilled(t *testing.T) {
 		t.Errorf("the dead leader answered: %v", err)
 	}
 	old.stop(false)
-	if fixture.Contents(t, old.dir) != files {
+	if fixture.DirDigests(t, old.dir) != files {
 		t.Error("the dead leader wrote to its directory")
 	}
 	s.open(t, old, 500*time.Millisecond) // the machine comes back with what its disk held
@@ -399,19 +399,19 @@ func TestLeadRunsOneReignAtATime(t *testing.T) { synctest.Test(t, testLeadRunsOn
 func testLeadRunsOneReignAtATime(t *testing.T) {
 	s := newSiteInMemory(t, "ada", "bob", "cyd")
 	all := s.seats(t, fixture.SteadyHeartbeat)
-	type reign struct {
+	type leaderCtx struct {
 		name string
 		term uint64
 		ends <-chan struct{}
 	}
-	reigns := make(chan reign, 10)
+	reigns := make(chan leaderCtx, 10)
 	ctx, cancel := context.WithCancel(t.Context())
 	var leading sync.WaitGroup
 	for _, x := range all {
 		r := x.Replica
 		leading.Go(func() {
 			r.RunWhileLeader(ctx, func(ctx context.Context, term uint64) {
-				reigns <- reign{x.name, term, ctx.Done()}
+				reigns <- leaderCtx{x.name, term, ctx.Done()}
 				<-ctx.Done()
 			})
 		})
@@ -474,7 +474,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 			w := s.wire(t, "ada")
 			err = r.Open(ReplicaConfig{Name: "ada", Dir: first.dir, Voters: s.voters,
 				Heartbeat: fixture.SteadyHeartbeat,
-				Box:       first.box, Stream: w.RaftStream(), Log: fixture.Quiet(), Gate: &disk.Gate{}})
+				Box:       first.box, Stream: w.RaftStream(), Log: fixture.DiscardLogger(), Gate: &disk.Gate{}})
 			if err == nil || !strings.Contains(err.Error(), "snapshot") ||
 				!strings.Contains(err.Error(), "join again") {
 				t.Fatalf("opened: %v", err)
@@ -497,7 +497,7 @@ func TestKilledSnapshotsWriteNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	first.kill()
-	before := fixture.Contents(t, first.dir)
+	before := fixture.DirDigests(t, first.dir)
 	if _, err := first.Snapshots.Create(1, 91, 2, voters, 1, first.trans); !errors.Is(err,
 		disk.ErrKilled) {
 		t.Errorf("snapshot begun after the kill: %v", err)
@@ -508,7 +508,7 @@ func TestKilledSnapshotsWriteNothing(t *testing.T) {
 	if err := begun.Cancel(); !errors.Is(err, disk.ErrKilled) {
 		t.Errorf("snapshot cancelled after the kill: %v", err)
 	}
-	if fixture.Contents(t, first.dir) != before {
+	if fixture.DirDigests(t, first.dir) != before {
 		t.Error("the directory changed after the kill")
 	}
 }
@@ -662,7 +662,7 @@ func TestNewerSnapshotOnDisk(t *testing.T) {
 	again, w := NewReplica(), s.wire(t, "ada")
 	err = again.Open(ReplicaConfig{Name: "ada", Dir: r.dir, Voters: s.voters,
 		Heartbeat: fixture.SteadyHeartbeat,
-		Box:       r.box, Stream: w.RaftStream(), Log: fixture.Quiet(), Gate: &disk.Gate{}})
+		Box:       r.box, Stream: w.RaftStream(), Log: fixture.DiscardLogger(), Gate: &disk.Gate{}})
 	if !errors.Is(err, state.ErrNewer) {
 		t.Fatalf("opened: %v", err)
 	}
@@ -680,7 +680,7 @@ func testCommittedCountsCommands(t *testing.T) {
 	if _, err := first.ReadIndex(t.Context()); err != ErrNotLeader {
 		t.Errorf("before its reign: %v", err)
 	}
-	if _, leads := first.takeLead(t.Context()); !leads {
+	if _, leads := first.awaitLeaderBarrier(t.Context()); !leads {
 		t.Fatal("it does not lead")
 	}
 	if got, err := first.ReadIndex(t.Context()); err != nil || got != index {

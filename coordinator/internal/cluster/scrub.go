@@ -65,7 +65,7 @@ func (s *LogStore) scrub(ctx context.Context, found func(what string)) (last uin
 	from, err := s.FirstIndex()
 	for more := err == nil; more; {
 		bytes := 0
-		err = catchDamage(func() error {
+		err = recoverCorruption(func() error {
 			return s.DB.View(func(tx *bbolt.Tx) error {
 				c, n := tx.Bucket(LogBucket).Cursor(), 0
 				k, v := c.Seek(IndexKey(from))

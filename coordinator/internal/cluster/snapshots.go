@@ -21,15 +21,15 @@ import (
 // replicas a snapshot travels as plaintext inside mutual TLS. The seal covers the index, term and
 // voters that raft writes beside a snapshot.
 type SnapshotStore struct {
-	files  *raft.FileSnapshotStore
-	Dir    string // of files
-	box    *seal.Box
-	gate   *disk.Gate
-	logs   raft.LogStore
-	failed func(error) // is called when a snapshot could not be written; may be nil
+	files        *raft.FileSnapshotStore
+	Dir          string // of files
+	box          *seal.Box
+	gate         *disk.Gate
+	logs         raft.LogStore
+	onWriteError func(error) // is called when a snapshot could not be written; may be nil
 
-	mu    sync.Mutex      // guards begun, and keeps sweep away from a new snapshot
-	begun map[string]bool // ids of snapshots being written
+	mu         sync.Mutex      // guards begun, and keeps sweep away from a new snapshot
+	inProgress map[string]bool // ids of snapshots being written
 }
 
 // begin creates a snapshot's directory and its first files.
@@ -41,17 +41,17 @@ func (s *SnapshotStore) begin(
 	if sink, err = create(); err != nil {
 		return nil, err
 	}
-	if s.begun == nil {
-		s.begun = map[string]bool{}
+	if s.inProgress == nil {
+		s.inProgress = map[string]bool{}
 	}
-	s.begun[sink.ID()] = true
+	s.inProgress[sink.ID()] = true
 	return sink, nil
 }
 
 // end forgets a snapshot that was written or given up, and sweeps.
 func (s *SnapshotStore) end(id string) error {
 	s.mu.Lock()
-	delete(s.begun, id)
+	delete(s.inProgress, id)
 	s.mu.Unlock()
 	return s.sweep()
 }
@@ -66,7 +66,7 @@ func (s *SnapshotStore) sweep() error {
 		return err
 	}
 	for _, path := range left {
-		if s.begun[strings.TrimSuffix(filepath.Base(path), ".tmp")] {
+		if s.inProgress[strings.TrimSuffix(filepath.Base(path), ".tmp")] {
 			continue
 		}
 		// raft may still have the file open, which would keep its space
@@ -78,10 +78,10 @@ func (s *SnapshotStore) sweep() error {
 	return nil
 }
 
-// tell reports why a snapshot was not written, and returns err.
-func (s *SnapshotStore) tell(err error) error {
-	if err != nil && s.failed != nil && !errors.Is(err, disk.ErrKilled) {
-		s.failed(err)
+// reportFailure reports why a snapshot was not written, and returns err.
+func (s *SnapshotStore) reportFailure(err error) error {
+	if err != nil && s.onWriteError != nil && !errors.Is(err, disk.ErrKilled) {
+		s.onWriteError(err)
 	}
 	return err
 }
@@ -130,9 +130,9 @@ func (s *SnapshotStore) anchor(index, term uint64) error {
 // SnapshotsDir is raft's name for the directory of snapshots.
 const SnapshotsDir = "snapshots"
 
-// ownersOnly makes a directory and everything in it accessible to its owner only. Raft makes
+// restrictToOwner makes a directory and everything in it accessible to its owner only. Raft makes
 // snapshots readable for everybody.
-func ownersOnly(dir string) error {
+func restrictToOwner(dir string) error {
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -151,14 +151,14 @@ func (s *SnapshotStore) restrict(sink raft.SnapshotSink, err error) (raft.Snapsh
 		return nil, err
 	}
 	partial := filepath.Join(s.Dir, sink.ID()+".tmp") // the name until it is complete
-	if err := ownersOnly(partial); err != nil {
+	if err := restrictToOwner(partial); err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
 	return sink, nil
 }
 
-// snapshotPlace returns the associated data of a snapshot's seal.
-func snapshotPlace(index, term uint64, c raft.Configuration, ci uint64) []byte {
+// snapshotAssociatedData returns the associated data of a snapshot's seal.
+func snapshotAssociatedData(index, term uint64, c raft.Configuration, ci uint64) []byte {
 	return fmt.Appendf(nil, "snapshot|%d|%d|%d|%x", index, term, ci, raft.EncodeConfiguration(c))
 }
 
@@ -174,11 +174,11 @@ func (s *SnapshotStore) Create(
 			return errors.Join(err, s.sweep())
 		}
 		sink = &sealedSink{SnapshotSink: file, store: s, index: index, term: term,
-			place: snapshotPlace(index, term, c, ci)}
+			associatedData: snapshotAssociatedData(index, term, c, ci)}
 		return nil
 	})
 	if err != nil {
-		return nil, s.tell(fmt.Errorf("create snapshot: %w", err))
+		return nil, s.reportFailure(fmt.Errorf("create snapshot: %w", err))
 	}
 	return sink, nil
 }
@@ -197,7 +197,7 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if err := errors.Join(err, rc.Close()); err != nil {
 		return nil, nil, fmt.Errorf("read snapshot %s: %w", id, err)
 	}
-	plain, err := s.box.OpenInPlace(snapshotPlace(meta.Index, meta.Term, meta.Configuration,
+	plain, err := s.box.OpenInPlace(snapshotAssociatedData(meta.Index, meta.Term, meta.Configuration,
 		meta.ConfigurationIndex), sealed)
 	if err != nil {
 		return nil, nil, fmt.Errorf("snapshot %s does not verify; %s: %w", id, DamageHint, err)
@@ -209,12 +209,12 @@ func (s *SnapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 // sealedSink collects a snapshot and seals it when it is complete.
 type sealedSink struct {
 	raft.SnapshotSink
-	store *SnapshotStore
-	index uint64
-	term  uint64
-	place []byte
-	plain bytes.Buffer
-	ended bool
+	store          *SnapshotStore
+	index          uint64
+	term           uint64
+	associatedData []byte
+	plain          bytes.Buffer
+	ended          bool
 }
 
 // Write appends plaintext.
@@ -227,7 +227,7 @@ func (s *sealedSink) Close() error {
 	}
 	s.ended = true
 	err := s.store.gate.Write(func() error {
-		_, err := s.SnapshotSink.Write(s.store.box.Seal(s.place, s.plain.Bytes()))
+		_, err := s.SnapshotSink.Write(s.store.box.Seal(s.associatedData, s.plain.Bytes()))
 		if err == nil {
 			err = s.SnapshotSink.Close()
 		} else {
@@ -238,7 +238,7 @@ func (s *sealedSink) Close() error {
 	if err == nil {
 		err = s.store.anchor(s.index, s.term)
 	}
-	return s.store.tell(err)
+	return s.store.reportFailure(err)
 }
 
 // Cancel removes the unfinished snapshot.

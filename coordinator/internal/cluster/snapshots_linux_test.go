@@ -78,7 +78,7 @@ func TestSnapshotOnAFullDisk(t *testing.T) {
 			}
 			before, _ := x.snapshots(t)
 			index := tokens(t, x, 200, 300)
-			free := fixture.Fill(t, x.disk)
+			free := fixture.FillDisk(t, x.disk)
 			if err := os.Truncate(filepath.Join(x.disk, "filler"),
 				fixture.FileSize(t, filepath.Join(x.disk, "filler"))-room.kib<<10); err != nil {
 				t.Fatal(err)
@@ -135,7 +135,7 @@ func TestSnapshotFromAfarOnAFullDisk(t *testing.T) {
 	tokens(t, first, 0, 300)
 	forget(t, first)
 	index := tokens(t, first, 300, 302)
-	free := fixture.Fill(t, away.disk)
+	free := fixture.FillDisk(t, away.disk)
 	if err := os.Truncate(filepath.Join(away.disk, "filler"),
 		fixture.FileSize(t, filepath.Join(away.disk, "filler"))-128<<10); err != nil {
 		t.Fatal(err)

@@ -19,14 +19,14 @@ type Voter struct {
 }
 
 const (
-	caughtUp      = 64 // a new replica gets a vote when it lacks at most this many entries
-	votersTimeout = 5 * time.Second
+	maxPromotionLag = 64 // a new replica gets a vote when it lacks at most this many entries
+	votersTimeout   = 5 * time.Second
 )
 
-// AlignVoters moves raft's configuration one step closer to the voters in the state. applied
+// ReconcileVoters moves raft's configuration one step closer to the voters in the state. applied
 // returns the last log entry that a coordinator has applied. pending is true while another step is
 // needed.
-func (r *Replica) AlignVoters(
+func (r *Replica) ReconcileVoters(
 	applied func(state.Coordinator) (uint64, bool),
 ) (pending bool, err error) {
 	s := r.State()
@@ -63,7 +63,7 @@ func (r *Replica) AlignVoters(
 			}
 		case servers[i].Suffrage != raft.Voter:
 			pending = true
-			if has, ok := applied(v); !ok || has+caughtUp < s.Index {
+			if has, ok := applied(v); !ok || has+maxPromotionLag < s.Index {
 				continue
 			}
 			if err := r.Raft.AddVoter(raft.ServerID(v.Name), raft.ServerAddress(v.Address), 0,
@@ -137,9 +137,9 @@ func (r *Replica) HasUnknownServer(s *state.State) bool {
 	})
 }
 
-// mayApprove refuses to admit a coordinator while raft still counts a former one of the same name,
+// checkApproval refuses to admit a coordinator while raft still counts a former one of the same name,
 // because an empty replica must not inherit a vote. It accepts all other commands.
-func (r *Replica) mayApprove(command []byte) error {
+func (r *Replica) checkApproval(command []byte) error {
 	cmd, err := state.DecodeCommand(command)
 	if err != nil || cmd.GetApproveCoordinator() == nil {
 		return nil // Apply refuses what cannot be decoded

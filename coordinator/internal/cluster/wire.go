@@ -23,7 +23,7 @@ import (
 
 const (
 	handshakeTimeout = time.Minute          // a fleet that returns at once queues for the processors
-	acceptPause      = 5 * time.Millisecond // after a failed accept; it doubles up to a second
+	acceptBackoff    = 5 * time.Millisecond // after a failed accept; it doubles up to a second
 )
 
 // peerBackoff reconnects to a peer quickly, as it may only have restarted and rounds wait for it.
@@ -54,7 +54,7 @@ type Wire struct {
 	killed        chan struct{} // closed by kill
 	// most handshakes under way; a further one closes the oldest, so nobody can block the port
 	maxHandshakes int
-	turns         chan struct{} // one for each handshake that computes
+	cpuSlots      chan struct{} // one for each handshake that computes
 
 	mu      sync.Mutex // guards the fields below
 	conns   map[*trackedConn]bool
@@ -72,7 +72,7 @@ func (a Address) String() string  { return string(a) }
 func (w *Wire) Prepare() {
 	w.conns = map[*trackedConn]bool{}
 	w.killed = make(chan struct{})
-	w.turns = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+	w.cpuSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 	w.maxHandshakes = handshakeLimit()
 	w.queues = map[string]*connQueue{}
 	for _, proto := range Protocols() {
@@ -84,7 +84,7 @@ func (w *Wire) Prepare() {
 func (w *Wire) Start() { w.wg.Go(w.accept) }
 
 func (w *Wire) accept() {
-	for pause := acceptPause; ; {
+	for pause := acceptBackoff; ; {
 		conn, err := w.Listener.Accept()
 		if errors.Is(err, net.ErrClosed) || err != nil && w.isDead() {
 			if !w.isDead() {
@@ -103,7 +103,7 @@ func (w *Wire) accept() {
 			pause = min(2*pause, time.Second)
 			continue
 		}
-		pause = acceptPause
+		pause = acceptBackoff
 		tracked, err := w.track(conn)
 		if err != nil {
 			return
@@ -140,7 +140,7 @@ func (w *Wire) endHandshake(t *trackedConn) {
 func (w *Wire) handshake(conn *trackedConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
-	turns := &turnConn{Conn: conn, turns: w.turns}
+	turns := &throttledConn{Conn: conn, cpuSlots: w.cpuSlots}
 	tc := tls.Server(&rpc.Records{Conn: turns}, w.ServerTLS)
 	err := tc.HandshakeContext(ctx)
 	turns.end()
@@ -156,7 +156,7 @@ func (w *Wire) handshake(conn *trackedConn) {
 	if len(tc.ConnectionState().PeerCertificates) > 0 {
 		id, _ = w.Identify(tc.ConnectionState()) // verified in the handshake
 	}
-	conn.is(id)
+	conn.setPeer(id)
 	if proto != ProtoGRPC { // gRPC checks each call instead
 		if !w.Allowed(proto, id.Role) {
 			w.CountRefused()
@@ -190,13 +190,13 @@ func (w *Wire) isDead() bool {
 // trackedConn is a connection that the wire tracks until it is closed.
 type trackedConn struct {
 	net.Conn
-	wire *Wire
-	peer atomic.Pointer[seal.Identity] // the caller, once it is known
-	told bool                          // NodeConnected was called; guarded by the wire's mu
+	wire      *Wire
+	peer      atomic.Pointer[seal.Identity] // the caller, once it is known
+	announced bool                          // NodeConnected was called; guarded by the wire's mu
 }
 
-// is records the caller's identity. A caller without a certificate has none.
-func (t *trackedConn) is(id seal.Identity) {
+// setPeer records the caller's identity. A caller without a certificate has none.
+func (t *trackedConn) setPeer(id seal.Identity) {
 	if id.Role == seal.RoleNone {
 		return
 	}
@@ -205,10 +205,10 @@ func (t *trackedConn) is(id seal.Identity) {
 		return
 	}
 	t.wire.mu.Lock()
-	t.told = t.wire.conns[t] // false if it is closed already
-	told := t.told
+	t.announced = t.wire.conns[t] // false if it is closed already
+	announced := t.announced
 	t.wire.mu.Unlock()
-	if told {
+	if announced {
 		t.wire.NodeConnected(id.Name, true)
 	}
 }
@@ -234,11 +234,11 @@ func (w *Wire) Recheck(check func(seal.Identity) error) {
 // Close closes the connection.
 func (t *trackedConn) Close() error {
 	t.wire.mu.Lock()
-	told := t.told
-	t.told = false
+	announced := t.announced
+	t.announced = false
 	delete(t.wire.conns, t)
 	t.wire.mu.Unlock()
-	if told {
+	if announced {
 		t.wire.NodeConnected(t.peer.Load().Name, false)
 	}
 	return t.Conn.Close()
@@ -280,7 +280,7 @@ func (w *Wire) dialTLS(
 		return nil, errors.Join(fmt.Errorf("dial %s at %s: %w", proto, address, err), conn.Close())
 	}
 	if id, err := w.Identify(tc.ConnectionState()); err == nil { // it was verified in the handshake
-		conn.is(id)
+		conn.setPeer(id)
 	}
 	return tc, nil
 }
@@ -293,9 +293,9 @@ func (w *Wire) DialPeer(name, address string) (*grpc.ClientConn, error) {
 		}
 		return nil
 	})
-	line := &peerLine{wire: w}
+	line := &peerDialer{wire: w}
 	return rpc.Dial(address, line.dial, config, append(rpc.Client(),
-		grpc.WithConnectParams(peerBackoff), grpc.WithChainUnaryInterceptor(line.watch))...)
+		grpc.WithConnectParams(peerBackoff), grpc.WithChainUnaryInterceptor(line.closeIfIdle))...)
 }
 
 // Kill closes all connections and refuses new ones from then on. It may be called again.
@@ -324,17 +324,17 @@ func (w *Wire) Close() {
 }
 
 // ServerCredentials tells gRPC that the TLS handshake is complete.
-func (w *Wire) ServerCredentials() credentials.TransportCredentials { return handshaken{} }
+func (w *Wire) ServerCredentials() credentials.TransportCredentials { return completedHandshake{} }
 
 // ListenerFor returns the accepted connections of one protocol.
 func (w *Wire) ListenerFor(proto string) net.Listener { return w.queues[proto] }
 
-// handshaken are server credentials for connections whose handshake is complete.
-type handshaken struct {
+// completedHandshake are server credentials for connections whose handshake is complete.
+type completedHandshake struct {
 	credentials.TransportCredentials
 }
 
-func (handshaken) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (completedHandshake) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	tc, ok := conn.(*tls.Conn)
 	if !ok {
 		return nil, nil, fmt.Errorf("connection of type %T has no TLS", conn)
@@ -348,11 +348,11 @@ func (handshaken) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo
 	}, nil
 }
 
-func (handshaken) Info() credentials.ProtocolInfo {
+func (completedHandshake) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
-func (h handshaken) Clone() credentials.TransportCredentials { return h }
+func (h completedHandshake) Clone() credentials.TransportCredentials { return h }
 
 // connQueue is a listener that returns the connections pushed to it.
 type connQueue struct {

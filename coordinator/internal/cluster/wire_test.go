@@ -54,7 +54,7 @@ func (s *site) call(t *testing.T, name, proto string, cred *seal.Credential) (*t
 	}
 	t.Cleanup(func() { _ = raw.Close() })
 	conn := tls.Client(raw, seal.ClientTLS(cred, s.root.Certificate(), time.Now, proto, nil))
-	return conn, conn.HandshakeContext(fixture.Within(t, tier.Timeout))
+	return conn, conn.HandshakeContext(fixture.Context(t, tier.Timeout))
 }
 
 func TestWireHandsEachProtocolToItsQueue(t *testing.T) {
@@ -168,7 +168,7 @@ func TestGRPCOverTheWire(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = healthpb.NewHealthClient(conn).Check(fixture.Within(t, tier.Timeout),
+		_, err = healthpb.NewHealthClient(conn).Check(fixture.Context(t, tier.Timeout),
 			&healthpb.HealthCheckRequest{})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("as %s: %v, want %q", name, err, want)

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// errorEvery is the least time between two equal errors in the log, as raft retries a failed write
+// errorLogInterval is the least time between two equal errors in the log, as raft retries a failed write
 // at once.
-const errorEvery = 10 * time.Second
+const errorLogInterval = 10 * time.Second
 
-// RateLimitedError returns a function that logs an error, at most once in errorEvery.
+// RateLimitedError returns a function that logs an error, at most once in errorLogInterval.
 func RateLimitedError(log *slog.Logger, text string) func(error) {
 	var last atomic.Int64 // Unix nanoseconds
 	return func(err error) {
 		now := time.Now().UnixNano()
-		if before := last.Load(); now-before >= int64(errorEvery) && last.CompareAndSwap(before, now) {
+		if before := last.Load(); now-before >= int64(errorLogInterval) && last.CompareAndSwap(before, now) {
 			log.Error(text, "error", err)
 		}
 	}
 }
 
-// warningEvery is the least time between two equal warnings about blobs.
-const warningEvery = time.Minute
+// warningLogInterval is the least time between two equal warnings about blobs.
+const warningLogInterval = time.Minute
 
 // RateLimitedWarning returns a function that logs a warning at most once a minute, with the number
 // of warnings skipped since the last one.
@@ -34,7 +34,7 @@ func RateLimitedWarning(log *slog.Logger, text string) func(error) {
 	return func(err error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if now := time.Now(); last.IsZero() || now.Sub(last) >= warningEvery {
+		if now := time.Now(); last.IsZero() || now.Sub(last) >= warningLogInterval {
 			log.Warn(text, "error", err, "more", kept)
 			last, kept = now, 0
 			return

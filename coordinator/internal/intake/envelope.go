@@ -10,14 +10,14 @@ import (
 	"choir.example/internal/platform/osfile"
 )
 
-// spooled is a complete envelope in the spool. Its file stays as it is until release is called.
-type spooled struct {
+// spooledEnvelope is a complete envelope in the spool. Its file stays as it is until release is called.
+type spooledEnvelope struct {
 	spool *spool
-	part  *partial
+	part  *partialUpload
 }
 
 // hold returns the envelope, all of which has arrived.
-func (w *spooling) hold() (*spooled, error) {
+func (w *spoolWriter) hold() (*spooledEnvelope, error) {
 	w.part.writing.Lock()
 	defer w.part.writing.Unlock()
 	w.spool.mu.Lock()
@@ -26,17 +26,17 @@ func (w *spooling) hold() (*spooled, error) {
 		return nil, w.lost
 	}
 	w.part.holders++
-	return &spooled{w.spool, w.part}, nil
+	return &spooledEnvelope{w.spool, w.part}, nil
 }
 
-func (e *spooled) release() {
+func (e *spooledEnvelope) release() {
 	e.spool.mu.Lock()
 	defer e.spool.mu.Unlock()
 	e.part.holders--
 	e.spool.free(e.part)
 }
 
-func (e *spooled) size() int64 { return e.part.size }
+func (e *spooledEnvelope) size() int64 { return e.part.size }
 
 // SpoolError says that the spool's disk failed, which is no fault of a node.
 type SpoolError struct{ error }
@@ -46,7 +46,7 @@ func (e *SpoolError) Unwrap() error { return e.error }
 
 // read lets f read the envelope. If the disk fails, it returns a *SpoolError in place of what f
 // made of that.
-func (e *spooled) read(f func(io.Reader) error) error {
+func (e *spooledEnvelope) read(f func(io.Reader) error) error {
 	file, err := osfile.Open(e.part.path)
 	if err != nil {
 		return &SpoolError{err}
@@ -61,7 +61,7 @@ func (e *spooled) read(f func(io.Reader) error) error {
 }
 
 // copyTo writes the envelope to w.
-func (e *spooled) copyTo(w io.Writer) error {
+func (e *spooledEnvelope) copyTo(w io.Writer) error {
 	return e.read(func(r io.Reader) error {
 		_, err := io.Copy(w, r)
 		return err
@@ -69,7 +69,7 @@ func (e *spooled) copyTo(w io.Writer) error {
 }
 
 // digest returns the envelope's SHA-256.
-func (e *spooled) digest() ([sha256.Size]byte, error) {
+func (e *spooledEnvelope) digest() ([sha256.Size]byte, error) {
 	h := sha256.New()
 	err := e.copyTo(h)
 	return [sha256.Size]byte(h.Sum(nil)), err

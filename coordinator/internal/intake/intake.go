@@ -52,11 +52,11 @@ type Progress interface {
 
 // Intake receives the updates of all jobs at one coordinator. It is safe for concurrent use.
 type Intake struct {
-	cfg       Config
-	spool     *spool
-	verifying Slots        // one for each update being verified
-	turns     atomic.Int64 // counts finished verifications, which shows that the queue moves
-	budget    plainBudget
+	cfg           Config
+	spool         *spool
+	verifying     Slots        // one for each update being verified
+	verifiedCount atomic.Int64 // counts finished verifications, which shows that the queue moves
+	budget        plaintextBudget
 }
 
 // Slots is a semaphore. Its capacity bounds a number of updates.
@@ -77,7 +77,7 @@ func Open(cfg Config) (*Intake, error) {
 		return nil, err
 	}
 	return &Intake{cfg: cfg, spool: s, verifying: make(Slots, cfg.MaxVerifying),
-		budget: plainBudget{limit: plainBytes}}, nil
+		budget: plaintextBudget{limit: maxPlaintextBytes}}, nil
 }
 
 // Receive reads the rest of a node's upload after its header, and verifies it. The update waits in
@@ -98,7 +98,7 @@ func (in *Intake) Receive(
 	}
 	defer done()
 	u := &upload{intake: in, stream: stream, header: h, node: node}
-	return u.take(queue, func(envelope *spooled) (*Update, error) {
+	return u.take(queue, func(envelope *spooledEnvelope) (*Update, error) {
 		in.cfg.CountBytes(int(envelope.size()))
 		return in.verify(r, node, h, envelope)
 	})

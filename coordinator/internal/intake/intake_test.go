@@ -134,7 +134,7 @@ func readAll(u *Update) (payload []byte, err error) {
 
 // A payload is read again from memory or, if there is no room, from its envelope.
 func TestUpdateCanBeReadUntilItIsReleased(t *testing.T) {
-	for _, memory := range []int64{plainBytes, 0} {
+	for _, memory := range []int64{maxPlaintextBytes, 0} {
 		withIntake(t, func(t *testing.T, in *testIntake) {
 			in.SetMemory(memory)
 			payload := in.payload("a").Encode()

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	spoolQuota  = 4 << 30          // bytes; the largest envelope has a quarter of that
-	partialLife = 15 * time.Minute // a partial upload expires this long after its stream ended
-	slowAfter   = 10 * time.Second // an upload that is incomplete after this time is slow
-	roomAgain   = 5 * time.Second  // how long a node waits when the quota is used up
+	spoolQuota       = 4 << 30          // bytes; the largest envelope has a quarter of that
+	partialUploadTTL = 15 * time.Minute // a partial upload expires this long after its stream ended
+	slowAfter        = 10 * time.Second // an upload that is incomplete after this time is slow
+	quotaRetry       = 5 * time.Second  // how long a node waits when the quota is used up
 )
 
 // spool keeps envelopes on disk from their first byte until their batch is committed. So an upload
@@ -40,7 +40,7 @@ type spool struct {
 	quota int64 // bytes
 
 	mu       sync.Mutex // guards the fields below, and those of the partials
-	partials map[sender][]*partial
+	partials map[sender][]*partialUpload
 	used     int64           // of the quota
 	evicted  map[sender]bool // known to be slow
 }
@@ -51,25 +51,25 @@ type sender struct {
 	node string
 }
 
-// partial is an envelope that has arrived in part or whole.
-type partial struct {
+// partialUpload is an envelope that has arrived in part or whole.
+type partialUpload struct {
 	sender
-	digest     string // SHA-256 of the envelope; empty: the upload cannot resume
-	path       string
-	size, have int64
-	slowFrom   time.Time
-	writer     *spooling   // nil between streams
-	expiry     *time.Timer // runs between streams
-	holders    int         // of the complete envelope, which does not change while there are any
-	removed    bool        // its file goes with the last holder
+	digest         string // SHA-256 of the envelope; empty: the upload cannot resume
+	path           string
+	size, received int64
+	slowFrom       time.Time
+	writer         *spoolWriter // nil between streams
+	expiry         *time.Timer  // runs between streams
+	holders        int          // of the complete envelope, which does not change while there are any
+	removed        bool         // its file goes with the last holder
 
 	writing sync.Mutex // is held during a write, so that none follows the next stream's; before mu
 }
 
-// spooling is one stream's access to a partial.
-type spooling struct {
+// spoolWriter is one stream's access to a partial.
+type spoolWriter struct {
 	spool  *spool
-	part   *partial
+	part   *partialUpload
 	file   *os.File
 	offset int64       // of the next chunk
 	stop   func(error) // ends the stream
@@ -89,18 +89,18 @@ func openSpool(dir string, g *disk.Gate, quota int64) (*spool, error) {
 			return nil, fmt.Errorf("sweep spool: %w", err)
 		}
 	}
-	return &spool{Gate: g, dir: dir, quota: quota, partials: map[sender][]*partial{},
+	return &spool{Gate: g, dir: dir, quota: quota, partials: map[sender][]*partialUpload{},
 		evicted: map[sender]bool{}}, nil
 }
 
 var (
-	errNoRoom    = rpc.Wait(roomAgain, "upload: the quota for partial uploads is used up")
+	errQuotaFull = rpc.Wait(quotaRetry, "upload: the quota for partial uploads is used up")
 	errTakenOver = status.Error(codes.Aborted, "upload: another stream continues it")
 )
 
 // begin starts an upload, or resumes it if the header asks for that. The spool calls stop when the
 // stream must end. The caller calls end.
-func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*spooling, error) {
+func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*spoolWriter, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
@@ -111,9 +111,9 @@ func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*
 		return nil, err
 	}
 	if !h.Resume {
-		p.have = 0
+		p.received = 0
 	}
-	w := &spooling{spool: s, part: p, offset: p.have, stop: stop}
+	w := &spoolWriter{spool: s, part: p, offset: p.received, stop: stop}
 	p.detach(errTakenOver) // the earlier stream's connection may have broken unnoticed
 	p.writer = w
 	w.file, err = osfile.OpenFile(p.path, os.O_RDWR|os.O_CREATE)
@@ -129,7 +129,7 @@ func (s *spool) begin(from sender, h *choirv1.UploadHeader, stop func(error)) (*
 // has abandoned. s.mu must be held.
 func (s *spool) partialFor(
 	from sender, digest string, size int64, resume bool,
-) (*partial, error) {
+) (*partialUpload, error) {
 	for _, p := range slices.Clone(s.partials[from]) {
 		if digest != "" && p.digest == digest && p.size == size && (resume || p.holders == 0) {
 			return p, nil
@@ -138,20 +138,20 @@ func (s *spool) partialFor(
 			s.remove(p, nil)
 		}
 	}
-	p := &partial{sender: from, digest: digest, size: size, path: filepath.Join(s.dir, rand.Text())}
+	p := &partialUpload{sender: from, digest: digest, size: size, path: filepath.Join(s.dir, rand.Text())}
 	if !s.evicted[from] {
 		p.slowFrom = time.Now().Add(slowAfter)
 	}
-	if !s.makeRoom(size, s.evicted[from]) {
-		return nil, errNoRoom
+	if !s.reserveQuota(size, s.evicted[from]) {
+		return nil, errQuotaFull
 	}
 	s.partials[from], s.used = append(s.partials[from], p), s.used+size
 	return p, nil
 }
 
-// makeRoom reports whether an upload fits the quota. For one that is not known to be slow, it
+// reserveQuota reports whether an upload fits the quota. For one that is not known to be slow, it
 // evicts slow uploads beyond their half, the least advanced first. s.mu must be held.
-func (s *spool) makeRoom(size int64, isSlow bool) bool {
+func (s *spool) reserveQuota(size int64, isSlow bool) bool {
 	if !isSlow && s.used+size <= s.quota {
 		return true
 	}
@@ -165,27 +165,27 @@ func (s *spool) makeRoom(size int64, isSlow bool) bool {
 		}
 		taken -= p.size
 		s.evicted[p.sender] = true
-		s.remove(p, errNoRoom)
+		s.remove(p, errQuotaFull)
 	}
 	return s.used+size <= s.quota
 }
 
 // slow returns the slow uploads, least advanced first, and their size. s.mu must be held.
-func (s *spool) slow() (slow []*partial, size int64) {
+func (s *spool) slow() (slow []*partialUpload, size int64) {
 	now := time.Now()
 	for _, all := range s.partials {
 		for _, p := range all {
-			if p.have < p.size && now.After(p.slowFrom) {
+			if p.received < p.size && now.After(p.slowFrom) {
 				slow, size = append(slow, p), size+p.size
 			}
 		}
 	}
-	slices.SortFunc(slow, func(a, b *partial) int { return cmp.Compare(a.have, b.have) })
+	slices.SortFunc(slow, func(a, b *partialUpload) int { return cmp.Compare(a.received, b.received) })
 	return slow, size
 }
 
 // detach ends a partial's stream, or stops its expiry.
-func (p *partial) detach(why error) {
+func (p *partialUpload) detach(why error) {
 	if p.writer != nil {
 		p.writer.lost = why
 		p.writer.stop(why)
@@ -197,9 +197,9 @@ func (p *partial) detach(why error) {
 }
 
 // remove deletes a partial. s.mu must be held.
-func (s *spool) remove(p *partial, why error) {
+func (s *spool) remove(p *partialUpload, why error) {
 	p.detach(why)
-	rest := slices.DeleteFunc(s.partials[p.sender], func(o *partial) bool { return o == p })
+	rest := slices.DeleteFunc(s.partials[p.sender], func(o *partialUpload) bool { return o == p })
 	s.partials[p.sender] = rest
 	if len(rest) == 0 {
 		delete(s.partials, p.sender)
@@ -209,7 +209,7 @@ func (s *spool) remove(p *partial, why error) {
 }
 
 // free deletes the file of a partial that is removed and has no holder. s.mu must be held.
-func (s *spool) free(p *partial) {
+func (s *spool) free(p *partialUpload) {
 	if !p.removed || p.holders > 0 {
 		return
 	}
@@ -248,7 +248,7 @@ func (s *spool) dropAttempt(key attempt.ID) {
 }
 
 // write appends a chunk.
-func (w *spooling) write(chunk []byte) error {
+func (w *spoolWriter) write(chunk []byte) error {
 	if err := w.spool.Check(); err != nil {
 		return err
 	}
@@ -267,13 +267,13 @@ func (w *spooling) write(chunk []byte) error {
 	w.spool.mu.Lock()
 	defer w.spool.mu.Unlock()
 	if w.part.writer == w {
-		w.part.have = w.offset
+		w.part.received = w.offset
 	}
 	return nil
 }
 
 // end ends the stream's access. With keep, an upload that can resume stays until it expires.
-func (w *spooling) end(keep bool) {
+func (w *spoolWriter) end(keep bool) {
 	_ = w.file.Close() // nothing has to be durable
 	s, p := w.spool, w.part
 	s.mu.Lock()
@@ -287,7 +287,7 @@ func (w *spooling) end(keep bool) {
 		return
 	}
 	var expiry *time.Timer
-	expiry = time.AfterFunc(partialLife, func() {
+	expiry = time.AfterFunc(partialUploadTTL, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if p.expiry == expiry {

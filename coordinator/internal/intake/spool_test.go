@@ -30,14 +30,14 @@ func withSpool(t *testing.T, test func(*testing.T, testSpool)) {
 	})
 }
 
-func (s testSpool) try(node, envelope string) (*spooling, error) {
+func (s testSpool) try(node, envelope string) (*spoolWriter, error) {
 	return s.begin(sender{node: node},
 		&choirv1.UploadHeader{Size: 10, Envelope: []byte(envelope), Resume: true},
 		func(why error) { s.stopped[node] = why })
 }
 
 // send expects an upload to go on at an offset, and adds a chunk.
-func (s testSpool) send(node, envelope string, offset int64, chunk string) *spooling {
+func (s testSpool) send(node, envelope string, offset int64, chunk string) *spoolWriter {
 	s.t.Helper()
 	w, err := s.try(node, envelope)
 	if err != nil || w.offset != offset || w.write([]byte(chunk)) != nil {
@@ -46,7 +46,7 @@ func (s testSpool) send(node, envelope string, offset int64, chunk string) *spoo
 	return w
 }
 
-func (s testSpool) read(w *spooling) (string, error) {
+func (s testSpool) read(w *spoolWriter) (string, error) {
 	e, err := w.hold()
 	if err != nil {
 		return "", err
@@ -118,9 +118,9 @@ func TestHeldEnvelopeStaysAsItIs(t *testing.T) {
 func TestPartialUploadsExpire(t *testing.T) {
 	withSpool(t, func(t *testing.T, s testSpool) {
 		s.send("a", "e", 0, "0").end(true)
-		time.Sleep(partialLife - time.Second)
+		time.Sleep(partialUploadTTL - time.Second)
 		s.send("a", "e", 1, "1").end(true)
-		time.Sleep(partialLife - time.Second)
+		time.Sleep(partialUploadTTL - time.Second)
 		s.holds(1)
 		time.Sleep(time.Second)
 		s.holds(0)
@@ -134,7 +134,7 @@ func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
 		}
 		waits := func(node string) {
 			t.Helper()
-			if _, err := s.try(node, "e"); rpc.WaitOf(err) != roomAgain {
+			if _, err := s.try(node, "e"); rpc.WaitOf(err) != quotaRetry {
 				t.Errorf("%s: %v, want it to wait", node, err)
 			}
 		}
@@ -142,7 +142,7 @@ func TestSlowUploadsCannotUseUpTheQuota(t *testing.T) {
 		time.Sleep(slowAfter + time.Second)
 		fast, faster := s.send("fast", "e", 0, "0"), s.send("faster", "e", 0, "0")
 		waits("third") // slow ones keep their half
-		if len(s.stopped) != 2 || s.stopped["a"] != errNoRoom || s.stopped["b"] != errNoRoom {
+		if len(s.stopped) != 2 || s.stopped["a"] != errQuotaFull || s.stopped["b"] != errQuotaFull {
 			t.Errorf("evicted %v, want the two least advanced", s.stopped)
 		}
 		fast.end(false)

@@ -23,15 +23,15 @@ type Update struct {
 	Dropped  chan struct{} // closed by the holder if it gives up; the node sends again
 
 	// These are zero in an update that did not come through Receive.
-	envelope *spooled // as received
-	size     int64    // of the payload
+	envelope *spooledEnvelope // as received
+	size     int64            // of the payload
 	keys     func() []*seal.EpochKey
-	budget   *plainBudget // from which Plain is taken
-	queue    Slots        // in which it has a slot
+	budget   *plaintextBudget // from which Plain is taken
+	queue    Slots            // in which it has a slot
 }
 
-// Held reports whether the update has a payload or an envelope, and not only a digest.
-func (u *Update) Held() bool { return u.Plain != nil || u.envelope != nil }
+// HasContent reports whether the update has a payload or an envelope, and not only a digest.
+func (u *Update) HasContent() bool { return u.Plain != nil || u.envelope != nil }
 
 // PayloadSize returns the number of bytes that ReadPayload gives.
 func (u *Update) PayloadSize() int64 { return max(u.size, int64(len(u.Plain))) }
@@ -42,18 +42,18 @@ func (u *Update) EnvelopeSize() int64 { return u.envelope.size() }
 // WriteEnvelope writes the envelope as it was received.
 func (u *Update) WriteEnvelope(w io.Writer) error { return u.envelope.copyTo(w) }
 
-// plainBytes bounds the payloads, of all jobs, that stay in memory until their batch is committed.
+// maxPlaintextBytes bounds the payloads, of all jobs, that stay in memory until their batch is committed.
 // One may take an eighth of it.
-const plainBytes = 64 << 20
+const maxPlaintextBytes = 64 << 20
 
-// plainBudget counts the bytes of these payloads.
-type plainBudget struct {
+// plaintextBudget counts the bytes of these payloads.
+type plaintextBudget struct {
 	mu          sync.Mutex
 	used, limit int64
 }
 
-// take reports whether a payload may be kept, and then counts it.
-func (b *plainBudget) take(size int64) bool {
+// acquire reports whether a payload may be kept, and then counts it.
+func (b *plaintextBudget) acquire(size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if size > b.limit/8 || b.used+size > b.limit {
@@ -63,17 +63,17 @@ func (b *plainBudget) take(size int64) bool {
 	return true
 }
 
-func (b *plainBudget) giveBack(size int) {
+func (b *plaintextBudget) release(size int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.used -= int64(size)
 }
 
-// keeping returns a reader that also keeps the payload in Plain, if the budget allows.
-func (u *Update) keeping(read PayloadReader) PayloadReader {
+// cachingReader returns a reader that also keeps the payload in Plain, if the budget allows.
+func (u *Update) cachingReader(read PayloadReader) PayloadReader {
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
 		u.size = size
-		if !u.budget.take(size) {
+		if !u.budget.acquire(size) {
 			return read(r, size)
 		}
 		u.Plain = memory.Buffer(int(size))[:size]
@@ -84,10 +84,10 @@ func (u *Update) keeping(read PayloadReader) PayloadReader {
 	}
 }
 
-// ForgetPlain frees the payload in memory, if the update came through Receive.
-func (u *Update) ForgetPlain() {
+// DropPlaintext frees the payload in memory, if the update came through Receive.
+func (u *Update) DropPlaintext() {
 	if u.budget != nil {
-		u.budget.giveBack(len(u.Plain))
+		u.budget.release(len(u.Plain))
 		memory.Reuse(u.Plain)
 		u.Plain = nil
 	}
@@ -96,7 +96,7 @@ func (u *Update) ForgetPlain() {
 // Release frees the update's memory, its hold on the envelope and its slot. Call it once.
 func (u *Update) Release() {
 	if u.envelope != nil {
-		u.ForgetPlain()
+		u.DropPlaintext()
 		u.envelope.release()
 		<-u.queue
 	}

@@ -10,10 +10,10 @@ import (
 
 // However many updates wait, only small ones stay in memory, and only within the budget.
 func TestPayloadsInMemoryAreBounded(t *testing.T) {
-	budget := &plainBudget{limit: 80}
+	budget := &plaintextBudget{limit: 80}
 	verify := func(size int) *Update {
 		u, payload := &Update{budget: budget}, bytes.Repeat([]byte{7}, size)
-		_, _ = u.keeping(func(r io.Reader, _ int64) (*fedavg.Payload, error) {
+		_, _ = u.cachingReader(func(r io.Reader, _ int64) (*fedavg.Payload, error) {
 			if got, _ := io.ReadAll(r); !bytes.Equal(got, payload) {
 				t.Errorf("read %v", got)
 			}
@@ -28,7 +28,7 @@ func TestPayloadsInMemoryAreBounded(t *testing.T) {
 	for range 1000 {
 		kept += len(verify(10).Plain)
 	}
-	first.ForgetPlain()
+	first.DropPlaintext()
 	if kept != 80 || verify(10).Plain == nil {
 		t.Errorf("%d bytes are kept, or their room is not given back", kept)
 	}

@@ -19,8 +19,8 @@ import (
 
 const (
 	// how long an upload may pause between chunks: the largest takes that long at 35 kbit/s
-	chunkStall = time.Minute
-	waitEvery  = 3 * time.Second // how often a node hears that its update waits for its turn
+	chunkTimeout         = time.Minute
+	queuedNoticeInterval = 3 * time.Second // how often a node hears that its update waits for its turn
 )
 
 // upload is the stream of one update.
@@ -33,12 +33,12 @@ type upload struct {
 
 // take spools the envelope, waits for a slot in the queue and a turn to verify, and verifies it.
 func (u *upload) take(
-	queue Slots, verify func(*spooled) (*Update, error),
+	queue Slots, verify func(*spooledEnvelope) (*Update, error),
 ) (*Update, error) {
 	ctx, stop := context.WithCancelCause(u.stream.Context())
 	defer stop(nil)
 	w, err := u.intake.spool.begin(sender{attempt.Of(u.header.Key), u.node}, u.header, stop)
-	if errors.Is(err, errNoRoom) {
+	if errors.Is(err, errQuotaFull) {
 		u.intake.cfg.Progress.NoteWait(u.node, u.progress(0))
 	}
 	if err != nil {
@@ -46,7 +46,7 @@ func (u *upload) take(
 	}
 	resumed := w.offset > 0
 	if err = u.receive(ctx, w); err == nil {
-		err = u.await(ctx, queue)
+		err = u.acquireSlot(ctx, queue)
 	}
 	if err != nil {
 		_, refused := errors.AsType[*RefusedError](err)
@@ -70,14 +70,14 @@ func (u *upload) progress(done int64) *choirv1.Progress {
 }
 
 // receive spools the rest of the envelope, and acknowledges each chunk.
-func (u *upload) receive(ctx context.Context, w *spooling) error {
+func (u *upload) receive(ctx context.Context, w *spoolWriter) error {
 	if u.header.Resume {
 		offset := &choirv1.UploadReply_Offset{Offset: uint64(w.offset)}
 		if err := u.stream.Send(&choirv1.UploadReply{Body: offset}); err != nil {
 			return err
 		}
 	}
-	in := newTimedUpload(u.stream, int64(u.header.Size)-w.offset, chunkStall)
+	in := newTimedUpload(u.stream, int64(u.header.Size)-w.offset, chunkTimeout)
 	for size := int64(u.header.Size); w.offset < size; {
 		m, err := in.next(ctx)
 		if errors.Is(err, io.EOF) {
@@ -103,12 +103,12 @@ func (u *upload) receive(ctx context.Context, w *spooling) error {
 	return nil
 }
 
-// await takes a slot. Meanwhile it tells the node to wait, but only while the queue moves: from a
+// acquireSlot takes a slot. Meanwhile it tells the node to wait, but only while the queue moves: from a
 // coordinator that is stuck, the node should move on.
-func (u *upload) await(ctx context.Context, p Slots) error {
-	tick := time.NewTicker(waitEvery)
+func (u *upload) acquireSlot(ctx context.Context, p Slots) error {
+	tick := time.NewTicker(queuedNoticeInterval)
 	defer tick.Stop()
-	for before := u.intake.turns.Load(); ; {
+	for before := u.intake.verifiedCount.Load(); ; {
 		select {
 		case p <- struct{}{}:
 			return nil
@@ -116,7 +116,7 @@ func (u *upload) await(ctx context.Context, p Slots) error {
 			return context.Cause(ctx)
 		case <-tick.C:
 		}
-		now := u.intake.turns.Load()
+		now := u.intake.verifiedCount.Load()
 		if now == before || len(u.header.Envelope) == 0 { // older nodes do not know the reply
 			continue
 		}
@@ -131,18 +131,18 @@ func (u *upload) await(ctx context.Context, p Slots) error {
 
 // open verifies the envelope when its turn has come. The result holds it.
 func (u *upload) open(
-	ctx context.Context, w *spooling, resumed bool, verify func(*spooled) (*Update, error),
+	ctx context.Context, w *spoolWriter, resumed bool, verify func(*spooledEnvelope) (*Update, error),
 ) (verified *Update, err error) {
-	if err := u.await(ctx, u.intake.verifying); err != nil {
+	if err := u.acquireSlot(ctx, u.intake.verifying); err != nil {
 		return nil, err
 	}
-	defer func() { <-u.intake.verifying; u.intake.turns.Add(1) }()
+	defer func() { <-u.intake.verifying; u.intake.verifiedCount.Add(1) }()
 	envelope, err := w.hold()
 	if err != nil {
 		return nil, err
 	}
 	if resumed {
-		err = u.fitsTogether(envelope)
+		err = u.checkDigest(envelope)
 	}
 	if err == nil {
 		verified, err = verify(envelope)
@@ -153,8 +153,8 @@ func (u *upload) open(
 	return verified, err
 }
 
-// fitsTogether checks an envelope that came in several streams against its announced digest.
-func (u *upload) fitsTogether(envelope *spooled) error {
+// checkDigest checks an envelope that came in several streams against its announced digest.
+func (u *upload) checkDigest(envelope *spooledEnvelope) error {
 	digest, err := envelope.digest()
 	if err == nil && digest != [sha256.Size]byte(u.header.Envelope) {
 		return status.Error(codes.DataLoss, "upload: its parts do not fit together; send again")
@@ -165,7 +165,7 @@ func (u *upload) fitsTogether(envelope *spooled) error {
 // timedUpload is an upload whose next message must arrive in time, so that a stalled one ends.
 type timedUpload struct {
 	messages chan received
-	within   time.Duration
+	timeout  time.Duration
 }
 
 type received struct {
@@ -178,7 +178,7 @@ type received struct {
 func newTimedUpload(
 	stream choirv1.Nodes_UploadServer, bytes int64, within time.Duration,
 ) *timedUpload {
-	p := &timedUpload{messages: make(chan received), within: within}
+	p := &timedUpload{messages: make(chan received), timeout: within}
 	go func() {
 		var last, spare []byte // the reader is done with a chunk when it takes the next
 		for bytes > 0 {
@@ -201,7 +201,7 @@ func newTimedUpload(
 
 // next returns the next message. It is valid until the next call.
 func (p *timedUpload) next(ctx context.Context) (*choirv1.UploadRequest, error) {
-	timer := time.NewTimer(p.within)
+	timer := time.NewTimer(p.timeout)
 	defer timer.Stop()
 	select {
 	case r := <-p.messages:
@@ -210,6 +210,6 @@ func (p *timedUpload) next(ctx context.Context) (*choirv1.UploadRequest, error) 
 		return nil, context.Cause(ctx)
 	case <-timer.C:
 		return nil, status.Errorf(codes.DeadlineExceeded, "upload: nothing came for %v; send again",
-			p.within)
+			p.timeout)
 	}
 }

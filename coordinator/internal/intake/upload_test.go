@@ -17,12 +17,12 @@ import (
 func TestStalledUploadFreesItsPlace(t *testing.T) {
 	t.Parallel()
 	messages := make(chan received)
-	p := &timedUpload{messages: messages, within: time.Millisecond}
+	p := &timedUpload{messages: messages, timeout: time.Millisecond}
 	if _, err := p.next(t.Context()); status.Code(err) != codes.DeadlineExceeded {
 		t.Errorf("a stalled upload: %v", err)
 	}
 	go func() { messages <- received{err: io.EOF} }()
-	p.within = time.Minute
+	p.timeout = time.Minute
 	if _, err := p.next(t.Context()); err != io.EOF {
 		t.Errorf("an upload that ends: %v", err)
 	}
@@ -50,13 +50,13 @@ func TestQueuedUpdateIsToldToWait(t *testing.T) {
 		full := make(Slots)
 		go func() {
 			for range 3 {
-				time.Sleep(waitEvery - time.Millisecond)
-				in.turns.Add(1)
+				time.Sleep(queuedNoticeInterval - time.Millisecond)
+				in.verifiedCount.Add(1)
 			}
 			time.Sleep(time.Minute)
 			<-full
 		}()
-		if err := u.await(t.Context(), full); err != nil || stream.waits != 3 {
+		if err := u.acquireSlot(t.Context(), full); err != nil || stream.waits != 3 {
 			t.Errorf("%d times, %v", stream.waits, err)
 		}
 	})

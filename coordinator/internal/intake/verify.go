@@ -35,7 +35,7 @@ type PayloadReader func(r io.Reader, size int64) (*fedavg.Payload, error)
 type openedUpdate struct {
 	payload *fedavg.Payload
 	signed  *seal.SignedUpdate
-	misfit  error // why it must not enter a sum
+	invalid error // why it must not enter a sum
 }
 
 // ReadEnvelope decrypts an envelope from a stored batch, passes its payload to read, and verifies
@@ -44,7 +44,7 @@ func ReadEnvelope(
 	s *state.State, keys []*seal.EpochKey, envelope io.Reader, size int64, read PayloadReader,
 ) (node string, digest state.Digest, err error) {
 	u, err := openEnvelope(s, keys, envelope, size, read)
-	if err = cmp.Or(err, u.misfit); err != nil {
+	if err = cmp.Or(err, u.invalid); err != nil {
 		return "", digest, err
 	}
 	return u.payload.Node, u.signed.Digest, nil
@@ -57,7 +57,7 @@ func openEnvelope(
 ) (u openedUpdate, err error) {
 	in, err := seal.OpenUpdate(envelope, size, keys...)
 	if err == nil {
-		u.payload, u.misfit = read(in, in.Size)
+		u.payload, u.invalid = read(in, in.Size)
 		u.signed, err = in.Finish()
 	}
 	if err != nil {
@@ -65,7 +65,7 @@ func openEnvelope(
 	}
 	p := u.payload
 	if p == nil {
-		return u, refuse(audit.ReasonEncoding, "%w", u.misfit)
+		return u, refuse(audit.ReasonEncoding, "%w", u.invalid)
 	}
 	node, ok := s.Nodes[p.Node]
 	if !ok {
@@ -81,20 +81,20 @@ func openEnvelope(
 // verify checks a received envelope, to its last byte, against the round that it answers. It adds
 // nothing to any sum.
 func (in *Intake) verify(
-	r Round, node string, h *choirv1.UploadHeader, envelope *spooled,
+	r Round, node string, h *choirv1.UploadHeader, envelope *spooledEnvelope,
 ) (*Update, error) {
 	u := &Update{Node: node, envelope: envelope, keys: in.cfg.Keys, budget: &in.budget,
 		Dropped: make(chan struct{})}
 	var opened openedUpdate
 	err := envelope.read(func(file io.Reader) (err error) {
-		opened, err = openEnvelope(r.State, u.keys(), file, envelope.size(), u.keeping(r.Adder.Scan))
+		opened, err = openEnvelope(r.State, u.keys(), file, envelope.size(), u.cachingReader(r.Adder.Scan))
 		return err
 	})
 	if err == nil {
-		err = opened.answers(r.State, r.Job, r.Round, node, h)
+		err = opened.checkRound(r.State, r.Job, r.Round, node, h)
 	}
 	if err != nil {
-		u.ForgetPlain()
+		u.DropPlaintext()
 		return nil, err
 	}
 	u.Weight, u.Digest = opened.payload.Weight, opened.signed.Digest
@@ -102,8 +102,8 @@ func (in *Intake) verify(
 	return u, nil
 }
 
-// answers refuses an update that is not the node's answer to the round.
-func (u openedUpdate) answers(
+// checkRound refuses an update that is not the node's answer to the round.
+func (u openedUpdate) checkRound(
 	s *state.State, job string, r *state.Round, node string, h *choirv1.UploadHeader,
 ) error {
 	switch p := u.payload; {
@@ -122,8 +122,8 @@ func (u openedUpdate) answers(
 		return refuse(audit.ReasonReplay, "the update answers another plan of the round")
 	case p.Model != r.Start():
 		return refuse(audit.ReasonReplay, "the update started from another model than the round's")
-	case u.misfit != nil:
-		return refuse(audit.ReasonShape, "%w", u.misfit)
+	case u.invalid != nil:
+		return refuse(audit.ReasonShape, "%w", u.invalid)
 	}
 	return nil
 }

@@ -33,15 +33,15 @@ type Keyring struct {
 	box  *seal.Box
 	now  func() time.Time
 
-	mu   sync.Mutex // guards the fields below
-	keys []*seal.EpochKey
-	made time.Time // creation time of the newest key, from its file
+	mu      sync.Mutex // guards the fields below
+	keys    []*seal.EpochKey
+	created time.Time // creation time of the newest key, from its file
 }
 
 // Open reads the keys in a directory, or creates the first.
 func Open(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyring, error) {
 	r := &Keyring{gate: g, dir: dir, box: box, now: now}
-	if err := r.adopt(); err != nil {
+	if err := r.migrateLegacyKey(); err != nil {
 		return nil, err
 	}
 	files, err := filepath.Glob(filepath.Join(dir, epochPrefix+"*"+epochSuffix))
@@ -63,13 +63,13 @@ func Open(dir string, box *seal.Box, g *disk.Gate, now func() time.Time) (*Keyri
 		return r, r.Rotate()
 	}
 	if info, err := os.Stat(r.Path(r.Newest().Epoch)); err == nil {
-		r.made = info.ModTime()
+		r.created = info.ModTime()
 	}
 	return r, nil
 }
 
-// adopt renames the only key of an earlier version to today's file name.
-func (r *Keyring) adopt() error {
+// migrateLegacyKey renames the only key of an earlier version to today's file name.
+func (r *Keyring) migrateLegacyKey() error {
 	old := filepath.Join(r.dir, "epoch.key")
 	b, found, err := sealedfile.File{Path: old, Box: r.box, Label: "epoch"}.ReadPrivate()
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *Keyring) Path(epoch uint64) string {
 	return filepath.Join(r.dir, epochPrefix+strconv.FormatUint(epoch, 10)+epochSuffix)
 }
 
-func epochPlace(epoch uint64) []byte { return fmt.Appendf(nil, "epoch|%d", epoch) }
+func epochAssociatedData(epoch uint64) []byte { return fmt.Appendf(nil, "epoch|%d", epoch) }
 
 // read returns nil for a key whose destruction a crash interrupted.
 func (r *Keyring) read(path string) (*seal.EpochKey, error) {
@@ -109,7 +109,7 @@ func (r *Keyring) read(path string) (*seal.EpochKey, error) {
 	if len(bytes.Trim(sealed, "\x00")) == 0 {
 		return nil, disk.Shred(path)
 	}
-	b, err := r.box.Open(epochPlace(epoch), sealed)
+	b, err := r.box.Open(epochAssociatedData(epoch), sealed)
 	if err != nil {
 		return nil, fmt.Errorf("epoch key %s: %w", path, err)
 	}
@@ -118,7 +118,7 @@ func (r *Keyring) read(path string) (*seal.EpochKey, error) {
 
 func (r *Keyring) write(k *seal.EpochKey) error {
 	return r.gate.Write(func() error {
-		return seal.WriteFile(r.Path(k.Epoch), r.box.Seal(epochPlace(k.Epoch), k.Encode()))
+		return seal.WriteFile(r.Path(k.Epoch), r.box.Seal(epochAssociatedData(k.Epoch), k.Encode()))
 	})
 }
 
@@ -138,7 +138,7 @@ func (r *Keyring) Rotate() error {
 	if err := r.write(k); err != nil {
 		return err
 	}
-	r.keys, r.made = append(r.keys, k), r.now()
+	r.keys, r.created = append(r.keys, k), r.now()
 	return nil
 }
 
@@ -153,7 +153,7 @@ func (r *Keyring) Newest() *seal.EpochKey {
 func (r *Keyring) Age() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.now().Sub(r.made)
+	return r.now().Sub(r.created)
 }
 
 // All lists the keys, newest first.

@@ -26,8 +26,8 @@ type Meter struct {
 
 // Counter counts the bytes of one job. A nil Counter counts nothing.
 type Counter struct {
-	up, down atomic.Uint64
-	heard    map[string]*choirv1.TrafficReading // by coordinator
+	up, down     atomic.Uint64
+	peerReadings map[string]*choirv1.TrafficReading // by coordinator
 }
 
 // New returns the meter of a coordinator.
@@ -45,7 +45,7 @@ func (m *Meter) Of(job string) *Counter {
 	}
 	if m.byJob[job] == nil {
 		maps.DeleteFunc(m.byJob, func(job string, _ *Counter) bool { return s.Jobs[job] == nil })
-		m.byJob[job] = &Counter{heard: map[string]*choirv1.TrafficReading{}}
+		m.byJob[job] = &Counter{peerReadings: map[string]*choirv1.TrafficReading{}}
 	}
 	return m.byJob[job]
 }
@@ -58,8 +58,8 @@ func (c *Counter) Add(up, down int) {
 	}
 }
 
-// Own returns this coordinator's reading for a job, or nil.
-func (m *Meter) Own(job string) *choirv1.TrafficReading {
+// LocalReading returns this coordinator's reading for a job, or nil.
+func (m *Meter) LocalReading(job string) *choirv1.TrafficReading {
 	c := m.Of(job)
 	if c == nil {
 		return nil
@@ -68,8 +68,8 @@ func (m *Meter) Own(job string) *choirv1.TrafficReading {
 		Up: c.up.Load(), Down: c.down.Load()}
 }
 
-// Hear remembers the readings in other coordinators' replies about a job, and returns their number.
-func (m *Meter) Hear(job string, replies map[string]*choirv1.PresenceReply) (n int) {
+// RecordPeers remembers the readings in other coordinators' replies about a job, and returns their number.
+func (m *Meter) RecordPeers(job string, replies map[string]*choirv1.PresenceReply) (n int) {
 	c := m.Of(job)
 	if c == nil {
 		return 0
@@ -78,7 +78,7 @@ func (m *Meter) Hear(job string, replies map[string]*choirv1.PresenceReply) (n i
 	defer m.mu.Unlock()
 	for name, reply := range replies {
 		if r := reply.Traffic; r != nil { // a copy, as commands must have no unknown fields
-			c.heard[name] = &choirv1.TrafficReading{Coordinator: name, Process: r.Process,
+			c.peerReadings[name] = &choirv1.TrafficReading{Coordinator: name, Process: r.Process,
 				Applied: r.Applied, Up: r.Up, Down: r.Down}
 			n++
 		}
@@ -88,7 +88,7 @@ func (m *Meter) Hear(job string, replies map[string]*choirv1.PresenceReply) (n i
 
 // Readings returns the latest readings of the voters for a job.
 func (m *Meter) Readings(job string) []*choirv1.TrafficReading {
-	c, own := m.Of(job), m.Own(job)
+	c, own := m.Of(job), m.LocalReading(job)
 	if c == nil || own == nil {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (m *Meter) Readings(job string) []*choirv1.TrafficReading {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, v := range m.state().Coordinators {
-		if r := c.heard[v.Name]; r != nil {
+		if r := c.peerReadings[v.Name]; r != nil {
 			out = append(out, r)
 		}
 	}

@@ -16,7 +16,7 @@ type Assessments struct {
 	byModel sync.Map // of assessed
 }
 
-type assessed struct {
+type cachedAssessment struct {
 	inputs uint64 // their hash
 	livequality.Assessment
 }
@@ -46,10 +46,10 @@ func (c *Assessments) of(
 		maphash.WriteComparable(&h, figures)
 	}
 	last, _ := c.byModel.Load(model)
-	if last, ok := last.(assessed); ok && last.inputs == h.Sum64() {
+	if last, ok := last.(cachedAssessment); ok && last.inputs == h.Sum64() {
 		return last.Assessment
 	}
 	found := livequality.Assess(metric, promised, today, nodes)
-	c.byModel.Store(model, assessed{h.Sum64(), found})
+	c.byModel.Store(model, cachedAssessment{h.Sum64(), found})
 	return found
 }

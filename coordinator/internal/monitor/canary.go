@@ -8,13 +8,13 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// canaryPatience is how long a canary may gather feedback before it needs a decision.
-const canaryPatience = 7 * day
+// canaryDecisionTimeout is how long a canary may gather feedback before it needs a decision.
+const canaryDecisionTimeout = 7 * day
 
 // WhyNoCanaryCounts says why the coordinators cannot compare a canary with the release before,
 // however long they wait. It returns "" if nodes of both releases may send counts.
 func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
-	if why := WhyNoFigures(s); why != "" {
+	if why := WhyNoMetrics(s); why != "" {
 		return "nodes send no canary counts: " + why
 	}
 	before, _ := s.Release(r.Model, r.Canary.After)
@@ -24,7 +24,7 @@ func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 		}
 	}
 	for _, version := range []uint64{r.Version, r.Canary.After} {
-		withheld, others := withholding(nodes, func(node string) bool {
+		withheld, others := countWithholding(nodes, func(node string) bool {
 			return r.Gets(node) == (version == r.Version)
 		})
 		if len(withheld) > 0 && others == 0 {
@@ -36,14 +36,14 @@ func WhyNoCanaryCounts(s *state.State, r state.Release, nodes []Node) string {
 
 // MissingCanaryCounts says how many nodes withhold their counts and why, or "" if none does.
 func MissingCanaryCounts(nodes []Node) string {
-	withheld, _ := withholding(nodes, func(string) bool { return true })
+	withheld, _ := countWithholding(nodes, func(string) bool { return true })
 	return withheld.String()
 }
 
-// withholding counts the selected nodes that serve predictions: by reason those that withhold
+// countWithholding counts the selected nodes that serve predictions: by reason those that withhold
 // metrics, and the others.
-func withholding(nodes []Node, selected func(node string) bool) (withheld tally, others int) {
-	withheld = tally{}
+func countWithholding(nodes []Node, selected func(node string) bool) (withheld reasonCounts, others int) {
+	withheld = reasonCounts{}
 	for _, n := range nodes {
 		switch why := n.Condition.GetWithheld(); {
 		case n.Revoked || !selected(n.Name) || n.Report != nil && !n.Report.Predicts:
@@ -65,8 +65,8 @@ func (a *assessor) checkCanary(r state.Release) {
 	problem := WhyNoCanaryCounts(a.State, r, a.Nodes)
 	fix := fmt.Sprintf("choir model promote %s --force", r.Model)
 	if problem == "" {
-		began := a.Dates.of(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
-		if began == 0 || a.since(began) < canaryPatience {
+		began := a.Dates.releaseTime(a.firstAfter(r.Model, r.Canary.After, state.Release.IsCanary))
+		if began == 0 || a.since(began) < canaryDecisionTimeout {
 			return
 		}
 		problem = fmt.Sprintf("the other nodes have waited with release %d for %s", r.Canary.After,

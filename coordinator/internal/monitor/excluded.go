@@ -14,24 +14,24 @@ import (
 // checkExcluded names the nodes that take no part in a running job although it may invite them. A
 // node's reason may depend on its rows, so it appears only where the node's figures may.
 func (a *assessor) checkExcluded(j *state.Job, model string) {
-	o, found := a.Outlooks[j.Name], troubles{}
+	o, found := a.Outlooks[j.Name], nodeProblems{}
 	for _, d := range o.Excluded {
 		i, ok := slices.BinarySearchFunc(a.Nodes, d.Node,
 			func(n Node, name string) int { return strings.Compare(n.Name, name) })
 		if !ok {
 			continue
 		}
-		one := trouble{kind: overview.Excluded, model: model, job: j.Name,
+		one := nodeProblem{kind: overview.Excluded, model: model, job: j.Name,
 			text: "excluded from job " + j.Name,
-			cure: "choir node status on the node says why; remove the cause, such as by importing " +
+			fix: "choir node status on the node says why; remove the cause, such as by importing " +
 				"rows with the job's schema (choir data import --schema SCHEMA FILE); to go on " +
 				"without the node: choir cluster revoke NODE"}
-		if whyBlind(a.Nodes[i]) == "" && !j.Declared().Guarded() {
+		if whyNoReports(a.Nodes[i]) == "" && !j.Declared().Guarded() {
 			one.text += ": " + reasonpb.Of(d).String()
 		}
-		found.note(a.Nodes[i], one)
+		found.add(a.Nodes[i], one)
 	}
-	a.addTroubles(found)
+	a.addNodeProblems(found)
 	withoutSet := func(nodes []string, fix string) {
 		if len(nodes) > 0 {
 			a.add(&choirv1.Concern{Kind: overview.Excluded, Model: model, Job: j.Name,
@@ -56,18 +56,18 @@ func (a *assessor) checkNeverStarted() {
 			specs = append(specs, j.MustSpec())
 		}
 	}
-	found := troubles{}
+	found := nodeProblems{}
 	for _, n := range a.Nodes {
 		misses := func(spec *choirv1.JobSpec) bool {
 			return a.State.Nodes[n.Name].May(spec) && (spec.Goal == 0 || n.LastContactMs == 0)
 		}
 		away := !n.Present && !n.Resting && a.since(n.LastContactMs) > startGrace
-		silent := a.silence(n) > weekend // that has its own alert
+		silent := a.offlineFor(n) > weekend // that has its own alert
 		if n.NeverTrained && away && !silent && slices.ContainsFunc(specs, misses) {
-			found.note(n, trouble{kind: overview.Excluded,
+			found.add(n, nodeProblem{kind: overview.Excluded,
 				text: "not running, and absent from every training round since enrolment",
-				cure: "start the node; to go on without it: choir cluster revoke NODE"})
+				fix:  "start the node; to go on without it: choir cluster revoke NODE"})
 		}
 	}
-	a.addTroubles(found)
+	a.addNodeProblems(found)
 }

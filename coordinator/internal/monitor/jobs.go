@@ -14,11 +14,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// leastFailedRuns in a row raise an alert. Fewer do only if the next try is more than quickRetry
+// minFailedRuns in a row raise an alert. Fewer do only if the next try is more than quickRetry
 // away, as in a private job: a recurring job often recovers by itself.
 const (
-	leastFailedRuns = 3
-	quickRetry      = 5 * time.Minute
+	minFailedRuns = 3
+	quickRetry    = 5 * time.Minute
 )
 
 // checkJob adds at most one concern about a job's progress, one about its update and one about its
@@ -29,13 +29,13 @@ func (a *assessor) checkJob(j *state.Job) {
 	if j.IsQuery() {
 		spec.Model = ""
 	}
-	add := func(kind, text, cure string, nodes ...string) {
+	add := func(kind, text, fix string, nodes ...string) {
 		a.add(&choirv1.Concern{Kind: kind, Model: spec.Model, Job: j.Name,
-			Text: "job " + j.Name + " " + text, Cure: cure}, nodes...)
+			Text: "job " + j.Name + " " + text, Cure: fix}, nodes...)
 	}
 	if j.State == state.JobFailed || j.State == state.JobFinished && spec.EveryMs > 0 {
 		if j.Halted == "" && !a.isSuperseded(j, spec.Model) {
-			add(overview.Job, "has "+j.State+": "+j.Why().String(), cureOfEnd(j))
+			add(overview.Job, "has "+j.State+": "+j.Why().String(), fixForEndedJob(j))
 		}
 		return
 	}
@@ -66,25 +66,25 @@ func (a *assessor) checkJob(j *state.Job) {
 			"choir job stop "+j.Name+", and submit one with masks")
 	case unapproved != "":
 		add(overview.Approval, unapproved, approve)
-	case j.Ending.Failed >= leastFailedRuns,
-		j.Ending.Failed > 0 && a.owesRun(j) && j.Wakes-j.Ending.Time > quickRetry.Milliseconds():
+	case j.Ending.Failed >= minFailedRuns,
+		j.Ending.Failed > 0 && a.isRunDue(j) && j.Wakes-j.Ending.Time > quickRetry.Milliseconds():
 		failed := "has failed its last run"
 		if j.Ending.Failed > 1 {
 			failed = "has failed " + format.Count(j.Ending.Failed, "run") + " in a row"
 		}
-		add(overview.Job, failed+a.because(j),
+		add(overview.Job, failed+a.reasonSuffix(j),
 			"remove the cause, which choir job show "+j.Name+" explains; the job tries again by itself")
 	case stall != nil:
 		add(overview.Stalled, stall.text, stall.fix, stall.nodes...)
 	case due > 0 && a.since(due) > weekend:
-		add(overview.Overdue, "has been overdue for "+overview.Span(a.since(due))+a.because(j),
+		add(overview.Overdue, "has been overdue for "+overview.Span(a.since(due))+a.reasonSuffix(j),
 			fmt.Sprintf("give it what it waits for, which choir job show %s explains, or run "+
 				"choir job stop %[1]s", j.Name))
 	}
 	if s.UpdateAwaitsApproval(j) {
 		add(overview.Approval, "has an update that waits for an officer's approval", approve)
 	}
-	if left := uncovered(j.Review); left != "" && spec.EveryMs > 0 && j.Update == nil {
+	if left := describeUncovered(j.Review); left != "" && spec.EveryMs > 0 && j.Update == nil {
 		add(overview.Schema, "has a schema that does not cover the nodes' rows: "+left,
 			"if the values are right, add them to the schema that the job's file names, and run "+
 				"choir job update "+j.Name+" JOBFILE; choir data schema on a node lists its values")
@@ -93,10 +93,10 @@ func (a *assessor) checkJob(j *state.Job) {
 
 // A column that a job cannot use in so many rows, and in one of so many, needs a person: new
 // categories stay on their nodes until somebody puts them into the job's schema.
-const leastUncovered, uncoveredOneIn = 30, 100
+const minUncoveredRows, uncoveredOneIn = 30, 100
 
-// uncovered words what a job's schema loses of the columns that need a person. r may be nil.
-func uncovered(r *review.Review) string {
+// describeUncovered words what a job's schema loses of the columns that need a person. r may be nil.
+func describeUncovered(r *review.Review) string {
 	if r == nil {
 		return ""
 	}
@@ -106,7 +106,7 @@ func uncovered(r *review.Review) string {
 	}
 	var columns []schemafit.Column
 	for _, c := range r.Columns {
-		if c.LeftOutRows+c.LeftOutValues >= max(leastUncovered, rows/uncoveredOneIn) {
+		if c.LeftOutRows+c.LeftOutValues >= max(minUncoveredRows, rows/uncoveredOneIn) {
 			columns = append(columns, schemafit.Column{Name: c.Name, Rows: c.LeftOutRows,
 				Values: c.LeftOutValues})
 			leftOut = max(leftOut, c.LeftOutRows)
@@ -115,7 +115,7 @@ func uncovered(r *review.Review) string {
 	return schemafit.LeftOut(leftOut, columns)
 }
 
-func (a *assessor) because(j *state.Job) string {
+func (a *assessor) reasonSuffix(j *state.Job) string {
 	if why := a.WhyWaits(j); why != "" {
 		return ": " + why
 	}
@@ -125,28 +125,28 @@ func (a *assessor) because(j *state.Job) string {
 // dueSince returns from when a job owes a judged model, or in its first run the next round. A
 // person who lets it go on starts that time anew. It is 0 if that is unknown.
 func (a *assessor) dueSince(j *state.Job) int64 {
-	moved := a.Dates.moved[j.Name]
+	moved := a.Dates.progressed[j.Name]
 	if moved > 0 { // the round may have closed at the end of its day
 		moved += day.Milliseconds() - moved%day.Milliseconds()
 	}
-	return max(cmp.Or(a.State.Owed(j), moved), a.Dates.touched[j.Name])
+	return max(cmp.Or(a.State.Owed(j), moved), a.Dates.resumed[j.Name])
 }
 
 // isSuperseded reports whether another job has taken over an ended job's model.
 func (a *assessor) isSuperseded(j *state.Job, model string) bool {
-	began := a.Dates.touched[j.Name]
+	began := a.Dates.resumed[j.Name]
 	for name, other := range a.State.Jobs {
-		if name != j.Name && a.Dates.touched[name] > began && model != "" &&
+		if name != j.Name && a.Dates.resumed[name] > began && model != "" &&
 			other.MustSpec().Model == model {
 			return true
 		}
 	}
 	return slices.ContainsFunc(a.State.Releases[model], func(r state.Release) bool {
-		return r.Job != j.Name && r.From == 0 && a.Dates.touched[r.Job] > began
+		return r.Job != j.Name && r.From == 0 && a.Dates.resumed[r.Job] > began
 	})
 }
 
-func cureOfEnd(j *state.Job) string {
+func fixForEndedJob(j *state.Job) string {
 	giveUp := "submit a new job for its model, or give it up: choir job delete " + j.Name
 	if j.Final != "" || j.State != state.JobFailed {
 		return giveUp

@@ -19,11 +19,11 @@ import (
 // modelView is a model's overview, and what it is made from.
 type modelView struct {
 	*choirv1.ModelOverview
-	release state.Release // version 0 if there is none
-	job     *state.Job    // that makes its next release, or else made the last; may be nil
-	series  []livequality.NodeReport
-	untold  tally // nodes that should have it and tell no figures, by reason
-	falls   []livequality.Degradation
+	release      state.Release // version 0 if there is none
+	job          *state.Job    // that makes its next release, or else made the last; may be nil
+	series       []livequality.NodeReport
+	unreported   reasonCounts // nodes that should have it and tell no figures, by reason
+	degradations []livequality.Degradation
 }
 
 // isUnmeasured reports whether the live figures are all of earlier releases.
@@ -33,7 +33,7 @@ func (v *modelView) isUnmeasured() bool { return v.LiveRelease > 0 && v.LiveRele
 func (a *assessor) models() (out []*choirv1.ModelOverview) {
 	views := a.modelViews()
 	for _, n := range a.Nodes {
-		a.count(n, views)
+		a.addNode(n, views)
 	}
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
@@ -41,14 +41,14 @@ func (a *assessor) models() (out []*choirv1.ModelOverview) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			a.measure(v)
+			a.addLiveQuality(v)
 		})
 	}
 	wg.Wait()
 	for _, model := range slices.Sorted(maps.Keys(views)) {
 		v := views[model]
-		for _, fall := range v.falls {
-			a.addFall(v, fall)
+		for _, degradation := range v.degradations {
+			a.addDegradation(v, degradation)
 		}
 		a.checkCanary(v.release)
 		out = append(out, v.ModelOverview)
@@ -61,7 +61,7 @@ func (a *assessor) modelViews() map[string]*modelView {
 	of := func(model string) *modelView {
 		if views[model] == nil {
 			views[model] = &modelView{ModelOverview: &choirv1.ModelOverview{Model: model},
-				untold: tally{}}
+				unreported: reasonCounts{}}
 		}
 		return views[model]
 	}
@@ -77,7 +77,7 @@ func (a *assessor) modelViews() map[string]*modelView {
 		v.Job, v.job = r.Job, s.Jobs[r.Job]
 		if r.Recalled == 0 {
 			v.release, v.Release, v.Canary = r, r.Version, r.IsCanary()
-			v.ReleasedMs, v.Promised = a.Dates.of(r), promised(r)
+			v.ReleasedMs, v.Promised = a.Dates.releaseTime(r), validationMetric(r)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
@@ -103,8 +103,8 @@ func metricOf(r state.Release) *choirv1.Figure {
 	return &choirv1.Figure{Key: f.Key, Title: f.Title, Lower: f.Lower}
 }
 
-// promised returns a release's first metric, or nil if it was not measured on real rows.
-func promised(r state.Release) *choirv1.Figure {
+// validationMetric returns a release's first metric, or nil if it was not measured on real rows.
+func validationMetric(r state.Release) *choirv1.Figure {
 	e := r.Variants[0].Evaluation
 	if r.MadeUp || e.Examples == 0 {
 		return nil
@@ -118,10 +118,10 @@ func promised(r state.Release) *choirv1.Figure {
 	return metric
 }
 
-// count adds a node to the models that it should have, and its figures to theirs.
-func (a *assessor) count(n Node, views map[string]*modelView) {
-	told := n.Condition.GetModels()
-	for _, m := range told {
+// addNode adds a node to the models that it should have, and its figures to theirs.
+func (a *assessor) addNode(n Node, views map[string]*modelView) {
+	reported := n.Condition.GetModels()
+	for _, m := range reported {
 		if v := views[m.Model]; v != nil && len(m.Days) > 0 {
 			v.series = append(v.series, livequality.NodeReport{Node: n.Name, Condition: m})
 			if a.isRecent(m.Days[len(m.Days)-1]) && m.Release <= v.Release {
@@ -140,17 +140,17 @@ func (a *assessor) count(n Node, views map[string]*modelView) {
 		if u.State == rollout.Current {
 			v.Serving++
 		}
-		at := slices.IndexFunc(told, func(m *choirv1.ModelCondition) bool { return m.Model == u.Model })
-		switch why := whyBlind(n); {
+		at := slices.IndexFunc(reported, func(m *choirv1.ModelCondition) bool { return m.Model == u.Model })
+		switch why := whyNoReports(n); {
 		case why != "":
-			v.untold[why]++
-		case at >= 0 && slices.ContainsFunc(told[at].Days, a.isRecent):
+			v.unreported[why]++
+		case at >= 0 && slices.ContainsFunc(reported[at].Days, a.isRecent):
 		case u.Version != v.Release && a.isProtected(u.Model, u.Version):
-			v.untold["it holds a protected release"]++
-		case at < 0 && len(told) == livequality.MaxModels:
-			v.untold[fmt.Sprintf("it tells of %d models at most", livequality.MaxModels)]++
+			v.unreported["it holds a protected release"]++
+		case at < 0 && len(reported) == livequality.MaxModels:
+			v.unreported[fmt.Sprintf("it tells of %d models at most", livequality.MaxModels)]++
 		default:
-			v.untold[tooFewOutcomes]++
+			v.unreported[tooFewOutcomes]++
 		}
 	}
 }
@@ -162,26 +162,26 @@ func (a *assessor) isRecent(day uint32) bool {
 	return day <= today+1 && day+livequality.RecentDays > today
 }
 
-// measure adds the live quality to a view. It changes nothing else.
-func (a *assessor) measure(v *modelView) {
+// addLiveQuality adds the live quality to a view. It changes nothing else.
+func (a *assessor) addLiveQuality(v *modelView) {
 	if v.Release == 0 {
 		v.Blind = noRelease
 		return
 	}
-	if v.Blind = cmp.Or(WhyNoFigures(a.State), whyProtected(a.State, v.release)); v.Blind != "" {
+	if v.Blind = cmp.Or(WhyNoMetrics(a.State), whyProtected(a.State, v.release)); v.Blind != "" {
 		return
 	}
-	promise := v.Promised
+	atRelease := v.Promised
 	if measured, ok := a.State.Release(v.Model, v.LiveRelease); ok && v.isUnmeasured() {
-		promise = promised(measured)
+		atRelease = validationMetric(measured)
 	}
 	metric := metricOf(v.release)
-	if promise.GetKey() == metric.Key {
-		metric = promise
+	if atRelease.GetKey() == metric.Key {
+		metric = atRelease
 	}
-	found := a.Assessments.of(v.Model, metric, metric == promise, livequality.DayOf(a.Now), v.series)
+	found := a.Assessments.of(v.Model, metric, metric == atRelease, livequality.DayOf(a.Now), v.series)
 	v.Live, v.LiveRows, v.LiveNodes = found.Live, found.Rows, found.Nodes
-	v.Curve, v.falls, v.Blind = found.Curve, found.Degradations, v.untold.String()
+	v.Curve, v.degradations, v.Blind = found.Curve, found.Degradations, v.unreported.String()
 	if v.Live == nil && v.Blind == "" {
 		v.Blind = "no node serves it and tells figures"
 	}
@@ -200,37 +200,37 @@ func (a *assessor) releasesSince(model string, ms int64) (points []*choirv1.Rele
 		}
 		if r.Withheld() == "" {
 			points = append(points,
-				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.of(r), Promised: promised(r)})
+				&choirv1.ReleasePoint{Version: r.Version, TimeMs: a.Dates.releaseTime(r), Promised: validationMetric(r)})
 		}
 	}
 	slices.Reverse(points)
 	return points
 }
 
-func (a *assessor) addFall(v *modelView, fall livequality.Degradation) {
-	c := &choirv1.Concern{Kind: overview.Quality, Critical: fall.Fleet, Model: v.Model,
-		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, fall.Text)}
-	if !fall.Fleet {
-		c.Text += " on " + overview.Nodes(fall.Nodes)
-		c.Cure = "ask the owner what has changed in the rows or their labels; " + askNode
-		a.add(c, fall.Nodes...)
+func (a *assessor) addDegradation(v *modelView, degradation livequality.Degradation) {
+	c := &choirv1.Concern{Kind: overview.Quality, Critical: degradation.Fleet, Model: v.Model,
+		Job: v.Job, Text: fmt.Sprintf("model %s: %s", v.Model, degradation.Text)}
+	if !degradation.Fleet {
+		c.Text += " on " + overview.Nodes(degradation.Nodes)
+		c.Cure = "ask the owner what has changed in the rows or their labels; " + nodeStatusHint
+		a.add(c, degradation.Nodes...)
 		return
 	}
-	c.Cure = "check the nodes' exports; if the world has changed, " + relearn(v.job)
+	c.Cure = "check the nodes' exports; if the world has changed, " + retrainHint(v.job)
 	if v.isUnmeasured() {
 		c.Text += fmt.Sprintf(" (release %d)", v.LiveRelease)
 		c.Cure = fmt.Sprintf("check the nodes' exports; the next rows will tell whether release %d "+
 			"does better", v.Release)
-	} else if before, ok := a.before(v.release); ok {
+	} else if before, ok := a.rollbackTarget(v.release); ok {
 		c.Cure += fmt.Sprintf("; if release %d is at fault: choir model rollback %s --to %d",
 			v.Release, v.Model, before.Version)
 	}
-	c.Text += "; it affects " + overview.Nodes(fall.Nodes)
-	a.add(c, fall.Nodes...)
+	c.Text += "; it affects " + overview.Nodes(degradation.Nodes)
+	a.add(c, degradation.Nodes...)
 }
 
-// relearn says how a job's model comes to learn from the newest rows. j may be nil.
-func relearn(j *state.Job) string {
+// retrainHint says how a job's model comes to learn from the newest rows. j may be nil.
+func retrainHint(j *state.Job) string {
 	switch {
 	case j.Ended() || j.MustSpec().EveryMs == 0:
 		return "train anew with choir job submit FILE; its job needs a new name, and this model's in " +
@@ -241,8 +241,8 @@ func relearn(j *state.Job) string {
 	return "the next runs of job " + j.Name + " learn it"
 }
 
-// before returns the newest release with another model that a rollback can bring back.
-func (a *assessor) before(r state.Release) (state.Release, bool) {
+// rollbackTarget returns the newest release with another model that a rollback can bring back.
+func (a *assessor) rollbackTarget(r state.Release) (state.Release, bool) {
 	for _, old := range slices.Backward(a.State.Releases[r.Model]) {
 		if old.Version < cmp.Or(r.From, r.Version) && !old.Deleted && old.Withheld() == "" &&
 			old.Variants[0].Blob != r.Variants[0].Blob {

@@ -26,8 +26,8 @@ const (
 	weekend = 84 * time.Hour
 	// startGrace is the time that nodes get to connect after they or the coordinator have restarted.
 	startGrace = time.Minute
-	// mostNamed is the number of nodes that a concern lists.
-	mostNamed = 20
+	// maxNamedNodes is the number of nodes that a concern lists.
+	maxNamedNodes = 20
 )
 
 // Facts are what an overview follows from.
@@ -77,7 +77,7 @@ func Assess(facts Facts) *Report {
 	a := &assessor{Facts: facts, protected: map[release]bool{}}
 	out := &choirv1.Overview{Cluster: a.State.Cluster, TimeMs: a.Now.UnixMilli()}
 	for _, n := range a.Nodes {
-		a.hideForbidden(n)
+		a.redact(n)
 		out.Nodes++
 		if n.Present {
 			out.Present++
@@ -107,21 +107,21 @@ func (r *Report) Nodes() []Node { return r.nodes }
 
 // Node returns what may be shown of a node's condition, and the concerns that include the node. The
 // condition is nil if the node tells none, or is revoked.
-func (r *Report) Node(name string) (told *choirv1.Condition, concerns []*choirv1.Concern) {
+func (r *Report) Node(name string) (reported *choirv1.Condition, concerns []*choirv1.Concern) {
 	if i := slices.IndexFunc(r.nodes, func(n Node) bool { return n.Name == name }); i >= 0 {
-		told = r.nodes[i].Condition
+		reported = r.nodes[i].Condition
 	}
 	for _, f := range r.findings {
 		if _, found := slices.BinarySearch(f.nodes, name); found {
 			concerns = append(concerns, f.Concern)
 		}
 	}
-	return told, concerns
+	return reported, concerns
 }
 
 // add records a concern and its sorted nodes.
 func (a *assessor) add(c *choirv1.Concern, nodes ...string) {
-	c.Nodes, c.NodeCount = slices.Clone(nodes[:min(len(nodes), mostNamed)]), uint32(len(nodes))
+	c.Nodes, c.NodeCount = slices.Clone(nodes[:min(len(nodes), maxNamedNodes)]), uint32(len(nodes))
 	a.findings = append(a.findings, finding{c, nodes})
 }
 

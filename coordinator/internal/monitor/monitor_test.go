@@ -107,7 +107,7 @@ func (w *world) switchOff(n Node, d time.Duration) {
 	n.Condition.Tables[0].ImportedMs = w.ago(d + 16*time.Hour)
 }
 
-func fall(nodes ...Node) {
+func degradation(nodes ...Node) {
 	for _, n := range nodes {
 		copy(n.Condition.Models[0].Values[17:], []float32{.55, .55, .55})
 	}
@@ -168,7 +168,7 @@ func (w *world) neverStart(d time.Duration) {
 }
 
 func (w *world) assess() *Report {
-	w.Dates = new(Chronicle).Dates(w.State)
+	w.Dates = new(Timeline).Dates(w.State)
 	return Assess(w.Facts)
 }
 
@@ -274,15 +274,15 @@ func TestConcerns(t *testing.T) {
 	root, _ := fixture.Credentials(t)
 	for want, change := range map[string]func(*world){
 		"critical quality: *AUC has fallen from .800 to .550*rollback buy --to 1": func(w *world) {
-			fall(w.Nodes...)
+			degradation(w.Nodes...)
 		},
 		"critical quality: *to .550 (release 1); * → *whether release 2 does better": func(w *world) {
-			fall(w.Nodes...)
+			degradation(w.Nodes...)
 			for _, n := range w.Nodes {
 				n.Condition.Models[0].Release = 1
 			}
 		},
-		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) { fall(w.Nodes[3]) },
+		"warning quality: model buy: AUC has fallen * on node n3": func(w *world) { degradation(w.Nodes[3]) },
 		"warning drift: column price of buy *2 nodes (n0, n1): new rows have higher": func(w *world) {
 			w.drift(w.Nodes[0], "price", day)
 			w.drift(w.Nodes[1], "price", day)
@@ -447,7 +447,7 @@ func TestAQualityAlertNamesTheAffectedNodes(t *testing.T) {
 		for _, n := range w.Nodes[c.reporting:] {
 			n.Condition.Models = nil
 		}
-		fall(w.Nodes[:c.fallen]...)
+		degradation(w.Nodes[:c.fallen]...)
 		got := w.assess().Overview.Concerns
 		if len(got) != 1 || !got[0].Critical || len(got[0].Nodes) != c.fallen ||
 			!strings.HasSuffix(got[0].Text, "it affects "+c.want) {
@@ -519,22 +519,22 @@ func TestForbiddenFiguresAreHidden(t *testing.T) {
 		}, true, false},
 	} {
 		w := newWorld()
-		fall(w.Nodes...)
+		degradation(w.Nodes...)
 		w.drift(w.Nodes[0], "price", day)
 		w.Nodes[0].Report.OddColumns = []*choirv1.OddColumn{{Job: "daily", Column: "age"}}
 		c.change(w)
 		report := w.assess()
-		told, _ := report.Node("n0")
+		reported, _ := report.Node("n0")
 		o := report.Overview
 		text := strings.Join(lines(o.Concerns), "\n")
-		if m := o.Models[0]; m.Live != nil || m.Curve != nil || len(told.Models) > 0 ||
+		if m := o.Models[0]; m.Live != nil || m.Curve != nil || len(reported.Models) > 0 ||
 			!strings.Contains(m.Blind, c.why) || len(o.BlindSpots) == 0 ||
 			strings.Contains(text, "quality:") || strings.Contains(text, "drift:") {
-			t.Errorf("%s: %v, and n0 tells %v", c.why, o, told)
+			t.Errorf("%s: %v, and n0 tells %v", c.why, o, reported)
 		}
 		listed := ProtectedModels(w.State, map[string]uint64{"buy": 2}, nil)
-		if (WhyNoFigures(w.State) == "") != c.figures || (listed != nil) != c.listed {
-			t.Errorf("%s: polls say %q and %q", c.why, WhyNoFigures(w.State), listed)
+		if (WhyNoMetrics(w.State) == "") != c.figures || (listed != nil) != c.listed {
+			t.Errorf("%s: polls say %q and %q", c.why, WhyNoMetrics(w.State), listed)
 		}
 	}
 }
@@ -543,7 +543,7 @@ func TestAPlainReleaseOutlivesItsJob(t *testing.T) {
 	w := newWorld()
 	delete(w.State.Jobs, "daily")
 	w.State.Releases["buy"][1].WasPlain = true
-	fall(w.Nodes...)
+	degradation(w.Nodes...)
 	got := lines(w.assess().Overview.Concerns)
 	if len(got) != 1 || !matches(got[0], "quality: *train anew") {
 		t.Errorf("%q", got)
@@ -589,8 +589,8 @@ func TestConcernsAreBoundedAndSorted(t *testing.T) {
 	w.Replicas[0].ExpiresMs = w.ago(-day)
 	report := w.assess()
 	all := report.Overview.Concerns
-	if disk := all[len(all)-1]; len(all) != 2*(mostAlike+1)+2 || !all[0].Critical ||
-		disk.NodeCount != 500 || len(disk.Nodes) != mostNamed {
+	if disk := all[len(all)-1]; len(all) != 2*(maxAlertsPerKind+1)+2 || !all[0].Critical ||
+		disk.NodeCount != 500 || len(disk.Nodes) != maxNamedNodes {
 		t.Errorf("%q", lines(all))
 	}
 	if _, own := report.Node("n499"); len(own) != 3 {

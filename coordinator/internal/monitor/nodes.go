@@ -19,63 +19,63 @@ import (
 )
 
 const (
-	// blockedPatience is how long a node may fail to take a release.
-	blockedPatience = day
+	// blockedTimeout is how long a node may fail to take a release.
+	blockedTimeout = day
 	// A node renews its certificate 3.5 days before the end, or when it is switched on.
 	certificateNotice = day
-	// mostAlike bounds the concerns of one kind, whose causes nodes word freely.
-	mostAlike = 8
+	// maxAlertsPerKind bounds the concerns of one kind, whose causes nodes word freely.
+	maxAlertsPerKind = 8
 
-	askNode = "choir node status on the node says more"
+	nodeStatusHint = "choir node status on the node says more"
 )
 
-// trouble is what is wrong with a node. Nodes with equal troubles share a concern.
-type trouble struct {
+// nodeProblem is what is wrong with a node. Nodes with equal troubles share a concern.
+type nodeProblem struct {
 	kind, model, job string
-	text, cure       string // text follows the nodes and a colon
+	text, fix        string // text follows the nodes and a colon
 	worse            bool   // it refuses a release as worse than its own
 }
 
-// troubles has the nodes of each trouble, sorted.
-type troubles map[trouble][]string
+// nodeProblems has the nodes of each trouble, sorted.
+type nodeProblems map[nodeProblem][]string
 
-func (t troubles) note(n Node, one trouble) {
+func (t nodeProblems) add(n Node, one nodeProblem) {
 	if nodes := t[one]; len(nodes) == 0 || nodes[len(nodes)-1] != n.Name {
 		t[one] = append(nodes, n.Name)
 	}
 }
 
 func (a *assessor) checkNodes() {
-	found := troubles{}
+	found := nodeProblems{}
 	var silent []string
 	var longest time.Duration
 	for _, n := range a.Nodes {
 		a.checkFiles(n, found)
-		if d := a.silence(n); d > weekend { // what follows may have ended long ago
+		if d := a.offlineFor(n); d > weekend { // what follows may have ended long ago
 			silent, longest = append(silent, n.Name), max(longest, d)
 			continue
 		}
 		a.checkImports(n, found)
-		a.checkUptake(n, found)
+		a.checkRollout(n, found)
 		if (n.Present || n.Resting) && n.CertificateExpiresMs > 0 &&
 			-a.since(n.CertificateExpiresMs) < certificateNotice {
-			found.note(n, trouble{kind: overview.Certificate,
+			found.add(n, nodeProblem{kind: overview.Certificate,
 				text: "the certificate ends within a day, and was not renewed",
-				cure: "check the node's clock and disk; its log says why the renewal fails"})
+				fix:  "check the node's clock and disk; its log says why the renewal fails"})
 		}
 	}
 	// A node that keeps a release which suits it better needs nobody. If that one ages, its live
 	// figures fall.
-	maps.DeleteFunc(found, func(t trouble, nodes []string) bool {
+	maps.DeleteFunc(found, func(t nodeProblem, nodes []string) bool {
 		return t.worse && 2*len(nodes) < len(a.Nodes)
 	})
-	a.addSilent(silent, longest)
-	a.addTroubles(found)
+	a.addOffline(silent, longest)
+	a.addNodeProblems(found)
 }
 
-// silence returns how long a node has not called, apart from a rest that it has announced. A node
+// offlineFor returns how long a node has not called, apart from a rest that it has announced. A node
 // that no coordinator remembers may have enrolled until its token's end.
-func (a *assessor) silence(n Node) time.Duration {
+func (a *assessor) offlineFor(n Node) time.Duration {
 	if n.LastContactMs == 0 {
 		return a.since(max(a.Started.UnixMilli(), a.State.Tokens[n.Token].Expires))
 	}
@@ -86,7 +86,7 @@ func (a *assessor) silence(n Node) time.Duration {
 	return a.since(n.LastContactMs)
 }
 
-func (a *assessor) addSilent(nodes []string, longest time.Duration) {
+func (a *assessor) addOffline(nodes []string, longest time.Duration) {
 	if len(nodes) == 0 {
 		return
 	}
@@ -103,35 +103,35 @@ func (a *assessor) addSilent(nodes []string, longest time.Duration) {
 	a.add(c, nodes...)
 }
 
-func (a *assessor) checkFiles(n Node, found troubles) {
+func (a *assessor) checkFiles(n Node, found nodeProblems) {
 	if why := reasonpb.Trouble(n.Report); why.Is(reasons.SawFork) {
-		found.note(n, trouble{kind: overview.Fork, text: why.String(),
-			cure: "save the evidence with choir node head FILE on the node, and tell the privacy " +
+		found.add(n, nodeProblem{kind: overview.Fork, text: why.String(),
+			fix: "save the evidence with choir node head FILE on the node, and tell the privacy " +
 				"officer; docs/how-to/backup.md says how to check and end a fork"})
 	}
 	if damage := n.Report.GetDamage(); damage != "" {
-		found.note(n, trouble{kind: overview.Damage, text: damage,
-			cure: "choir node status on the node names the cure, such as choir data repair"})
+		found.add(n, nodeProblem{kind: overview.Damage, text: damage,
+			fix: "choir node status on the node names the cure, such as choir data repair"})
 	}
 	if n.Condition.GetDiskLow() {
-		found.note(n, trouble{kind: overview.Disk, text: "less than a tenth of the disk is free",
-			cure: "make room on the machine; choir data list there shows the imports"})
+		found.add(n, nodeProblem{kind: overview.Disk, text: "less than a tenth of the disk is free",
+			fix: "make room on the machine; choir data list there shows the imports"})
 	}
 }
 
 // checkImports judges as of the node's last call: one that is off cannot tell of its imports.
-func (a *assessor) checkImports(n Node, found troubles) {
+func (a *assessor) checkImports(n Node, found nodeProblems) {
 	for _, t := range n.Condition.GetTables() {
 		switch {
 		case a.isRefused(t):
-			found.note(n, trouble{kind: overview.Import,
+			found.add(n, nodeProblem{kind: overview.Import,
 				text: fmt.Sprintf("the last import into %s was refused (%s)", t.Table, t.Refusal),
-				cure: "mend the export and run choir data import on the node again; it says what is " +
+				fix: "mend the export and run choir data import on the node again; it says what is " +
 					"wrong, and when --as-is takes the file"})
 		case livequality.IsOverdue(t, time.UnixMilli(n.LastContactMs)):
-			found.note(n, trouble{kind: overview.Import,
+			found.add(n, nodeProblem{kind: overview.Import,
 				text: "imports into " + t.Table + " have stopped",
-				cure: "check the export, and the timer that runs choir data import on the node"})
+				fix:  "check the export, and the timer that runs choir data import on the node"})
 		}
 	}
 }
@@ -145,7 +145,7 @@ func (a *assessor) isRefused(t *choirv1.TableCondition) bool {
 	return t.StillRefused && !repeated && !old
 }
 
-func (a *assessor) checkUptake(n Node, found troubles) {
+func (a *assessor) checkRollout(n Node, found nodeProblems) {
 	why := reasonpb.Trouble(n.Report)
 	if why != nil && (why.Is(reasons.SawFork) || why.Sentence() == n.Report.Damage) {
 		return // it has that concern
@@ -155,43 +155,43 @@ func (a *assessor) checkUptake(n Node, found troubles) {
 			continue
 		}
 		meant := func(r state.Release) bool { return r.Version <= u.Due && r.Gets(n.Name) }
-		one := trouble{kind: overview.Blocked, model: u.Model,
+		one := nodeProblem{kind: overview.Blocked, model: u.Model,
 			text: fmt.Sprintf("release %d of %s is not taken: %s", u.Due, u.Model, u.Reason),
-			cure: "remove the cause; " + askNode}
+			fix:  "remove the cause; " + nodeStatusHint}
 		missed := a.firstAfter(u.Model, u.Version, meant)
 		if reasonpb.Of(u).Is(reasons.DoesWorse) { // may be random, so it takes a second release
 			missed = a.firstAfter(u.Model, missed.Version, meant)
 			one.worse = true
-			one.cure = "check the nodes' rows and labels; if they are right, give them a model of their own"
+			one.fix = "check the nodes' rows and labels; if they are right, give them a model of their own"
 			if missed.Version == 0 {
 				continue
 			}
 		}
-		if missed.Version == 0 || a.since(a.Dates.of(missed)) > blockedPatience {
-			found.note(n, one)
+		if missed.Version == 0 || a.since(a.Dates.releaseTime(missed)) > blockedTimeout {
+			found.add(n, one)
 		}
 	}
 }
 
-// addTroubles makes concerns of the commonest troubles of each kind, and one of the others.
-func (a *assessor) addTroubles(found troubles) {
-	byCount := slices.SortedFunc(maps.Keys(found), func(x, y trouble) int {
+// addNodeProblems makes concerns of the commonest troubles of each kind, and one of the others.
+func (a *assessor) addNodeProblems(found nodeProblems) {
+	byCount := slices.SortedFunc(maps.Keys(found), func(x, y nodeProblem) int {
 		return cmp.Or(cmp.Compare(len(found[y]), len(found[x])), cmp.Compare(x.text, y.text))
 	})
-	told, others := map[string]int{}, map[string][]string{}
+	reported, others := map[string]int{}, map[string][]string{}
 	for _, t := range byCount {
-		told[t.kind]++
-		if told[t.kind] > mostAlike {
+		reported[t.kind]++
+		if reported[t.kind] > maxAlertsPerKind {
 			others[t.kind] = append(others[t.kind], found[t]...)
 			continue
 		}
 		a.add(&choirv1.Concern{Kind: t.kind, Critical: t.kind == overview.Fork, Model: t.model,
-			Job: t.job, Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.cure}, found[t]...)
+			Job: t.job, Text: overview.Nodes(found[t]) + ": " + t.text, Cure: t.fix}, found[t]...)
 	}
 	for kind, nodes := range others {
 		nodes = sortedSet(nodes)
-		a.add(&choirv1.Concern{Kind: kind, Cure: askNode, Text: overview.Nodes(nodes) + ": " +
-			format.Count(told[kind]-mostAlike, "more concern") + " of this kind"}, nodes...)
+		a.add(&choirv1.Concern{Kind: kind, Cure: nodeStatusHint, Text: overview.Nodes(nodes) + ": " +
+			format.Count(reported[kind]-maxAlertsPerKind, "more concern") + " of this kind"}, nodes...)
 	}
 }
 

@@ -40,16 +40,16 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 		return &stall{text: "cannot start a round: " + o.Budget,
 			fix: "wait until spent days leave its window, or run choir job stop " + j.Name}
 	case j.Wakes == 0:
-		return a.lackOfNodes(j)
+		return a.tooFewNodes(j)
 	case j.Update != nil && o.NextRun <= a.Now.UnixMilli() && o.Quorum == "":
 		return nil // a run with other settings is about to begin
 	case a.isOnHold(j):
 		_, reason := a.State.Result(j)
 		return &stall{text: "starts no run: " + reason, fix: "remove the cause" + thenRun(j)}
-	case o.Quorum != "" && a.owesRun(j):
+	case o.Quorum != "" && a.isRunDue(j):
 		return a.unlessStarting(&stall{text: "cannot release: " + o.Quorum, nodes: o.Missing,
 			fix: "start the missing nodes; the job then tries again by itself"})
-	case j.Ending.Outcome == state.RunHeld && a.owesRun(j):
+	case j.Ending.Outcome == state.RunHeld && a.isRunDue(j):
 		return &stall{text: "cannot release: " + j.Why().String(), nodes: o.Missing,
 			fix: "start the missing nodes, or " + addValidationRows + "; the job tries again by itself"}
 	case j.Ending.Outcome == state.RunLost && !j.Plan.Trial && a.wasNotEvaluated(j):
@@ -60,8 +60,8 @@ func (a *assessor) stallOf(j *state.Job) *stall {
 	return nil
 }
 
-// lackOfNodes is stallOf for a run that is under way.
-func (a *assessor) lackOfNodes(j *state.Job) *stall {
+// tooFewNodes is stallOf for a run that is under way.
+func (a *assessor) tooFewNodes(j *state.Job) *stall {
 	o := a.Outlooks[j.Name]
 	if o.Available >= o.Needed {
 		return nil
@@ -101,8 +101,8 @@ func (a *assessor) unlessStarting(s *stall) *stall {
 
 func (a *assessor) isStarting() bool { return a.Now.Sub(a.Started) < startGrace }
 
-// owesRun reports whether an ordinary run is due. After a trial, none is.
-func (a *assessor) owesRun(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
+// isRunDue reports whether an ordinary run is due. After a trial, none is.
+func (a *assessor) isRunDue(j *state.Job) bool { return j.Ending.Owed <= a.Now.UnixMilli() }
 
 // isOnHold reports whether the served release keeps a resting job from training. Such a job skips
 // its run, records a reason, and moves Wakes past the run that it owes. Failed and held runs do

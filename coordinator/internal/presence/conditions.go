@@ -23,11 +23,11 @@ import (
 const (
 	conditionPageBytes = 1 << 20 // an answer to a peer ends after so many
 	conditionPageNodes = 2048    // the most that one request names
-	// conditionPatience is how long a node may poll before it tells its first condition.
-	conditionPatience = 4 * MaxPoll
+	// firstConditionTimeout is how long a node may poll before it tells its first condition.
+	firstConditionTimeout = 4 * MaxPoll
 	// A node that has called for so long without confirming its condition has moved to an older
 	// coordinator. The condition is out of date then.
-	longestUnconfirmed = time.Hour
+	maxUnconfirmedAge = time.Hour
 )
 
 // Condition is a node's clean condition, encoded. It never changes. The zero value is none.
@@ -41,18 +41,18 @@ func conditionOf(encoded []byte) Condition {
 	return Condition{binary.BigEndian.Uint64(sum[:]) | 1, encoded}
 }
 
-// cleaned returns a condition from another coordinator, whose program may allow more than this one.
+// sanitizedCondition returns a condition from another coordinator, whose program may allow more than this one.
 // It keeps the digest by which that coordinator knows it.
-func cleaned(encoded []byte) Condition {
+func sanitizedCondition(encoded []byte) Condition {
 	c := conditionOf(encoded)
-	if told := c.Decode(); told != nil {
-		c.encoded = encodeClean(told)
+	if reported := c.Decode(); reported != nil {
+		c.encoded = encodeSanitized(reported)
 	}
 	return c
 }
 
-func encodeClean(told *choirv1.Condition) []byte {
-	encoded, _ := proto.Marshal(livequality.Sanitize(told)) // its texts are valid UTF-8
+func encodeSanitized(reported *choirv1.Condition) []byte {
+	encoded, _ := proto.Marshal(livequality.Sanitize(reported)) // its texts are valid UTF-8
 	return encoded
 }
 
@@ -65,14 +65,14 @@ func (c Condition) Decode() *choirv1.Condition {
 	return out
 }
 
-// heardCondition says which condition a coordinator has of a node.
-type heardCondition struct {
+// conditionRef says which condition a coordinator has of a node.
+type conditionRef struct {
 	digest uint64
 	ago    time.Duration // since the poll that brought or confirmed it; 0 if there was no poll
 	at     string        // the coordinator; empty for this one
 }
 
-func (h heardCondition) isNewer(than heardCondition) bool {
+func (h conditionRef) isNewer(than conditionRef) bool {
 	return h.ago > 0 && (than.ago == 0 || h.ago < than.ago)
 }
 
@@ -81,9 +81,9 @@ func (h heardCondition) isNewer(than heardCondition) bool {
 // carried, and tells none before its first reply. One that begins anew and still tells none after
 // that has been downgraded.
 func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.PollRequest) {
-	var told Condition
+	var reported Condition
 	if req.Condition != nil {
-		told = conditionOf(encodeClean(req.Condition))
+		reported = conditionOf(encodeSanitized(req.Condition))
 	}
 	now := p.cfg.Now()
 	p.mu.Lock()
@@ -91,27 +91,27 @@ func (p *Tracker) NoteCondition(poll context.Context, node string, req *choirv1.
 	if poll.Err() != nil || req.Leaving && req.Condition == nil {
 		return
 	}
-	r := p.of(node)
+	r := p.recordOf(node)
 	if req.Condition == nil && protocol.NodeConditions.In(req.Protocol) {
-		anew := req.Report != nil &&
+		restarted := req.Report != nil &&
 			(r.reconnected || printable(req.Report.Version) != r.report.GetVersion())
-		if anew && r.awaited.IsZero() {
+		if restarted && r.awaited.IsZero() {
 			r.awaited = now
 		}
 		if r.awaited.IsZero() {
 			r.confirmed = now
 			return
 		}
-		if now.Sub(r.awaited) < conditionPatience {
+		if now.Sub(r.awaited) < firstConditionTimeout {
 			return
 		}
 	}
-	p.unsaved = p.unsaved || told.digest != r.condition.digest
-	r.condition, r.confirmed, r.reconnected, r.awaited = told, now, false, time.Time{}
+	p.unsaved = p.unsaved || reported.digest != r.condition.digest
+	r.condition, r.confirmed, r.reconnected, r.awaited = reported, now, false, time.Time{}
 }
 
-// OwnConditions returns what a peer asks for: the conditions of the first nodes, about a page.
-func (p *Tracker) OwnConditions(nodes []string) (page []*choirv1.NodeCondition) {
+// LocalConditions returns what a peer asks for: the conditions of the first nodes, about a page.
+func (p *Tracker) LocalConditions(nodes []string) (page []*choirv1.NodeCondition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	size := 0
@@ -133,7 +133,7 @@ func (p *Tracker) OwnConditions(nodes []string) (page []*choirv1.NodeCondition) 
 func (p *Tracker) Conditions(
 	ctx context.Context, s *state.State, fleet Statuses,
 ) map[string]Condition {
-	all, lacking := p.conditionsAtHand(s, fleet)
+	all, lacking := p.cachedConditions(s, fleet)
 	pages := make([][]*choirv1.NodeCondition, len(s.Coordinators))
 	var wg sync.WaitGroup
 	for i, peer := range s.Coordinators {
@@ -142,7 +142,7 @@ func (p *Tracker) Conditions(
 	wg.Wait()
 	for _, one := range slices.Concat(pages...) {
 		if one.Known {
-			all[one.Node] = cleaned(one.Condition)
+			all[one.Node] = sanitizedCondition(one.Condition)
 		}
 	}
 	p.mu.Lock()
@@ -151,9 +151,9 @@ func (p *Tracker) Conditions(
 	return all
 }
 
-// conditionsAtHand returns the best that needs no call, and by coordinator the nodes of which it
+// cachedConditions returns the best that needs no call, and by coordinator the nodes of which it
 // has a newer condition.
-func (p *Tracker) conditionsAtHand(
+func (p *Tracker) cachedConditions(
 	s *state.State, fleet Statuses,
 ) (all map[string]Condition, lacking map[string][]string) {
 	p.mu.Lock()
@@ -162,7 +162,7 @@ func (p *Tracker) conditionsAtHand(
 	for node, seen := range fleet {
 		member, known := s.Nodes[node]
 		if !known || member.Revoked || seen.condition.digest == 0 ||
-			seen.condition.ago > seen.Ago+longestUnconfirmed {
+			seen.condition.ago > seen.Ago+maxUnconfirmedAge {
 			continue
 		}
 		best, want := p.merged[node], seen.condition

@@ -30,7 +30,7 @@ type trackers struct {
 func newTrackers(t *testing.T) *trackers {
 	ts := &trackers{state: state.New(), now: time.Unix(2e9, 0)}
 	ts.state.Coordinators = []state.Coordinator{{Name: "c1"}, {Name: "c2"}}
-	ts.cfg = Config{Log: fixture.Quiet(), Now: func() time.Time { return ts.now }, Peers: ts,
+	ts.cfg = Config{Log: fixture.DiscardLogger(), Now: func() time.Time { return ts.now }, Peers: ts,
 		Dir: t.TempDir(), Gate: &disk.Gate{}, Box: fixture.NewBox(t)}
 	ts.c1, ts.c2 = New(ts.cfg), New(ts.cfg)
 	return ts
@@ -40,9 +40,9 @@ func (ts *trackers) AskResponsive(
 	_ context.Context, _ []state.Coordinator, req *choirv1.PresenceRequest,
 ) map[string]*choirv1.PresenceReply {
 	reply := &choirv1.PresenceReply{Protocol: protocol.Current,
-		Conditions: ts.c2.OwnConditions(req.Conditions)}
+		Conditions: ts.c2.LocalConditions(req.Conditions)}
 	if len(req.Conditions) == 0 {
-		ts.c2.Answer(req, reply)
+		ts.c2.FillReply(req, reply)
 	}
 	ts.fetched, ts.most = ts.fetched+len(reply.Conditions), max(ts.most, proto.Size(reply))
 	return map[string]*choirv1.PresenceReply{"c2": reply}
@@ -89,9 +89,9 @@ func TestAConditionEndsWhenItsNodePollsAnOlderCoordinator(t *testing.T) {
 func TestConditionsOfOtherCoordinatorsAreCleaned(t *testing.T) {
 	ts := newTrackers(t)
 	ts.poll(t.Context(), ts.c2, "a", telling("first"))
-	odd, _ := proto.Marshal(&choirv1.Condition{
+	outlier, _ := proto.Marshal(&choirv1.Condition{
 		Models: []*choirv1.ModelCondition{{Model: "b\nuy", Days: []uint32{1, 2}}}})
-	ts.c2.nodes["a"].condition = conditionOf(odd)
+	ts.c2.nodes["a"].condition = conditionOf(outlier)
 	for range 2 {
 		m := ts.merged()["a"].Decode().Models[0]
 		if m.Model != "buy" || m.Days != nil || ts.fetched != 1 {
@@ -126,13 +126,13 @@ func TestTheNewestConditionWins(t *testing.T) {
 	step("a goodbye elsewhere", ctx, ts.c1, goodbye, "second")
 	ts.c1.NoteConnection("a", true)
 	step("a start, before it knows what it may tell", ctx, ts.c1, telling(""), "second")
-	ts.now = ts.now.Add(conditionPatience)
+	ts.now = ts.now.Add(firstConditionTimeout)
 	step("minutes on a new connection without any", ctx, ts.c1, telling(""), "")
 	step("an upgrade", ctx, ts.c2, telling("third"), "third")
 	older := telling("")
 	older.Report.Version = "1"
 	step("the start of another program", ctx, ts.c2, older, "third")
-	ts.now = ts.now.Add(conditionPatience)
+	ts.now = ts.now.Add(firstConditionTimeout)
 	step("minutes of that program without any", ctx, ts.c2, older, "")
 	step("an upgrade", ctx, ts.c2, telling("fourth"), "fourth")
 	step("an old protocol", ctx, ts.c2, &choirv1.PollRequest{Protocol: protocol.V2}, "")

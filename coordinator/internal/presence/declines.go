@@ -30,30 +30,30 @@ const (
 // decline of each node and job. The reasons appear in the text with which a round is abandoned. A
 // round does not wait for nodes that declined.
 type Declines struct {
-	mu   sync.Mutex // guards the fields below
-	jobs map[string]map[string]decline
-	news chan struct{} // closed at the next decline
+	mu      sync.Mutex // guards the fields below
+	jobs    map[string]map[string]decline
+	changed chan struct{} // closed at the next decline
 }
 
 func newDeclines() Declines {
-	return Declines{jobs: map[string]map[string]decline{}, news: make(chan struct{})}
+	return Declines{jobs: map[string]map[string]decline{}, changed: make(chan struct{})}
 }
 
 type decline struct {
-	id     attempt.ID
-	reason *reasons.Reason
-	used   bool // the node has helped to unmask the round before
-	inARow int  // tasks of the job that it has declined, with this one
+	id          attempt.ID
+	reason      *reasons.Reason
+	unmasked    bool // the node has helped to unmask the round before
+	consecutive int  // tasks of the job that it has declined, with this one
 }
 
 // Note records what a node declined, for jobs that have not ended.
-func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
+func (d *Declines) Note(s *state.State, node string, reported []*choirv1.Decline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.jobs, func(job string, _ map[string]decline) bool {
 		return s.Jobs[job] == nil || s.Jobs[job].Ended()
 	})
-	for _, t := range told[:min(len(told), MaxDeclines)] {
+	for _, t := range reported[:min(len(reported), MaxDeclines)] {
 		key := attempt.Of(t.Key)
 		if j := s.Jobs[key.Job]; j == nil || j.Ended() {
 			continue
@@ -64,23 +64,23 @@ func (d *Declines) Note(s *state.State, node string, told []*choirv1.Decline) {
 		inARow := d.jobs[key.Job][node].countWith(s.Jobs[key.Job], node, key)
 		d.jobs[key.Job][node] = decline{key, sanitize(t.Reason, t.Cause), t.Used, inARow}
 	}
-	close(d.news)
-	d.news = make(chan struct{})
+	close(d.changed)
+	d.changed = make(chan struct{})
 }
 
 // Changed returns a channel that is closed at the next decline.
 func (d *Declines) Changed() <-chan struct{} {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.news
+	return d.changed
 }
 
 // Nodes lists the nodes that declined an attempt.
 func (d *Declines) Nodes(key attempt.ID) (nodes []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for node, told := range d.jobs[key.Job] {
-		if told.id == key {
+	for node, reported := range d.jobs[key.Job] {
+		if reported.id == key {
 			nodes = append(nodes, node)
 		}
 	}
@@ -91,8 +91,8 @@ func (d *Declines) Nodes(key attempt.ID) (nodes []string) {
 func (d *Declines) unmasked(key attempt.ID) (nodes []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for node, told := range d.jobs[key.Job] {
-		if told.id == key && told.used {
+	for node, reported := range d.jobs[key.Job] {
+		if reported.id == key && reported.unmasked {
 			nodes = append(nodes, node)
 		}
 	}
@@ -104,8 +104,8 @@ func (d *Declines) reasons(key attempt.ID) (out []*choirv1.NodeDecline) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(d.jobs[key.Job])) {
-		if told := d.jobs[key.Job][node]; told.id == key && len(out) < MaxDeclines {
-			out = append(out, NodeDecline(node, told.reason))
+		if reported := d.jobs[key.Job][node]; reported.id == key && len(out) < MaxDeclines {
+			out = append(out, NodeDecline(node, reported.reason))
 		}
 	}
 	return out
@@ -166,9 +166,9 @@ func (p *Tracker) Declined(
 	}
 	p.Declines.mu.Lock()
 	defer p.Declines.mu.Unlock()
-	for node, told := range p.Declines.jobs[id.Job] {
-		if told.id == id {
-			declined[node] = told.reason
+	for node, reported := range p.Declines.jobs[id.Job] {
+		if reported.id == id {
+			declined[node] = reported.reason
 		}
 	}
 	return declined
@@ -208,8 +208,8 @@ func (p *Tracker) WhyDeclined(
 	return reasons.Join(parts...)
 }
 
-// Refusers returns a function that reports whether a node has declined an attempt or been revoked.
-func (d *Declines) Refusers(
+// DeclinedFunc returns a function that reports whether a node has declined an attempt or been revoked.
+func (d *Declines) DeclinedFunc(
 	s *state.State, key attempt.ID, declinedElsewhere []string,
 ) func(node string) bool {
 	declined := map[string]bool{}

@@ -8,8 +8,8 @@ import (
 	"choir.example/coordinator/state"
 )
 
-// leastDeclines in a row mean that a node takes no part in a job. Fewer happen in ordinary life.
-const leastDeclines = 3
+// minConsecutiveDeclines in a row mean that a node takes no part in a job. Fewer happen in ordinary life.
+const minConsecutiveDeclines = 3
 
 // Declining counts the nodes that are present here, but take part in none of the running jobs that
 // may invite them: they say that they are unfit, or have declined their last three tasks. It asks
@@ -49,7 +49,7 @@ func (p *Tracker) Declining(s *state.State) int {
 	return len(wanted)
 }
 
-// persistent returns for each node the jobs whose last leastDeclines tasks it has declined. A task
+// persistent returns for each node the jobs whose last minConsecutiveDeclines tasks it has declined. A task
 // of an attempt that is still open does not speak against that.
 func (d *Declines) persistent(s *state.State) map[string][]string {
 	d.mu.Lock()
@@ -57,8 +57,8 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 	out := map[string][]string{}
 	for job, nodes := range d.jobs {
 		j := s.Jobs[job]
-		for node, told := range nodes {
-			if j != nil && told.inARow >= leastDeclines && told.isLatest(j, node, idOf(j, j.Active())) {
+		for node, reported := range nodes {
+			if j != nil && reported.consecutive >= minConsecutiveDeclines && reported.isLatest(j, node, idOf(j, j.Active())) {
 				out[node] = append(out[node], job)
 			}
 		}
@@ -71,9 +71,9 @@ func (d *Declines) persistent(s *state.State) map[string][]string {
 func (d decline) countWith(j *state.Job, node string, id attempt.ID) int {
 	switch {
 	case d.id == id:
-		return d.inARow
-	case d.inARow > 0 && d.isLatest(j, node, id):
-		return d.inARow + 1
+		return d.consecutive
+	case d.consecutive > 0 && d.isLatest(j, node, id):
+		return d.consecutive + 1
 	}
 	return 1
 }

@@ -26,8 +26,8 @@ func TestANodeThatDeclinesThreeTasksInARowTakesNoPart(t *testing.T) {
 			case 'o':
 				r.Phase = state.PhaseOpen
 			case 'd':
-				told := &choirv1.Decline{Key: r.Key("j")}
-				p.Declines.Note(s, "a", []*choirv1.Decline{told, told}) // a repetition counts once
+				reported := &choirv1.Decline{Key: r.Key("j")}
+				p.Declines.Note(s, "a", []*choirv1.Decline{reported, reported}) // a repetition counts once
 			}
 			if got := p.Declining(s); got != int(want[i]-'0') {
 				t.Errorf("after %s: %d", rounds[:i+1], got)

@@ -35,9 +35,9 @@ func (t *taskProgress) set(p *choirv1.Progress, advanced bool, now time.Time) {
 	}
 }
 
-// reported records what a node says in a poll. A node that computes advances as long as it says so.
+// recordPoll records what a node says in a poll. A node that computes advances as long as it says so.
 // Whether an upload advances, the receiving coordinator knows.
-func (t *taskProgress) reported(p *choirv1.Progress, now time.Time) {
+func (t *taskProgress) recordPoll(p *choirv1.Progress, now time.Time) {
 	t.begin(p.Key, now)
 	switch same := p.Stage == t.last.Stage; p.Stage {
 	case choirv1.Stage_STAGE_COMPUTING, choirv1.Stage_STAGE_TRAINER:
@@ -64,7 +64,7 @@ func (p *Tracker) NoteReceived(node string, upload *choirv1.Progress) {
 	now := p.cfg.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t := &p.of(node).task
+	t := &p.recordOf(node).task
 	t.begin(upload.Key, now)
 	t.set(upload, upload.Done > t.received, now)
 	t.received = max(t.received, upload.Done)
@@ -75,14 +75,14 @@ func (p *Tracker) NoteWait(node string, upload *choirv1.Progress) {
 	now := p.cfg.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t := &p.of(node).task
+	t := &p.recordOf(node).task
 	t.begin(upload.Key, now)
 	t.set(upload, true, now)
 	t.received = upload.Done
 }
 
-// maxSlow is the most slow nodes that a status names.
-const maxSlow = 16
+// maxSlowNodes is the most slow nodes that a status names.
+const maxSlowNodes = 16
 
 // Slow returns the least advanced of the silent nodes for which an attempt waits, and the number of
 // all. The attempt has been open for the given time. Slow changes silent.
@@ -90,17 +90,17 @@ func (p *Tracker) Slow(
 	ctx context.Context, s *state.State, id attempt.ID, open time.Duration, silent []string,
 ) (slow []*choirv1.SlowNode, all uint32) {
 	view := p.surveyCohort(ctx, s, id, open)
-	for _, node := range slices.DeleteFunc(silent, p.Declines.Refusers(s, id, view.declined)) {
+	for _, node := range slices.DeleteFunc(silent, p.Declines.DeclinedFunc(s, id, view.declined)) {
 		one := view.nodes[node]
-		told := &choirv1.SlowNode{Node: node, Away: one.Left && !one.Resting}
+		reported := &choirv1.SlowNode{Node: node, Away: one.Left && !one.Resting}
 		if at := attempt.Of(one.Progress.GetKey()); at.Job != id.Job || at == id { // not an earlier round
-			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
+			reported.Progress, reported.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}
-		slow = append(slow, told)
+		slow = append(slow, reported)
 	}
 	slices.SortStableFunc(slow, func(a, b *choirv1.SlowNode) int {
 		return cmp.Or(cmp.Compare(a.Progress.GetStage(), b.Progress.GetStage()),
 			cmp.Compare(a.Progress.GetDone(), b.Progress.GetDone()))
 	})
-	return slow[:min(len(slow), maxSlow)], uint32(len(slow))
+	return slow[:min(len(slow), maxSlowNodes)], uint32(len(slow))
 }

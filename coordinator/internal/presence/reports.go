@@ -23,19 +23,19 @@ func (p *Tracker) NoteReport(
 	if poll.Err() != nil {
 		return
 	}
-	r := p.of(node)
+	r := p.recordOf(node)
 	r.expires = expires.UnixMilli()
 	if report != nil {
-		r.report = cleanReport(report)
+		r.report = sanitizeReport(report)
 	} else if !protocol.NodeReports.In(r.protocol) { // it may have been downgraded
 		r.report = nil
 	}
 }
 
-// cleanReport returns a copy of bounded size that is safe to print.
-func cleanReport(r *choirv1.NodeReport) *choirv1.NodeReport {
+// sanitizeReport returns a copy of bounded size that is safe to print.
+func sanitizeReport(r *choirv1.NodeReport) *choirv1.NodeReport {
 	out := &choirv1.NodeReport{Version: printable(r.Version), Predicts: r.Predicts,
-		Damage: printable(r.Damage), Mended: r.Mended, OddColumns: cleanOdd(r.OddColumns)}
+		Damage: printable(r.Damage), Mended: r.Mended, OddColumns: sanitizeOutliers(r.OddColumns)}
 	out.Trouble, out.TroubleCause = reasonpb.Encode(sanitize(r.Trouble, r.TroubleCause))
 	for _, m := range r.Models[:min(len(r.Models), maxModels)] {
 		clean := &choirv1.ModelReport{Model: printable(m.Model),

@@ -47,9 +47,9 @@ func (p *responseTimes) note(s *state.State, step timedStep, nodes []string, nee
 	}
 }
 
-// cut raises the response times of nodes that a round stopped waiting for, so that a node that has
+// recordTimeout raises the response times of nodes that a round stopped waiting for, so that a node that has
 // become slower gets a longer chance next time.
-func (p *responseTimes) cut(step timedStep, nodes []string, waited time.Duration) {
+func (p *responseTimes) recordTimeout(step timedStep, nodes []string, waited time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, node := range nodes {
@@ -67,7 +67,7 @@ func (p *responseTimes) waitLimit(
 ) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	most := minimumWait
+	most := minWait
 	for _, node := range nodes {
 		needed, known := p.byJob[step.job][responseKey{step, node}]
 		if !known {

@@ -17,7 +17,7 @@ type Status struct {
 	Resting  bool            // it is connected, but takes no tasks now, as outside its hours
 	Unfit    *reasons.Reason // why it cannot take part in the job in question
 	Spent    bool            // the reason is that its own privacy budget ran out during the job
-	Recalled bool            // an earlier process heard it, this one did not
+	Restored bool            // an earlier process heard it, this one did not
 
 	Preparing bool // Unfit ends by itself
 
@@ -26,7 +26,7 @@ type Status struct {
 	Report    *choirv1.NodeReport // its latest; nil before protocol 3
 	Expires   int64               // end of its certificate, Unix milliseconds; 0 if unknown
 	reportAgo time.Duration       // since the poll that told both
-	condition heardCondition
+	condition conditionRef
 
 	Progress *choirv1.Progress // with its latest task; nil if unknown
 	Stalled  time.Duration     // time since that advanced
@@ -44,14 +44,14 @@ func (s Statuses) Present(node string) bool {
 	return known && one.Present()
 }
 
-// add merges what another coordinator knows of a node. The most recent call counts. But a node may
+// merge merges what another coordinator knows of a node. The most recent call counts. But a node may
 // poll one coordinator and upload to another, so each may know what the other does not.
-func (s Statuses) add(node string, other Status) {
+func (s Statuses) merge(node string, other Status) {
 	own, known := s[node]
 	if !known || other.Ago < own.Ago || other.Ago == own.Ago && own.Left {
 		own, other = other, own
 	}
-	if other.knowsProgressBetter(own) {
+	if other.hasNewerProgress(own) {
 		own.Progress, own.Stalled = other.Progress, other.Stalled
 	}
 	if other.Expires > 0 && (own.Expires == 0 || other.reportAgo < own.reportAgo) {
@@ -64,9 +64,9 @@ func (s Statuses) add(node string, other Status) {
 	s[node] = own
 }
 
-// knowsProgressBetter reports whether a status has later progress than another. That a node got
+// hasNewerProgress reports whether a status has later progress than another. That a node got
 // the same task again says less than how far it was.
-func (s Status) knowsProgressBetter(than Status) bool {
+func (s Status) hasNewerProgress(than Status) bool {
 	if s.Progress == nil || than.Progress == nil {
 		return s.Progress != nil
 	}

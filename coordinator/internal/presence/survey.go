@@ -27,7 +27,7 @@ func (p *Tracker) Survey(
 	all := p.Recent(p.cfg.Now(), within, job)
 	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Job: job, SeenMs: uint64(within / time.Millisecond)}) {
-		all.take(peer, reply)
+		all.mergeReply(peer, reply)
 	}
 	all.dropOutdated(s.Jobs[job])
 	all.markBroken(s.Jobs[job])
@@ -58,10 +58,10 @@ func (p *Tracker) PresentNodes(ctx context.Context, s *state.State) map[string]u
 
 // Fleet asks all coordinators for every node that they remember, with its report.
 func (p *Tracker) Fleet(ctx context.Context, s *state.State) Statuses {
-	all := p.Recent(p.cfg.Now(), Remembered, "")
+	all := p.Recent(p.cfg.Now(), Retention, "")
 	for peer, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
-		&choirv1.PresenceRequest{Reports: true, SeenMs: uint64(Remembered / time.Millisecond)}) {
-		all.take(peer, reply)
+		&choirv1.PresenceRequest{Reports: true, SeenMs: uint64(Retention / time.Millisecond)}) {
+		all.mergeReply(peer, reply)
 	}
 	return all
 }
@@ -84,10 +84,10 @@ func (p *Tracker) surveyCohort(
 		&choirv1.PresenceRequest{Declined: id.Key(), Job: id.Job,
 			SeenMs: uint64(within / time.Millisecond)}) {
 		v.declined = append(v.declined, reply.Declining...)
-		v.nodes.take(peer, reply)
+		v.nodes.mergeReply(peer, reply)
 	}
 	for name, one := range v.nodes {
-		if one.Left && (one.Recalled || one.Ago > within || p.cfg.Experiment) {
+		if one.Left && (one.Restored || one.Ago > within || p.cfg.Experiment) {
 			one.Left = false
 			v.nodes[name] = one
 		}
@@ -95,8 +95,8 @@ func (p *Tracker) surveyCohort(
 	return v
 }
 
-// Answer adds to a reply what another coordinator asks about nodes and their declines.
-func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceReply) {
+// FillReply adds to a reply what another coordinator asks about nodes and their declines.
+func (p *Tracker) FillReply(req *choirv1.PresenceRequest, reply *choirv1.PresenceReply) {
 	if req.Declined != nil {
 		id := attempt.Of(req.Declined)
 		reply.Used, reply.Declined = p.Declines.unmasked(id), p.Declines.reasons(id)
@@ -104,50 +104,50 @@ func (p *Tracker) Answer(req *choirv1.PresenceRequest, reply *choirv1.PresenceRe
 	}
 	within := time.Duration(req.SeenMs) * time.Millisecond
 	for name, one := range p.Recent(p.cfg.Now(), within, req.Job) {
-		if req.Declined != nil && one.Recalled {
+		if req.Declined != nil && one.Restored {
 			continue // an earlier process heard the node, so that says nothing about this attempt
 		}
-		told := &choirv1.Sighting{
+		reported := &choirv1.Sighting{
 			Node: name, AgoMs: uint64((one.Ago + time.Millisecond - 1) / time.Millisecond),
 			Protocol: one.Protocol, Working: one.Working, Left: one.Left,
 			Spent: one.Spent, Resting: one.Resting, UnfitTerms: []byte(one.unfitTerms),
 			Preparing: one.Preparing,
 		}
-		told.Unfit, told.UnfitCause = reasonpb.Encode(one.Unfit)
+		reported.Unfit, reported.UnfitCause = reasonpb.Encode(one.Unfit)
 		if req.Job != "" {
-			told.Progress, told.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
+			reported.Progress, reported.StalledMs = one.Progress, uint64(one.Stalled/time.Millisecond)
 		}
 		if req.Reports {
-			told.Report, told.CertificateExpiresMs = one.Report, one.Expires
-			told.ReportAgoMs = uint64(one.reportAgo.Milliseconds())
-			told.ConditionDigest = one.condition.digest
-			told.ConditionAgoMs = uint64(one.condition.ago.Milliseconds())
+			reported.Report, reported.CertificateExpiresMs = one.Report, one.Expires
+			reported.ReportAgoMs = uint64(one.reportAgo.Milliseconds())
+			reported.ConditionDigest = one.condition.digest
+			reported.ConditionAgoMs = uint64(one.condition.ago.Milliseconds())
 		}
-		reply.Sightings = append(reply.Sightings, told)
+		reply.Sightings = append(reply.Sightings, reported)
 		if one.Present() {
 			reply.Nodes = append(reply.Nodes, name) // older coordinators read this
 		}
 	}
 }
 
-// take merges everything that another coordinator knows.
-func (s Statuses) take(peer string, reply *choirv1.PresenceReply) {
+// mergeReply merges everything that another coordinator knows.
+func (s Statuses) mergeReply(peer string, reply *choirv1.PresenceReply) {
 	for _, x := range reply.Sightings {
-		s.add(x.Node, Status{
+		s.merge(x.Node, Status{
 			Ago: time.Duration(x.AgoMs) * time.Millisecond, Protocol: protocol.Of(x.Protocol),
 			Working: x.Working, Left: x.Left, Spent: x.Spent,
 			Unfit:  sanitize(x.Unfit, x.UnfitCause),
 			Report: x.Report, Expires: x.CertificateExpiresMs, Resting: x.Resting,
 			unfitTerms: string(x.UnfitTerms), Preparing: x.Preparing,
 			reportAgo: time.Duration(x.ReportAgoMs) * time.Millisecond,
-			condition: heardCondition{x.ConditionDigest,
+			condition: conditionRef{x.ConditionDigest,
 				time.Duration(x.ConditionAgoMs) * time.Millisecond, peer},
 			Progress: x.Progress, Stalled: time.Duration(x.StalledMs) * time.Millisecond,
 		})
 	}
 	if reply.Protocol == 0 { // older coordinators only list the present nodes
 		for _, name := range reply.Nodes {
-			s.add(name, Status{Protocol: protocol.Oldest})
+			s.merge(name, Status{Protocol: protocol.Oldest})
 		}
 	}
 }

@@ -23,21 +23,21 @@ func TestAbsent(t *testing.T) {
 	before := func(d time.Duration) time.Time { return now.Add(-d) }
 	for _, tt := range []struct {
 		name   string
-		record record
+		record nodeRecord
 		open   time.Duration
 		absent bool
 	}{
-		{"it works", record{last: before(10 * time.Minute), open: 1}, 10 * time.Minute, false},
+		{"it works", nodeRecord{last: before(10 * time.Minute), open: 1}, 10 * time.Minute, false},
 		{"its machine was switched off while it worked",
-			record{last: before(10 * time.Minute), ended: before(time.Minute)}, 10 * time.Minute, true},
+			nodeRecord{last: before(10 * time.Minute), ended: before(time.Minute)}, 10 * time.Minute, true},
 		{"its connection ended a moment ago",
-			record{last: before(10 * time.Minute), ended: before(time.Second)}, 10 * time.Minute, false},
+			nodeRecord{last: before(10 * time.Minute), ended: before(time.Second)}, 10 * time.Minute, false},
 		{"it was here before, and got its task elsewhere",
-			record{last: before(11 * time.Minute), ended: before(11 * time.Minute)}, 10 * time.Minute,
+			nodeRecord{last: before(11 * time.Minute), ended: before(11 * time.Minute)}, 10 * time.Minute,
 			false},
-		{"this coordinator has started since", record{last: before(time.Minute),
-			ended: before(time.Minute), recalled: true}, 10 * time.Minute, false},
-		{"gRPC closed its connection", record{last: before(40 * time.Minute),
+		{"this coordinator has started since", nodeRecord{last: before(time.Minute),
+			ended: before(time.Minute), restored: true}, 10 * time.Minute, false},
+		{"gRPC closed its connection", nodeRecord{last: before(40 * time.Minute),
 			ended: before(10 * time.Minute)}, 40 * time.Minute, false},
 	} {
 		p := New(Config{Now: func() time.Time { return now }, Peers: peers{}})
@@ -55,7 +55,7 @@ func TestLatestReportCounts(t *testing.T) {
 	polled := Status{Ago: time.Second, Report: &choirv1.NodeReport{Version: "new"}, Expires: 2}
 	for _, pair := range [][2]Status{{uploaded, polled}, {polled, uploaded}} {
 		all := Statuses{"a": pair[0]}
-		all.add("a", pair[1])
+		all.merge("a", pair[1])
 		if all["a"].Ago != 0 || all["a"].Report.Version != "new" {
 			t.Errorf("%+v", all)
 		}
@@ -71,7 +71,7 @@ func (all peers) AskResponsive(
 	replies := map[string]*choirv1.PresenceReply{}
 	for name, p := range all {
 		replies[name] = &choirv1.PresenceReply{Protocol: protocol.Current}
-		p.Answer(req, replies[name])
+		p.FillReply(req, replies[name])
 	}
 	return replies
 }
@@ -157,7 +157,7 @@ func TestDeclinesAreMerged(t *testing.T) {
 		if got := here.Unmasked(t.Context(), s, id); !slices.Equal(got, []string{"c"}) {
 			t.Errorf("unmasked by %v", got)
 		}
-		p := here.Await(Step{Attempt: id})
+		p := here.BeginStep(Step{Attempt: id})
 		p.Refresh(t.Context(), s, 0, time.Now())
 		if lost := p.Lost(s); !lost("a") || !lost("c") || lost("d") {
 			t.Errorf("lost are a: %t, c: %t, d: %t", lost("a"), lost("c"), lost("d"))

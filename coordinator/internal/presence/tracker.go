@@ -37,8 +37,8 @@ const (
 	returnTrips  = 5
 	// MoveTime is the time within which a node finds another coordinator.
 	MoveTime = 3 * time.Second
-	// Remembered is how long a coordinator remembers a node.
-	Remembered = 365 * 24 * time.Hour
+	// Retention is how long a coordinator remembers a node.
+	Retention = 365 * 24 * time.Hour
 	// gRPC closes a connection without calls after this time, even if the node is alive.
 	idleClose = 30 * time.Minute
 )
@@ -67,7 +67,7 @@ type Tracker struct {
 	connections   atomic.Int64 // of all nodes
 
 	mu        sync.Mutex // guards the fields below
-	nodes     map[string]*record
+	nodes     map[string]*nodeRecord
 	merged    map[string]Condition // what Conditions returned last
 	unsaved   bool                 // a condition has changed since they were saved
 	savedAt   time.Time
@@ -76,11 +76,11 @@ type Tracker struct {
 
 // New returns a Tracker that knows no node. Load adds those of an earlier process.
 func New(cfg Config) *Tracker {
-	return &Tracker{cfg: cfg, Declines: newDeclines(), nodes: map[string]*record{}}
+	return &Tracker{cfg: cfg, Declines: newDeclines(), nodes: map[string]*nodeRecord{}}
 }
 
-// record is what a Tracker keeps of a node.
-type record struct {
+// nodeRecord is what a Tracker keeps of a node.
+type nodeRecord struct {
 	calls     int       // calls under way
 	exchanges int       // those of them that belong to masked rounds
 	open      int       // open connections
@@ -90,7 +90,7 @@ type record struct {
 	working   string
 	leaving   bool                      // it said goodbye, or takes no tasks now
 	resting   bool                      // its last poll said that it takes no tasks now
-	recalled  bool                      // an earlier process heard it, this one did not
+	restored  bool                      // an earlier process heard it, this one did not
 	unfit     map[string]*choirv1.Unfit // by job: why it cannot take part
 	report    *choirv1.NodeReport
 	expires   int64         // as in Status
@@ -104,11 +104,11 @@ type record struct {
 	awaited     time.Time // since when it has polled anew without any; zero if it has not
 }
 
-// of returns a node's record. p.mu must be held.
-func (p *Tracker) of(node string) *record {
+// recordOf returns a node's record. p.mu must be held.
+func (p *Tracker) recordOf(node string) *nodeRecord {
 	r := p.nodes[node]
 	if r == nil {
-		r = &record{}
+		r = &nodeRecord{}
 		p.nodes[node] = r
 	}
 	return r
@@ -118,9 +118,9 @@ func (p *Tracker) of(node string) *record {
 func (p *Tracker) BeginCall(node string) (done func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.of(node)
+	r := p.recordOf(node)
 	r.calls++
-	r.working, r.leaving, r.recalled = "", false, false
+	r.working, r.leaving, r.restored = "", false, false
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -134,8 +134,8 @@ func (p *Tracker) BeginCall(node string) (done func()) {
 func (p *Tracker) BeginExchange(node string) (done func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.of(node)
-	r.calls, r.exchanges, r.recalled = r.calls+1, r.exchanges+1, false
+	r := p.recordOf(node)
+	r.calls, r.exchanges, r.restored = r.calls+1, r.exchanges+1, false
 	// it may have polled only elsewhere
 	r.protocol = max(r.protocol, protocol.SecureAggregation.Version())
 	return func() {
@@ -150,13 +150,13 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 	now := p.cfg.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.of(node)
+	r := p.recordOf(node)
 	r.protocol, r.unfit, r.polled = protocol.Of(req.Protocol), nil, now
 	r.leaving = req.Leaving || req.Resting && req.Working == nil
 	r.resting = req.Resting && !req.Leaving
 	r.roundTrip = min(time.Duration(req.RoundTripMs)*time.Millisecond, Window/returnTrips)
 	if req.Working != nil {
-		r.task.reported(req.Working, now)
+		r.task.recordPoll(req.Working, now)
 	}
 	for _, u := range req.Unfit[:min(len(req.Unfit), MaxDeclines)] {
 		if r.unfit == nil {
@@ -173,7 +173,7 @@ func (p *Tracker) NotePoll(node string, req *choirv1.PollRequest) {
 func (p *Tracker) NoteTask(node string, key *choirv1.RoundKey) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.of(node)
+	r := p.recordOf(node)
 	r.working = key.Job
 	if r.report != nil { // older nodes report no progress
 		r.task.begin(key, p.cfg.Now())
@@ -183,14 +183,16 @@ func (p *Tracker) NoteTask(node string, key *choirv1.RoundKey) {
 // NodeLoad is the time that one node may cost a busy coordinator in a round.
 const NodeLoad = 5 * time.Millisecond
 
-// Busy returns how long an answer may take if all connected nodes call at once.
-func (p *Tracker) Busy() time.Duration { return time.Duration(p.connections.Load()) * NodeLoad }
+// WorstCaseLatency returns how long an answer may take if all connected nodes call at once.
+func (p *Tracker) WorstCaseLatency() time.Duration {
+	return time.Duration(p.connections.Load()) * NodeLoad
+}
 
 // NoteConnection records that a node's connection begins or ends.
 func (p *Tracker) NoteConnection(node string, connected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.of(node)
+	r := p.recordOf(node)
 	if connected {
 		r.reconnected = r.reconnected || r.open == 0
 		r.open++
@@ -211,12 +213,12 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 	for name, r := range p.nodes {
 		s := Status{Protocol: protocol.Of(r.protocol), Working: r.working,
 			Left:  r.leaving && r.exchanges == 0,
-			Unfit: reasonpb.Of(r.unfit[job]), Spent: r.unfit[job].GetSpent(), Recalled: r.recalled,
+			Unfit: reasonpb.Of(r.unfit[job]), Spent: r.unfit[job].GetSpent(), Restored: r.restored,
 			unfitTerms: string(r.unfit[job].GetTerms()), Preparing: r.unfit[job].GetPreparing(),
 			Report: r.report, Expires: r.expires, reportAgo: max(now.Sub(r.polled), 0)}
 		s.Progress, s.Stalled = r.task.at(now)
 		if !r.confirmed.IsZero() {
-			s.condition = heardCondition{digest: r.condition.digest,
+			s.condition = conditionRef{digest: r.condition.digest,
 				ago: max(now.Sub(r.confirmed), time.Millisecond)}
 		}
 		gone := false
@@ -228,7 +230,7 @@ func (p *Tracker) Recent(now time.Time, within time.Duration, job string) Status
 		s.Left, s.Resting = s.Left || gone, r.resting && !gone && s.Ago <= Window
 		if s.Ago <= max(within, Window) {
 			set[name] = s
-		} else if s.Ago > Remembered && r.open == 0 {
+		} else if s.Ago > Retention && r.open == 0 {
 			delete(p.nodes, name)
 		}
 	}

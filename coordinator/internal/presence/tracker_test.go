@@ -92,7 +92,7 @@ func TestHowLongANodeIsPresent(t *testing.T) {
 // After a restart nodes are known with their reports, but they are absent until they call.
 func TestRestartRemembersNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := Config{Log: fixture.Quiet(), Now: time.Now, Dir: t.TempDir(), Gate: &disk.Gate{},
+		cfg := Config{Log: fixture.DiscardLogger(), Now: time.Now, Dir: t.TempDir(), Gate: &disk.Gate{},
 			Box: fixture.NewBox(t)}
 		p := New(cfg)
 		call(p, "a", &choirv1.PollRequest{Protocol: protocol.V3})
@@ -107,7 +107,7 @@ func TestRestartRemembersNodes(t *testing.T) {
 			return p.Recent(time.Now(), time.Hour, "")
 		}
 		a := restart()["a"]
-		if a.Present() || !a.Recalled || a.Ago != 10*time.Second || a.Report.GetVersion() != "1.2" {
+		if a.Present() || !a.Restored || a.Ago != 10*time.Second || a.Report.GetVersion() != "1.2" {
 			t.Errorf("after a restart: %+v", a)
 		}
 		if err := os.WriteFile(filepath.Join(cfg.Dir, seenFile), []byte("damaged"), 0o600); err != nil {

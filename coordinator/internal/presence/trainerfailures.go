@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	failuresKept    = time.Hour // how long a trainer's last lines stay in memory
-	maxFailures     = 8         // nodes of a job whose lines are kept
-	maxFailureLines = 11        // ten of output, and the error
+	failureRetention = time.Hour // how long a trainer's last lines stay in memory
+	maxFailures      = 8         // nodes of a job whose lines are kept
+	maxFailureLines  = 11        // ten of output, and the error
 )
 
 // trainerFailures has the last lines of failed trainers. They may hold rows, so nothing may save or
@@ -31,8 +31,8 @@ type jobFailures struct {
 
 // NoteTrainerFailures keeps the lines that a node sends with its declines. The job may have ended,
 // because the declines of other nodes can end it.
-func (p *Tracker) NoteTrainerFailures(s *state.State, node string, told []*choirv1.Decline) {
-	for _, d := range told[:min(len(told), MaxDeclines)] {
+func (p *Tracker) NoteTrainerFailures(s *state.State, node string, reported []*choirv1.Decline) {
+	for _, d := range reported[:min(len(reported), MaxDeclines)] {
 		if len(d.TrainerLines) > 0 && s.Jobs[d.Key.GetJob()] != nil {
 			p.keepFailure(d.Key.Job, &choirv1.TrainerFailure{Node: node, Round: d.Key.Round,
 				HeardMs: p.cfg.Now().UnixMilli(), Lines: d.TrainerLines})
@@ -48,7 +48,7 @@ func (p *Tracker) keepFailure(job string, f *choirv1.TrainerFailure) {
 		all.jobs = map[string]*jobFailures{}
 	}
 	if all.jobs[job] == nil {
-		all.jobs[job] = &jobFailures{expiry: time.AfterFunc(failuresKept, func() { p.expire(job) })}
+		all.jobs[job] = &jobFailures{expiry: time.AfterFunc(failureRetention, func() { p.expire(job) })}
 	}
 	all.jobs[job].latest = withFailure(all.jobs[job].latest, f)
 }
@@ -61,8 +61,8 @@ func (p *Tracker) expire(job string) {
 	of := all.jobs[job]
 	for ; len(of.latest) > 0; of.latest = slices.Delete(of.latest, 0, 1) {
 		age := p.cfg.Now().Sub(time.UnixMilli(of.latest[0].HeardMs))
-		if age >= 0 && age < failuresKept { // a clock that was set back prolongs nothing
-			of.expiry.Reset(failuresKept - age)
+		if age >= 0 && age < failureRetention { // a clock that was set back prolongs nothing
+			of.expiry.Reset(failureRetention - age)
 			return
 		}
 	}
@@ -94,8 +94,8 @@ func withFailure(
 	return slices.Delete(list, 0, max(0, len(list)-maxFailures))
 }
 
-// OwnTrainerFailures returns the failures in a job that this coordinator has heard of.
-func (p *Tracker) OwnTrainerFailures(job string) []*choirv1.TrainerFailure {
+// LocalTrainerFailures returns the failures in a job that this coordinator has heard of.
+func (p *Tracker) LocalTrainerFailures(job string) []*choirv1.TrainerFailure {
 	p.failures.mu.Lock()
 	defer p.failures.mu.Unlock()
 	if of := p.failures.jobs[job]; of != nil {
@@ -108,7 +108,7 @@ func (p *Tracker) OwnTrainerFailures(job string) []*choirv1.TrainerFailure {
 func (p *Tracker) TrainerFailures(
 	ctx context.Context, s *state.State, job string,
 ) []*choirv1.TrainerFailure {
-	all := p.OwnTrainerFailures(job)
+	all := p.LocalTrainerFailures(job)
 	for _, reply := range p.cfg.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Job: job, TrainerFailures: true}) {
 		for _, f := range reply.TrainerFailures {

@@ -32,7 +32,7 @@ func TestTrainerLinesLeaveMemoryAfterAnHour(t *testing.T) {
 		for _, want := range []string{"b1 a2 ", "a2 ", "a2 ", ""} { // after 55, 70, 85, 100 minutes
 			time.Sleep(15*time.Minute + time.Second)
 			synctest.Wait()
-			if got := describeFailures(p.OwnTrainerFailures("job")); got != want {
+			if got := describeFailures(p.LocalTrainerFailures("job")); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
@@ -51,7 +51,7 @@ func TestTrainerLinesAreBoundedAndPrintable(t *testing.T) {
 		p.NoteTrainerFailures(s, "y", failed("job", 1))
 		p.NoteTrainerFailures(s, "z", append(failed("unknown", 1, "x"),
 			&choirv1.Decline{TrainerLines: lines}))
-		all := p.OwnTrainerFailures("job")
+		all := p.LocalTrainerFailures("job")
 		if got := describeFailures(all); got != "m1 n1 o1 p1 q1 r1 s1 t1 " || len(p.failures.jobs) != 1 {
 			t.Fatalf("it keeps %q, and %d jobs", got, len(p.failures.jobs))
 		}

@@ -51,10 +51,10 @@ func encodeReason(s *state.State, r *reasons.Reason) (string, *choirv1.Reason) {
 	return strings.ToValidUTF8(text[:min(len(text), state.MaxReason)], ""), cause
 }
 
-// excusedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.
-type excusedError struct {
+// uncountedError abandons an attempt that does not count as failed; see choirv1.AbandonRound.
+type uncountedError struct {
 	*abandonError
 	waits, skip, wrapped bool
 }
 
-func (e *excusedError) Unwrap() error { return e.abandonError }
+func (e *uncountedError) Unwrap() error { return e.abandonError }

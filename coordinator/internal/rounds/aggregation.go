@@ -29,57 +29,57 @@ type aggregation interface {
 // aggregationOf returns the aggregation of a job's active round.
 func (rs *Rounds) aggregationOf(job string, r *state.Round) aggregation {
 	s := rs.Replica.State()
-	a := ledAttempt{rs, job, r, s.Jobs[job].MustSpec(), s.Jobs[job].Declared()}
+	a := leaderAttempt{rs, job, r, s.Jobs[job].MustSpec(), s.Jobs[job].Declared()}
 	if r.Masks != nil {
-		return masked{a, rs.setupOf(s, job, r)}
+		return maskedAggregation{a, rs.setupOf(s, job, r)}
 	}
-	return plain{a}
+	return plainAggregation{a}
 }
 
-// ledAttempt is an attempt that this coordinator leads.
-type ledAttempt struct {
+// leaderAttempt is an attempt that this coordinator leads.
+type leaderAttempt struct {
 	*Rounds
 	job      string
-	found    *state.Round // as it was when this leader took it up
+	initial  *state.Round // as it was when this leader took it up
 	spec     *choirv1.JobSpec
 	declared jobspec.Declared
 }
 
-func (a ledAttempt) key() *choirv1.RoundKey { return a.found.Key(a.job) }
+func (a leaderAttempt) key() *choirv1.RoundKey { return a.initial.Key(a.job) }
 
-// now returns the attempt as the log has it now.
-func (a ledAttempt) now() *state.Round {
-	if r := a.Latest(a.job, a.found); r != nil {
+// current returns the attempt as the log has it now.
+func (a leaderAttempt) current() *state.Round {
+	if r := a.Latest(a.job, a.initial); r != nil {
 		return r
 	}
-	return a.found // a later leader has deleted the job; the log refuses what follows
+	return a.initial // a later leader has deleted the job; the log refuses what follows
 }
 
 // charge commits the charge, whose fields about groups the caller sets.
-func (a ledAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
-	c.Key, c.Mechanism, c.Term = a.key(), a.declared.Protection.Noise, a.found.Term
+func (a leaderAttempt) charge(ctx context.Context, c *choirv1.Charge) error {
+	c.Key, c.Mechanism, c.Term = a.key(), a.declared.Protection.Noise, a.initial.Term
 	return a.ProposeAsLeader(ctx, &choirv1.Command{Body: &choirv1.Command_Charge{Charge: c}})
 }
 
-// tooFew abandons an attempt that misses the minimum cohort. have says what it has.
-func (a ledAttempt) tooFew(ctx context.Context, have string) *abandonError {
+// tooFewError abandons an attempt that misses the minimum cohort. have says what it has.
+func (a leaderAttempt) tooFewError(ctx context.Context, have string) *abandonError {
 	why := reasons.New(reasons.TooFewUpdates, have, a.spec.MinimumCohort)
 	return &abandonError{reasons.Join(why,
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
-// plain adds updates that coordinators can read.
-type plain struct{ ledAttempt }
+// plainAggregation adds updates that coordinators can read.
+type plainAggregation struct{ leaderAttempt }
 
 // collect waits until the goal is reached, no node is left to wait for, or the time is over.
-func (p plain) collect(ctx context.Context) error {
-	r := p.now()
+func (p plainAggregation) collect(ctx context.Context) error {
+	r := p.current()
 	if r.Phase != state.PhaseOpen {
 		return nil
 	}
-	end, err := p.gather(ctx, p.job, r, question{
-		asked: r.Cohort, fresh: p.found.Count == 0, answered: accepted,
-		judge: func(r *state.Round, _, pending []string) ([]string, bool) {
+	end, err := p.gather(ctx, p.job, r, stepRequest{
+		nodes: r.Cohort, fresh: p.initial.Count == 0, answered: accepted,
+		evaluate: func(r *state.Round, _, pending []string) ([]string, bool) {
 			if r.Full() {
 				pending = nil
 			}
@@ -89,13 +89,13 @@ func (p plain) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch n := p.now().Count; {
+	switch n := p.current().Count; {
 	case n >= p.spec.MinimumCohort:
 		return nil
 	case p.declared.Query:
 		return p.tooFewAnswers(ctx, n, end.within)
 	default:
-		return p.tooFew(ctx, fmt.Sprintf("%d of %d updates%s", n, r.Goal, end.within))
+		return p.tooFewError(ctx, fmt.Sprintf("%d of %d updates%s", n, r.Goal, end.within))
 	}
 }
 
@@ -105,9 +105,9 @@ func accepted(r *state.Round, node string) bool {
 }
 
 // combine merges the committed batches and charges the round.
-func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
-	s, r := p.Replica.State(), p.now()
-	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.ownSums(ctx, attempt.Of(p.key())))
+func (p plainAggregation) combine(ctx context.Context) (*roundUpdates, error) {
+	s, r := p.Replica.State(), p.current()
+	all, err := p.merge(ctx, s, s.Jobs[p.job], r, p.takeLocalSums(ctx, attempt.Of(p.key())))
 	if err == nil && r.Phase == state.PhaseCut {
 		err = p.charge(ctx, &choirv1.Charge{})
 	}
@@ -118,11 +118,11 @@ func (p plain) combine(ctx context.Context) (*roundUpdates, error) {
 type roundUpdates struct {
 	sum    *fedavg.Sum
 	digest [32]byte       // of the sum; store sets it
-	each   []fedavg.Named // by name, if the algorithm needs each update
+	byNode []fedavg.Named // by name, if the algorithm needs each update
 	// by group of a masked round: whether it is in the sum
-	counted []bool
-	steps   []int32 // of the adaptive codec, that follow from a masked round's sums
-	erased  uint32  // see erasedMillionths
+	counted      []bool
+	steps        []int32 // of the adaptive codec, that follow from a masked round's sums
+	underflowPPM uint32  // see erasedMillionths
 	// fixed sets whose evaluations are in the sum
 	sets []*choirv1.SetEvaluation
 }
@@ -142,7 +142,7 @@ func (rs *Rounds) merge(
 		each = func(payload []byte) error {
 			u, err := shape.Decode(payload)
 			if err == nil {
-				all.each = append(all.each, fedavg.Named{Node: u.Node, Update: &u.Update})
+				all.byNode = append(all.byNode, fedavg.Named{Node: u.Node, Update: &u.Update})
 			}
 			return err
 		}
@@ -152,7 +152,7 @@ func (rs *Rounds) merge(
 		return nil, abandon(err)
 	}
 	all.sum = updatecodec.PlainSum(sum)
-	slices.SortFunc(all.each, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(all.byNode, func(a, b fedavg.Named) int { return strings.Compare(a.Node, b.Node) })
 	return all, nil
 }
 
@@ -161,7 +161,7 @@ func (rs *Rounds) adder(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) (updatecodec.Adder, error) {
 	if r.Masks != nil {
-		return rs.setupOf(s, j.Name, r).masked(ctx, r)
+		return rs.setupOf(s, j.Name, r).maskedAdder(ctx, r)
 	}
 	shape, err := rs.Shape(j, r)
 	return updatecodec.Plain(shape), err

@@ -32,7 +32,7 @@ func (rs *Rounds) FirstBaseline(
 	}
 	spec.Start = &choirv1.ReleaseRef{Model: spec.Model, Version: b.Version}
 	spec.StartModel, spec.StartStatistics = b.Start, b.Statistics
-	requireFor(spec, first.Statistics)
+	requireProtocolFor(spec, first.Statistics)
 	return b, nil
 }
 
@@ -57,7 +57,7 @@ func (rs *Rounds) baseline(
 	if err != nil {
 		return nil, err
 	}
-	sameSchema := p.Schema == nil && m.Schema == nil || otherSchema(p.Schema, m.Schema) == ""
+	sameSchema := p.Schema == nil && m.Schema == nil || schemaDifference(p.Schema, m.Schema) == ""
 	sameNetwork := sameParameters(p.Network, m.Network)
 	// a trainer runs only its own architecture
 	native := capability.Check(capability.Part{Needs: capability.Native},

@@ -27,8 +27,8 @@ const (
 
 // batchBody writes a batch in pieces. It may do so more than once.
 type batchBody struct {
-	about int64 // bytes, at most
-	write func(io.Writer) error
+	maxSize int64 // bytes, at most
+	write   func(io.Writer) error
 }
 
 // newBatchBody returns the smaller form that the epoch recipients of all voters can open.

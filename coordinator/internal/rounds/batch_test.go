@@ -40,8 +40,8 @@ func TestBatchIsOpenToAllVoters(t *testing.T) {
 			u.SealedTo = func([]string) bool { return c.open }
 			var b bytes.Buffer
 			body := newBatchBody([]*intake.Update{u}, sum, size, c.each, []string{key.Recipient()})
-			if err := body.write(&b); err != nil || int64(b.Len()) > body.about {
-				t.Fatalf("%+v: %d bytes of about %d: %v", c, b.Len(), body.about, err)
+			if err := body.write(&b); err != nil || int64(b.Len()) > body.maxSize {
+				t.Fatalf("%+v: %d bytes of about %d: %v", c, b.Len(), body.maxSize, err)
 			}
 			// read as coordinators of versions 1 and 2 do
 			r, want := canon.NewReader(b.Bytes()), envelope

@@ -20,13 +20,13 @@ import (
 // commits them in batches. Each coordinator has its own collector; the log brings their batches
 // together.
 type Collector struct {
-	rounds *Rounds
-	key    attempt.ID
-	adder  updatecodec.Adder
-	each   bool          // batches keep each update, not their sum
-	queue  intake.Slots  // for verified updates; more wait in the spool
-	busy   chan struct{} // is full while it holds a sum
-	usual  int           // number of updates, see usualUpdates
+	rounds   *Rounds
+	key      attempt.ID
+	adder    updatecodec.Adder
+	keepEach bool          // batches keep each update, not their sum
+	queue    intake.Slots  // for verified updates; more wait in the spool
+	busy     chan struct{} // is full while it holds a sum
+	expected int           // number of updates, see expectedUpdates
 
 	mu        sync.Mutex // guards the fields below
 	receiving int        // uploads that are not verified yet
@@ -43,12 +43,12 @@ func (rs *Rounds) Collector(key attempt.ID, adder updatecodec.Adder, each bool) 
 	if k, ok := rs.collectors[key]; ok {
 		return k
 	}
-	k := &Collector{rounds: rs, key: key, adder: adder, each: each,
+	k := &Collector{rounds: rs, key: key, adder: adder, keepEach: each,
 		queue: make(intake.Slots, 2*rs.Config.BatchUpdates),
 		busy:  make(chan struct{}, 1),
 		taken: map[string]*intake.Update{},
 		wake:  make(chan struct{}, 1)}
-	k.usual = k.usualUpdates()
+	k.expected = k.expectedUpdates()
 	rs.collectors[key] = k
 	rs.tasks.Spawn(func(ctx context.Context) {
 		k.run(ctx)
@@ -120,7 +120,7 @@ func (k *Collector) InMemory() (n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, u := range k.taken {
-		if u.Held() {
+		if u.HasContent() {
 			n++
 		}
 	}
@@ -130,8 +130,8 @@ func (k *Collector) InMemory() (n int) {
 // run commits batches until the attempt is over.
 func (k *Collector) run(ctx context.Context) {
 	for {
-		var ahead headStart
-		batch, ok := k.next(ctx, &ahead)
+		var ahead presum
+		batch, ok := k.nextBatch(ctx, &ahead)
 		if ahead.sum == nil {
 			k.busy <- struct{}{}
 		}
@@ -145,7 +145,7 @@ func (k *Collector) run(ctx context.Context) {
 			groups[group] = append(groups[group], u)
 		}
 		var g errgroup.Group
-		g.SetLimit(k.rounds.PartialSums.fit(k.adder))
+		g.SetLimit(k.rounds.PartialSums.capacity(k.adder))
 		for _, batch := range groups { // masks cancel only within a group
 			g.Go(func() error {
 				k.settle(ctx, batch, k.commit(ctx, batch, ahead))
@@ -194,45 +194,45 @@ func (k *Collector) settle(ctx context.Context, batch []*intake.Update, err erro
 	}
 }
 
-// batchQuiet is how long a batch waits for another upload to begin when none is under way here.
-const batchQuiet = 20 * time.Millisecond
+// batchIdleDelay is how long a batch waits for another upload to begin when none is under way here.
+const batchIdleDelay = 20 * time.Millisecond
 
-// next waits for the next batch, and meanwhile adds it up. A batch is ready when it has
+// nextBatch waits for the next batch, and meanwhile adds it up. A batch is ready when it has
 // BatchUpdates updates, when it completes the round or this coordinator's usual part of it, when
-// its first update has waited for BatchDelay, or when no upload is under way here for batchQuiet.
+// its first update has waited for BatchDelay, or when no upload is under way here for batchIdleDelay.
 // Large updates wait longer. ok is false when the attempt no longer collects.
-func (k *Collector) next(ctx context.Context, ahead *headStart) (batch []*intake.Update, ok bool) {
+func (k *Collector) nextBatch(ctx context.Context, ahead *presum) (batch []*intake.Update, ok bool) {
 	var late <-chan time.Time
 	for {
 		changed := k.rounds.Replica.Changed()
-		open := k.open()
+		open := k.isOpen()
 		k.mu.Lock()
 		n, busy, longer := len(k.pending), k.receiving > 0, time.Duration(0)
 		if n > 0 {
-			longer = k.longer()
+			longer = k.extraDelay()
 		}
-		complete := n > 0 && (!open || !busy && (k.completes(n) || len(k.taken) == k.usual))
+		complete := n > 0 && (!open || !busy && (k.reachesGoal(n) || len(k.taken) == k.expected))
 		k.mu.Unlock()
 		if complete || n >= k.rounds.Config.BatchUpdates {
-			return k.cut(), true
+			return k.cutBatch(), true
 		}
 		if !open && !busy {
 			return nil, false
 		}
 		if longer > 0 {
-			longer = min(longer, k.timeToSpare())
+			longer = min(longer, k.slack())
 		}
 		if n > 0 && late == nil {
 			timer := time.NewTimer(k.rounds.Config.BatchDelay + longer)
 			defer timer.Stop()
 			late = timer.C
 		}
-		if open && k.addAhead(ctx, ahead) {
+		if open && k.presumNext(ctx, ahead) {
 			continue
 		}
 		var quiet <-chan time.Time
 		if n > 0 && !busy {
-			quiet = time.After(batchQuiet + longer)
+			quiet = time.After(batchIdleDelay + longer)
 		}
 		select {
 		case <-ctx.Done():
@@ -240,22 +240,22 @@ func (k *Collector) next(ctx context.Context, ahead *headStart) (batch []*intake
 		case <-k.wake:
 		case <-changed:
 		case <-quiet:
-			return k.cut(), true
+			return k.cutBatch(), true
 		case <-late:
-			return k.cut(), true
+			return k.cutBatch(), true
 		}
 	}
 }
 
-// cut returns the pending updates as a batch, up to BatchUpdates.
-func (k *Collector) cut() []*intake.Update {
+// cutBatch returns the pending updates as a batch, up to BatchUpdates.
+func (k *Collector) cutBatch() []*intake.Update {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.take(k.rounds.Config.BatchUpdates)
 }
 
-// completes reports whether n more updates reach the round's goal, according to this replica.
-func (k *Collector) completes(n int) bool {
+// reachesGoal reports whether n more updates reach the round's goal, according to this replica.
+func (k *Collector) reachesGoal(n int) bool {
 	j, ok := k.rounds.Replica.State().Jobs[k.key.Job]
 	if !ok {
 		return false
@@ -272,8 +272,8 @@ func (k *Collector) take(n int) []*intake.Update {
 	return batch
 }
 
-// open reports whether the attempt still accepts batches, according to this replica.
-func (k *Collector) open() bool {
+// isOpen reports whether the attempt still accepts batches, according to this replica.
+func (k *Collector) isOpen() bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && r.Phase == state.PhaseOpen
 }

@@ -23,9 +23,9 @@ import (
 //
 // The sum is this batch's alone until the log has accepted it. So an update that fails while it is
 // read again spoils nothing that counts.
-func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead headStart) error {
-	if ahead.sum == nil && !k.open() {
-		return k.stale()
+func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead presum) error {
+	if ahead.sum == nil && !k.isOpen() {
+		return k.staleError()
 	}
 	batch = slices.SortedFunc(slices.Values(batch),
 		func(a, b *intake.Update) int { return strings.Compare(a.Node, b.Node) })
@@ -33,21 +33,21 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead he
 	if ahead.sum == nil {
 		ahead.sum = sums.empty(k.key, k.adder)
 	}
-	kept, id := PartialSum{Sum: ahead.sum, bytes: k.adder.SumBytes()}, spare
+	kept, id := PartialSum{Sum: ahead.sum, bytes: k.adder.SumBytes()}, spareBatchID
 	defer func() {
-		if k.underWay() { // otherwise nobody would take the sum
+		if k.isActive() { // otherwise nobody would take the sum
 			sums.Add(k.key, id, kept)
 		}
 	}()
 	for len(batch) > 0 {
-		if !k.open() {
-			return k.stale()
+		if !k.isOpen() {
+			return k.staleError()
 		}
-		if err := k.addUp(ctx, kept.Sum, ahead.lacks(batch)); err != nil {
+		if err := k.sumBatch(ctx, kept.Sum, ahead.remaining(batch)); err != nil {
 			return err
 		}
 		blob, digest, err := k.propose(ctx, batch, kept.Sum)
-		if err == nil && !k.each {
+		if err == nil && !k.keepEach {
 			id, kept.Digest = blob, digest
 		}
 		twice, ok := errors.AsType[*state.DuplicateError](err)
@@ -57,7 +57,7 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead he
 		batch = slices.DeleteFunc(batch, func(u *intake.Update) bool {
 			counted := slices.Contains(twice.Nodes, u.Node)
 			if counted {
-				k.equivocation(u)
+				k.checkEquivocation(u)
 			}
 			return counted
 		})
@@ -67,16 +67,18 @@ func (k *Collector) commit(ctx context.Context, batch []*intake.Update, ahead he
 	return nil
 }
 
-// underWay reports whether the attempt is not over, according to this replica.
-func (k *Collector) underWay() bool {
+// isActive reports whether the attempt is not over, according to this replica.
+func (k *Collector) isActive() bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && !r.Over()
 }
 
-func (k *Collector) stale() error { return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale) }
+func (k *Collector) staleError() error {
+	return fmt.Errorf("round %d: %w", k.key.Round, state.ErrStale)
+}
 
-// addUp adds the updates of a batch to a sum, one after the other.
-func (k *Collector) addUp(ctx context.Context, sum updatecodec.Sum, batch []*intake.Update) error {
+// sumBatch adds the updates of a batch to a sum, one after the other.
+func (k *Collector) sumBatch(ctx context.Context, sum updatecodec.Sum, batch []*intake.Update) error {
 	for _, u := range batch {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -92,8 +94,8 @@ func (k *Collector) addUp(ctx context.Context, sum updatecodec.Sum, batch []*int
 	return nil
 }
 
-// equivocation records an incident if a node's update differs from the counted one.
-func (k *Collector) equivocation(u *intake.Update) {
+// checkEquivocation records an incident if a node's update differs from the counted one.
+func (k *Collector) checkEquivocation(u *intake.Update) {
 	if r := k.key.In(k.rounds.Replica.State()); r != nil {
 		if a, ok := r.Accepted[u.Node]; ok && a.Update != u.Digest {
 			k.rounds.incidents.record(k.key, u.Node, audit.ReasonEquivocation, a.Update[:], u.Digest[:])
@@ -110,9 +112,9 @@ func (k *Collector) propose(
 	s := k.rounds.Replica.State()
 	r := k.key.In(s)
 	if r == nil || r.Over() {
-		return id, digest, k.stale()
+		return id, digest, k.staleError()
 	}
-	body := newBatchBody(batch, sum, size, k.each, recipients(s, r))
+	body := newBatchBody(batch, sum, size, k.keepEach, recipients(s, r))
 	cmd := &choirv1.AcceptBatch{
 		Key:    k.key.Key(),
 		Weight: sum.Weight(), Coordinator: k.rounds.Name, Sum: digest[:],
@@ -154,7 +156,7 @@ func (k *Collector) store(
 			return err
 		}
 	}
-	id, holders, err := blobs.PutQuorumFrom(ctx, int(body.about), body.write)
+	id, holders, err := blobs.PutQuorumFrom(ctx, int(body.maxSize), body.write)
 	return cmp.Or(state.Digest(id), earlier), holders, err
 }
 
@@ -165,16 +167,16 @@ func (k *Collector) accept(ctx context.Context, cmd *choirv1.AcceptBatch) error 
 	switch {
 	case err == nil || cluster.IsRefusal(err):
 		return err
-	case k.committed(state.Digest(cmd.Batch)): // only the reply was lost
+	case k.isCommitted(state.Digest(cmd.Batch)): // only the reply was lost
 		return nil
-	case !k.open():
-		return k.stale()
+	case !k.isOpen():
+		return k.staleError()
 	}
 	return err
 }
 
-// committed reports whether this replica's log holds the batch.
-func (k *Collector) committed(id [32]byte) bool {
+// isCommitted reports whether this replica's log holds the batch.
+func (k *Collector) isCommitted(id [32]byte) bool {
 	r := k.key.In(k.rounds.Replica.State())
 	return r != nil && slices.ContainsFunc(r.Batches, func(b state.Batch) bool { return b.ID == id })
 }

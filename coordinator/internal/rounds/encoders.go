@@ -68,7 +68,7 @@ func (rs *Rounds) HoldEncoder(ctx context.Context, id state.Digest) (dim int, er
 	if err != nil {
 		return 0, err
 	}
-	return dim, rs.blobs.Spread(ctx, id)
+	return dim, rs.blobs.Replicate(ctx, id)
 }
 
 // withEncoder reads an encoder into memory for one call of use.
@@ -91,11 +91,11 @@ func (rs *Rounds) withEncoder(
 
 // CheckEncoder refuses an encoder's file that this coordinator cannot hold in memory.
 func (m *Memory) CheckEncoder(bytes int64) error {
-	if m.limit == 0 || program+bytes <= m.limit {
+	if m.limit == 0 || baseMemory+bytes <= m.limit {
 		return nil
 	}
 	return fmt.Errorf("it needs about %s on a coordinator, and %s has %s; give it more (the key "+
-		"memory sets the figure), or use a smaller encoder", memory.Size(program+bytes),
+		"memory sets the figure), or use a smaller encoder", memory.Size(baseMemory+bytes),
 		m.jobs.blobs.Self, memory.Size(m.limit))
 }
 

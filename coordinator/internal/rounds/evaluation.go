@@ -23,11 +23,11 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// published returns the public sum of one evaluation. It is empty if fewer than least nodes had
+// publishedEvaluation returns the public sum of one evaluation. It is empty if fewer than least nodes had
 // examples, as their results would not hide each other. A private job never reaches that number.
-func published(sum *fedavg.Sum, i int, least int64) *choirv1.EvaluationSum {
+func publishedEvaluation(sum *fedavg.Sum, i int, minCohort int64) *choirv1.EvaluationSum {
 	out := &choirv1.EvaluationSum{}
-	if sum.Evaluated[i] >= least {
+	if sum.Evaluated[i] >= minCohort {
 		out = evaluationSum(sum.Evaluated[i], sum.Evaluations[i])
 	}
 	out.Updates = uint64(sum.Count)
@@ -35,9 +35,9 @@ func published(sum *fedavg.Sum, i int, least int64) *choirv1.EvaluationSum {
 }
 
 // publishedMetrics returns the means of the trainers' own metrics, each under the same condition.
-func publishedMetrics(sums []trainermetrics.Metric, least int64) (means []*choirv1.Figure) {
+func publishedMetrics(sums []trainermetrics.Metric, minCohort int64) (means []*choirv1.Figure) {
 	for _, m := range sums {
-		if m.Nodes >= least && len(means) < trainermetrics.MostInUpdate {
+		if m.Nodes >= minCohort && len(means) < trainermetrics.MostInUpdate {
 			means = append(means, &choirv1.Figure{Key: m.Name, Millionths: m.Millionths()})
 		}
 	}
@@ -60,7 +60,7 @@ func (rs *Rounds) evaluatePublic(
 	if err != nil {
 		return err
 	}
-	measure, err := rs.measurer(ctx, j, p)
+	measure, err := rs.publicEvaluator(ctx, j, p)
 	if err != nil {
 		return err
 	}
@@ -128,9 +128,9 @@ func (rs *Rounds) meanRatio(ctx context.Context, p *ParsedJob, m *model.Model) (
 	return uint32(min(max(math.Round(ratio*1e6), 1), math.MaxUint32)), nil
 }
 
-// measurer returns the function that evaluates a candidate by a predictor of it: on the job's
+// publicEvaluator returns the function that evaluates a candidate by a predictor of it: on the job's
 // public validation set, or else on synthetic rows.
-func (rs *Rounds) measurer(
+func (rs *Rounds) publicEvaluator(
 	ctx context.Context, j *state.Job, p *ParsedJob,
 ) (func(*model.Model, task.Predictor) (model.Evaluation, error), error) {
 	if p.Declared.Synthetic {

@@ -30,8 +30,8 @@ const (
 	stepUnmask  = choirv1.Step_STEP_UNMASK
 )
 
-// maxExchanged bounds a message, with room for sealing it to the coordinators.
-const maxExchanged = secagg.MaxMessage + 4<<10
+// maxExchangeBytes bounds a message, with room for sealing it to the coordinators.
+const maxExchangeBytes = secagg.MaxMessage + 4<<10
 
 // CheckExchange refuses a request that is wrong whatever its round is. Errors of this file have
 // gRPC codes.
@@ -41,7 +41,7 @@ func CheckExchange(req *choirv1.ExchangeRequest) error {
 		return status.Error(codes.InvalidArgument, "exchange: the round or the step is missing")
 	case req.Ahead && req.Step != stepKeys && req.Step != stepShares:
 		return status.Error(codes.InvalidArgument, "exchange: only keys and shares are sent ahead")
-	case n > maxExchanged || (n == 0) != (req.Step == stepInput) ||
+	case n > maxExchangeBytes || (n == 0) != (req.Step == stepInput) ||
 		req.Step == stepProbe && n != secagg.ProbeSize:
 		return status.Errorf(codes.InvalidArgument,
 			"exchange: the step %s takes no message of %d bytes", stepName(req.Step), n)
@@ -54,9 +54,9 @@ func stepName(step choirv1.Step) string {
 		stepConfirm: "confirm", stepUnmask: "unmask", stepProbe: "probe"}[step]
 }
 
-// TakenIn returns the step of its round in which the leader takes a request's message. It is
+// AcceptingStep returns the step of its round in which the leader takes a request's message. It is
 // unspecified for shares that were sent ahead, which wait for the next round.
-func TakenIn(req *choirv1.ExchangeRequest) choirv1.Step {
+func AcceptingStep(req *choirv1.ExchangeRequest) choirv1.Step {
 	switch {
 	case req.Ahead && req.Step == stepKeys:
 		return stepInput
@@ -79,20 +79,20 @@ func (rs *Rounds) Reply(
 	if req.Ahead {
 		return rs.replyAhead(ctx, s, r, node, req)
 	}
-	if why := uncounted(r, node); why != "" || r.Over() {
+	if why := whyUncounted(r, node); why != "" || r.Over() {
 		if _, _, placed := r.Masks.Place(node); !placed && !r.Over() && r.Invites(node) {
 			why += rs.setupOf(s, req.Key.Job, r).whyLeftOut(ctx, r, node)
 		}
 		return &choirv1.ExchangeReply{Step: req.Step, Over: true, Reason: why}, nil
 	}
-	if req.Step == stepUnmask && failed(r, node) {
+	if req.Step == stepUnmask && groupFailed(r, node) {
 		return &choirv1.ExchangeReply{Step: stepProbe}, nil
 	}
 	if r.Masks.Step <= req.Step {
 		return nil, nil
 	}
 	next := req.Step + 1
-	q, err := rs.setupOf(s, req.Key.Job, r).question(ctx, r, node, next)
+	q, err := rs.setupOf(s, req.Key.Job, r).request(ctx, r, node, next)
 	if err != nil {
 		return nil, status.Errorf(codes.Unavailable, "exchange: %v", err)
 	}
@@ -103,9 +103,9 @@ func (rs *Rounds) Reply(
 	return reply, nil
 }
 
-// uncounted says why a masked round does not count a node. It is empty if the round does, or still
+// whyUncounted says why a masked round does not count a node. It is empty if the round does, or still
 // may.
-func uncounted(r *state.Round, node string) string {
+func whyUncounted(r *state.Round, node string) string {
 	group, i, placed := r.Masks.Place(node)
 	switch {
 	case r.Over() && r.Incidents[node] == audit.ReasonWrongMasks:
@@ -135,8 +135,8 @@ func uncounted(r *state.Round, node string) string {
 	return ""
 }
 
-// question returns what a step asks of a member. The round has reached that step.
-func (u *setup) question(
+// request returns what a step asks of a member. The round has reached that step.
+func (u *maskedSetup) request(
 	ctx context.Context, r *state.Round, node string, step choirv1.Step,
 ) ([]byte, error) {
 	group, member, _ := r.Masks.Place(node)
@@ -172,12 +172,12 @@ func (rs *Rounds) Deliver(
 	if leader == "" {
 		return false, nil
 	}
-	l, err := rs.read(ctx, s, r, node, req)
+	l, err := rs.verifyMessage(ctx, s, r, node, req)
 	if err != nil {
 		return false, err
 	}
 	if leader == rs.Name {
-		rs.keep(req.Key.Job, r, node, l)
+		rs.storeMessage(req.Key.Job, r, node, l)
 		return true, nil
 	}
 	conn, err := rs.Peers.Conn(leader, address)
@@ -199,36 +199,36 @@ func (rs *Rounds) Receive(ctx context.Context, node string, req *choirv1.Exchang
 	s := rs.Replica.State()
 	r := s.Jobs[req.Key.Job].Find(req.Key.Round, req.Key.Attempt)
 	switch {
-	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < TakenIn(req):
+	case r == nil || r.Masks != nil && !r.Over() && r.Masks.Step < AcceptingStep(req):
 		return status.Error(codes.Unavailable, "relay: this coordinator has not heard of the step")
 	case r.Masks == nil || req.Step == stepInput:
 		return status.Error(codes.InvalidArgument, "relay: the round takes no such message")
-	case r.Over() || r.Masks.Step > TakenIn(req) || uncounted(r, node) != "":
+	case r.Over() || r.Masks.Step > AcceptingStep(req) || whyUncounted(r, node) != "":
 		return nil
 	}
-	l, err := rs.read(ctx, s, r, node, req)
+	l, err := rs.verifyMessage(ctx, s, r, node, req)
 	if err == nil {
-		rs.keep(req.Key.Job, r, node, l)
+		rs.storeMessage(req.Key.Job, r, node, l)
 	}
 	return err
 }
 
-// keep puts a message into the mailbox, unless its attempt has ended meanwhile.
-func (rs *Rounds) keep(job string, r *state.Round, node string, l letter) {
+// storeMessage puts a message into the mailbox, unless its attempt has ended meanwhile.
+func (rs *Rounds) storeMessage(job string, r *state.Round, node string, l nodeMessage) {
 	if l.probe {
 		node = probeSlot(node)
 	}
-	rs.mail.put(job, r, node, l)
+	rs.mailbox.put(job, r, node, l)
 	if now := rs.Latest(job, r); now == nil || now.Over() {
-		rs.mail.drop(job, r)
+		rs.mailbox.drop(job, r)
 	}
 }
 
-// read verifies a node's message for the round's present step, in which the node takes part.
-func (rs *Rounds) read(
+// verifyMessage verifies a node's message for the round's present step, in which the node takes part.
+func (rs *Rounds) verifyMessage(
 	ctx context.Context, s *state.State, r *state.Round, node string, req *choirv1.ExchangeRequest,
-) (l letter, err error) {
-	u, l := rs.setupOf(s, req.Key.Job, r), letter{message: req.Message}
+) (l nodeMessage, err error) {
+	u, l := rs.setupOf(s, req.Key.Job, r), nodeMessage{message: req.Message}
 	var wrong error
 	switch req.Step {
 	case stepKeys:
@@ -251,7 +251,7 @@ func (rs *Rounds) read(
 	case stepUnmask:
 		l.message, wrong = rs.epochs.Unseal(req.Message)
 		// It came after the round began, or after the node's last roster.
-		if !rs.Opens(s, r) || errors.Is(wrong, seal.ErrRecipient) {
+		if !rs.CanDecrypt(s, r) || errors.Is(wrong, seal.ErrRecipient) {
 			return l, status.Errorf(codes.Unavailable,
 				"exchange: the shares are not sealed to coordinator %s; send to another", rs.Name)
 		}
@@ -275,7 +275,7 @@ func (rs *Rounds) read(
 }
 
 // checker returns the check of a member's message for the round's present step.
-func (u *setup) checker(
+func (u *maskedSetup) checker(
 	ctx context.Context, r *state.Round, node string,
 ) (func(msg []byte) error, error) {
 	group, member, _ := r.Masks.Place(node)
@@ -283,7 +283,7 @@ func (u *setup) checker(
 		g, err := u.group(ctx, r, group)
 		return func(msg []byte) error { return g.CheckShares(member, msg) }, err
 	}
-	adder, err := u.masked(ctx, r)
+	adder, err := u.maskedAdder(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -294,17 +294,17 @@ func (u *setup) checker(
 	return func(msg []byte) error { return v.CheckAnswer(member, survivors, msg) }, nil
 }
 
-// Opens reports whether what nodes send in a round is sealed to this coordinator.
-func (rs *Rounds) Opens(s *state.State, r *state.Round) bool {
+// CanDecrypt reports whether what nodes send in a round is sealed to this coordinator.
+func (rs *Rounds) CanDecrypt(s *state.State, r *state.Round) bool {
 	return slices.ContainsFunc(s.RoundKeys(r),
 		func(k state.NamedKey) bool { return k.Coordinator == rs.Name })
 }
 
 // NoteDeclines records what a node declined. If it blames a peer's sealed shares, the log names
 // both, as nobody else can tell which of them is broken.
-func (rs *Rounds) NoteDeclines(s *state.State, node string, told []*choirv1.Decline) {
-	rs.presence.Declines.Note(s, node, told)
-	for _, d := range told[:min(len(told), presence.MaxDeclines)] {
+func (rs *Rounds) NoteDeclines(s *state.State, node string, declines []*choirv1.Decline) {
+	rs.presence.Declines.Note(s, node, declines)
+	for _, d := range declines[:min(len(declines), presence.MaxDeclines)] {
 		key := attempt.Of(d.Key)
 		r := key.In(s)
 		if d.BadBox == 0 || d.BadBox > secagg.MaxGroup || r == nil || r.Incidents[node] != "" {

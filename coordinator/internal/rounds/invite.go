@@ -33,9 +33,9 @@ type selection struct {
 	free []string // can be invited now, sorted by name
 	need int      // least number of free nodes
 	// expected within moments: took part in the last round, or the job has only begun
-	coming  int
-	seen    int // heard recently and able to take part if present
-	leftOut []*choirv1.NodeDecline
+	coming   int
+	seen     int // heard recently and able to take part if present
+	excluded []*choirv1.NodeDecline
 	// present nodes that still prepare for the job's encoder, and those that could be invited
 	preparing, ready int
 }
@@ -54,18 +54,18 @@ func (rs *Rounds) selection(
 	waited time.Duration,
 ) selection {
 	out := selection{need: int(job.MinimumCohort)}
-	barred := barredNext(s, j)
+	barred := barredSuccessors(s, j)
 	eligible := slices.DeleteFunc(rs.eligible(s, j, job, key),
 		func(n string) bool { return barred[n] })
-	last, tried := lastClosed(j), triedBefore(j, key.Round)
+	last, tried := lastClosed(j), failedEarlier(j, key.Round)
 	var again []string // can be invited, but sent no update in an earlier attempt
 	for _, name := range eligible {
 		one, known := all[name]
 		if reason := exclusionReason(job, one); known && reason != nil {
 			if one.Present() {
-				out.leftOut = append(out.leftOut, presence.NodeDecline(name, reason))
+				out.excluded = append(out.excluded, presence.NodeDecline(name, reason))
 			}
-			if one.Present() && prepares(j, one) {
+			if one.Present() && isPreparing(j, one) {
 				out.preparing++
 				out.seen++
 			}
@@ -76,7 +76,7 @@ func (rs *Rounds) selection(
 		}
 		switch {
 		case !all.Present(name):
-			if awaited(last, name, known, waited) {
+			if isExpectedSoon(last, name, known, waited) {
 				out.coming++
 			}
 		case one.Working == job.Name: // still at an earlier round
@@ -94,35 +94,35 @@ func (rs *Rounds) selection(
 	case rs.Config.Available != nil: // an experiment selects the nodes and needs all of them
 		out.need = max(out.need, len(eligible))
 	case job.Goal == 0:
-		out.need = max(out.need, share(job, out.seen))
+		out.need = max(out.need, requiredPresent(job, out.seen))
 	}
-	whole := inWholeGroups(j, out.free, func(string) bool { return true })
+	whole := countInWholeGroups(j, out.free, func(string) bool { return true })
 	// Nodes that had to prepare have not failed.
 	prepared := j.Forgiven+1 == key.Attempt && len(state.EncoderBlobs(job)) > 0
 	if (len(out.free) < out.need || whole < int(job.MinimumCohort) || prepared) &&
-		waited >= pauseBefore(j, key.Attempt-j.Past) {
+		waited >= retryDelay(j, key.Attempt-j.Past) {
 		out.free = append(out.free, again...)
 		slices.Sort(out.free)
 	}
 	return out
 }
 
-// inWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups these
+// countInWholeGroups counts how many of some sorted nodes a round could use. Without fixed groups these
 // are all able nodes. With fixed groups they are the members of complete groups, and the newcomers
 // if they are enough for a group.
-func inWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
-	return inWholeOf(nextWhole(j), j.SmallestSet(), nodes, able)
+func countInWholeGroups(j *state.Job, nodes []string, able func(node string) bool) int {
+	return countInWhole(nextWholeSets(j), j.SmallestSet(), nodes, able)
 }
 
-// inWholeOf is inWholeGroups for given groups, and the smallest size of a new one.
-func inWholeOf(fixed [][]string, smallest int, nodes []string, able func(string) bool) (n int) {
+// countInWhole is countInWholeGroups for given groups, and the smallest size of a new one.
+func countInWhole(fixed [][]string, smallest int, nodes []string, able func(string) bool) (n int) {
 	there := func(node string) bool {
 		_, listed := slices.BinarySearch(nodes, node)
 		return listed && able(node)
 	}
 	newcomers := len(slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return !able(n) }))
 	for _, group := range fixed {
-		_, present := split(slices.Clone(group), there)
+		_, present := partition(slices.Clone(group), there)
 		newcomers -= len(present)
 		if len(present) == len(group) {
 			n += len(group)
@@ -134,19 +134,19 @@ func inWholeOf(fixed [][]string, smallest int, nodes []string, able func(string)
 	return n + newcomers
 }
 
-// pauseBefore returns how long a repeated attempt waits for other nodes before it invites those
+// retryDelay returns how long a repeated attempt waits for other nodes before it invites those
 // again that sent no update. With fixed groups attempts have no limit, so the pause grows to 15
 // minutes.
-func pauseBefore(j *state.Job, attempt uint32) time.Duration {
+func retryDelay(j *state.Job, attempt uint32) time.Duration {
 	n := time.Duration(min(attempt, 20))
-	if len(nextWhole(j)) > 0 {
+	if len(nextWholeSets(j)) > 0 {
 		n = time.Duration(min(attempt, 60))
 	}
 	return n * n * 250 * time.Millisecond
 }
 
-// share returns how many of the recently seen nodes a round without a goal needs.
-func share(job *choirv1.JobSpec, seen int) int {
+// requiredPresent returns how many of the recently seen nodes a round without a goal needs.
+func requiredPresent(job *choirv1.JobSpec, seen int) int {
 	return (seen*int(cmp.Or(job.PresentPercent, defaultPresentPercent)) + 99) / 100
 }
 
@@ -168,9 +168,9 @@ func lastClosed(j *state.Job) *state.Round {
 	return nil
 }
 
-// triedBefore returns the nodes that sent no update in an abandoned attempt at a round. Attempts
+// failedEarlier returns the nodes that sent no update in an abandoned attempt at a round. Attempts
 // from before a restore do not count.
-func triedBefore(j *state.Job, number uint64) map[string]bool {
+func failedEarlier(j *state.Job, number uint64) map[string]bool {
 	tried := map[string]bool{}
 	for _, r := range slices.Backward(j.Rounds) {
 		if r.Number != number || r.Phase != state.PhaseAbandoned || r.Attempt <= j.Past {
@@ -190,10 +190,10 @@ func triedBefore(j *state.Job, number uint64) map[string]bool {
 	return tried
 }
 
-// awaited reports whether an absent node may call within moments. A node of the last round may be
+// isExpectedSoon reports whether an absent node may call within moments. A node of the last round may be
 // moving away from a dead coordinator. Before the job's first round, a node that was never heard
 // may be starting.
-func awaited(last *state.Round, node string, known bool, waited time.Duration) bool {
+func isExpectedSoon(last *state.Round, node string, known bool, waited time.Duration) bool {
 	if last == nil {
 		return !known
 	}
@@ -201,8 +201,8 @@ func awaited(last *state.Round, node string, known bool, waited time.Duration) b
 	return counted && waited < presence.MoveTime
 }
 
-// tellLeftOut logs which nodes a job does not invite, and why, when that changes.
-func (rs *Rounds) tellLeftOut(s *state.State, job string, nodes []*choirv1.NodeDecline) {
+// logExcluded logs which nodes a job does not invite, and why, when that changes.
+func (rs *Rounds) logExcluded(s *state.State, job string, nodes []*choirv1.NodeDecline) {
 	var texts []string
 	for _, n := range nodes[:min(len(nodes), presence.MaxDeclines)] {
 		texts = append(texts, n.Node+": "+reasonpb.Of(n).String())
@@ -235,7 +235,7 @@ func (rs *Rounds) survey(
 ) presence.Statuses {
 	within := SeenWindow(job)
 	if lastClosed(j) == nil {
-		within = presence.Remembered // separates absent nodes from new ones
+		within = presence.Retention // separates absent nodes from new ones
 	}
 	return rs.Survey(ctx, s, j, within)
 }

@@ -104,7 +104,7 @@ func TestShareOfNodesIsSet(t *testing.T) {
 // Each query is a job of its own, so the leader must forget those that the state has dropped.
 func TestLeftOutForgetsDeletedJobs(t *testing.T) {
 	rs := &Rounds{leftOut: map[string]string{"deleted": "n1: old", "other": "n1: old"}}
-	rs.tellLeftOut(&state.State{Jobs: map[string]*state.Job{"other": {}, "new": {}}}, "new", nil)
+	rs.logExcluded(&state.State{Jobs: map[string]*state.Job{"other": {}, "new": {}}}, "new", nil)
 	if _, kept := rs.leftOut["deleted"]; kept || rs.leftOut["other"] == "" {
 		t.Errorf("it remembers %v", rs.leftOut)
 	}

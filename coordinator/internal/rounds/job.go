@@ -20,7 +20,7 @@ func HasWork(j *state.Job) bool {
 // RunJob runs a job's rounds and then its release while this coordinator leads. It returns when the
 // job ends, pauses or stops.
 func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
-	log, said := rs.Config.Log.With("job", job), ""
+	log, lastLogged := rs.Config.Log.With("job", job), ""
 	defer func() { rs.vectors.prune(rs.Replica.State()) }()
 	defer rs.preparations.forget(job)
 	for ctx.Err() == nil {
@@ -36,13 +36,13 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 			err = rs.ProposeAsLeader(ctx, state.BeginUpdate(job, rs.Config.Now().UnixMilli(), term))
 		case j.Wakes > 0:
 			rs.vectors.prune(rs.Replica.State()) // an update may have replaced a set
-			err = rs.rest(ctx, term, j)
+			err = rs.awaitNextRun(ctx, term, j)
 		case tooLarge != nil && (more || j.Active() != nil || jobspec.Publishes(spec)):
 			err = abandon(tooLarge) // the job fails, and an operator can continue it
 		case more || j.Active() != nil:
 			err = rs.round(ctx, term, job)
-			if spent := (*spentError)(nil); errors.As(err, &spent) {
-				err = rs.endSpent(ctx, term, job, spent.reason)
+			if spent := (*budgetError)(nil); errors.As(err, &spent) {
+				err = rs.endExhausted(ctx, term, job, spent.reason)
 			}
 		case jobspec.Publishes(spec):
 			err = rs.publish(ctx, term, job, "")
@@ -54,11 +54,11 @@ func (rs *Rounds) RunJob(ctx context.Context, term uint64, job string) {
 				rs.endJob(job, state.JobFinished, reasons.Plain("it makes no release"), term))
 		}
 		if err == nil || ctx.Err() != nil || errors.Is(err, state.ErrStale) {
-			said = ""
+			lastLogged = ""
 			continue
 		}
-		if text := err.Error(); text != said { // log a repeated error once
-			said = text
+		if text := err.Error(); text != lastLogged { // log a repeated error once
+			lastLogged = text
 			log.Warn("round did not complete", "error", err)
 		}
 		rs.handleFailure(ctx, term, job, err)
@@ -81,15 +81,15 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 	var reason *abandonError
 	switch {
 	case errors.Is(cause, state.ErrBudget) && HasWork(s.Jobs[job]) && s.BudgetSpent(s.Jobs[job]) != "":
-		// another job took the rest of the budget; endSpent comes next
+		// another job took the rest of the budget; endExhausted comes next
 	case r != nil && errors.As(cause, &reason):
 		c := &choirv1.AbandonRound{Key: r.Key(job), Term: r.Term,
-			Spent: rs.invitedSpent(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
+			Spent: rs.invitedExhaustedNode(ctx, s, job, r), TimeMs: rs.failureTime(s, job)}
 		c.Reason, c.Cause = encodeReason(s, abandonReason(cause))
-		if excused := (*excusedError)(nil); errors.As(cause, &excused) {
+		if excused := (*uncountedError)(nil); errors.As(cause, &excused) {
 			c.Waits, c.Skip, c.Wrapped = excused.waits, excused.skip, excused.wrapped
 		} else {
-			c.Waits = rs.invitedPrepare(ctx, s, s.Jobs[job], r)
+			c.Waits = rs.invitedPreparingNodes(ctx, s, s.Jobs[job], r)
 		}
 		err = rs.ProposeAsLeader(ctx,
 			&choirv1.Command{Body: &choirv1.Command_AbandonRound{AbandonRound: c}})
@@ -100,7 +100,7 @@ func (rs *Rounds) handleFailure(ctx context.Context, term uint64, job string, ca
 		end.GetEndJob().TimeMs = rs.failureTime(s, job)
 		err = rs.ProposeAsLeader(ctx, end)
 	default:
-		err = rs.Replica.Pause(ctx, 200*time.Millisecond)
+		err = rs.Replica.WaitForChange(ctx, 200*time.Millisecond)
 	}
 	if err != nil && ctx.Err() == nil {
 		rs.Config.Log.Warn("failure of a round not recorded", "job", job, "error", err)

@@ -49,7 +49,7 @@ func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 		return known.parsed, known.err
 	}
 	defer close(known.done)
-	if known.parsed, known.err = c.parseWhole(j.MustSpec()); known.err != nil {
+	if known.parsed, known.err = c.parseWithSchema(j.MustSpec()); known.err != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.byJob, j.Name)
@@ -62,8 +62,8 @@ func (c *jobCache) get(j *state.Job) (*ParsedJob, error) {
 // schemaTimeout limits the fetch of a schema. Several calls wait for it, so none can cancel it.
 const schemaTimeout = 20 * time.Second
 
-// parseWhole parses a specification from the log.
-func (c *jobCache) parseWhole(spec *choirv1.JobSpec) (*ParsedJob, error) {
+// parseWithSchema parses a specification from the log.
+func (c *jobCache) parseWithSchema(spec *choirv1.JobSpec) (*ParsedJob, error) {
 	if jobspec.IsOutline(spec) {
 		ctx, cancel := context.WithTimeout(context.Background(), schemaTimeout)
 		defer cancel()

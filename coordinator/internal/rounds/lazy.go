@@ -9,7 +9,7 @@ import (
 type lazy[T any] struct {
 	once  sync.Once
 	turn  chan struct{} // a lock that a context can give up; guards the fields below
-	made  bool
+	built bool
 	value T
 }
 
@@ -21,12 +21,12 @@ func (l *lazy[T]) get(ctx context.Context, build func() (T, error)) (value T, er
 	case <-ctx.Done():
 		return value, ctx.Err()
 	}
-	if !l.made {
+	if !l.built {
 		built, err := build()
 		if err != nil {
 			return value, err
 		}
-		l.value, l.made = built, true
+		l.value, l.built = built, true
 	}
 	return l.value, nil
 }

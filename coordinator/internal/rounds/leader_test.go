@@ -89,7 +89,7 @@ func (l *testLeader) must(err error) {
 // start starts a process on the leader's log and directory, and waits until it leads.
 func (l *testLeader) start() {
 	ctx, cancel := context.WithCancel(l.t.Context())
-	log, gate, group := fixture.Quiet(), &disk.Gate{}, &tasks.Group{}
+	log, gate, group := fixture.DiscardLogger(), &disk.Gate{}, &tasks.Group{}
 	group.Begin(ctx)
 	replica := l.openLog(cancel)
 	peers := cluster.NewPeers("c1", nil, group.Spawn)
@@ -122,7 +122,7 @@ func (l *testLeader) start() {
 // openLog returns a replica that has replayed the log, and leads in a new term.
 func (l *testLeader) openLog(die func()) *cluster.Replica {
 	conf, snapshots := raft.DefaultConfig(), raft.NewDiscardSnapshotStore()
-	conf.LocalID, conf.Logger = "c1", cluster.NewRaftLogger(fixture.Quiet())
+	conf.LocalID, conf.Logger = "c1", cluster.NewRaftLogger(fixture.DiscardLogger())
 	address, transport := raft.NewInmemTransport("c1")
 	if l.Rounds == nil {
 		voters := raft.Configuration{Servers: []raft.Server{{ID: "c1", Address: address}}}

@@ -12,20 +12,20 @@ import (
 // It is only in the leader's memory: coordinators relay the messages again to the next leader. The
 // zero value is empty.
 type mailbox struct {
-	news News // told of each message
+	notifier Notifier // told of each message
 
 	mu    sync.Mutex // guards byJob
-	byJob map[string]*stepMail
+	byJob map[string]*stepMessages
 }
 
-type stepMail struct {
-	opened  uint64 // raft index of the attempt
-	step    choirv1.Step
-	letters map[string]letter // by node
+type stepMessages struct {
+	opened uint64 // raft index of the attempt
+	step   choirv1.Step
+	byNode map[string]nodeMessage // by node
 }
 
-// letter is a node's verified message.
-type letter struct {
+// nodeMessage is a node's verified message.
+type nodeMessage struct {
 	message []byte               // in the step unmask it is opened, and secret
 	keys    *secagg.Announcement // in the step keys; in the step input, for the next round
 	probe   bool                 // it is a probe, which comes during the step unmask
@@ -33,33 +33,33 @@ type letter struct {
 
 // put keeps a message for a round's present step, and drops those of earlier steps. It replaces the
 // node's earlier message, as a node that restarted has new keys.
-func (m *mailbox) put(job string, r *state.Round, node string, l letter) {
+func (m *mailbox) put(job string, r *state.Round, node string, l nodeMessage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	box := m.byJob[job]
 	if box == nil || box.opened < r.Opened || box.opened == r.Opened && box.step < r.Masks.Step {
 		if m.byJob == nil {
-			m.byJob = map[string]*stepMail{}
+			m.byJob = map[string]*stepMessages{}
 		}
-		box = &stepMail{opened: r.Opened, step: r.Masks.Step, letters: map[string]letter{}}
+		box = &stepMessages{opened: r.Opened, step: r.Masks.Step, byNode: map[string]nodeMessage{}}
 		m.byJob[job] = box
 	}
-	if box.isOf(r) {
-		box.letters[node] = l
-		m.news.Tell()
+	if box.belongsTo(r) {
+		box.byNode[node] = l
+		m.notifier.Notify()
 	}
 }
 
-func (b *stepMail) isOf(r *state.Round) bool {
+func (b *stepMessages) belongsTo(r *state.Round) bool {
 	return b != nil && b.opened == r.Opened && b.step == r.Masks.Step
 }
 
 // get returns a node's message for a round's present step.
-func (m *mailbox) get(job string, r *state.Round, node string) (l letter, ok bool) {
+func (m *mailbox) get(job string, r *state.Round, node string) (l nodeMessage, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if box := m.byJob[job]; box.isOf(r) {
-		l, ok = box.letters[node]
+	if box := m.byJob[job]; box.belongsTo(r) {
+		l, ok = box.byNode[node]
 	}
 	return l, ok
 }

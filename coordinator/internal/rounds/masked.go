@@ -14,19 +14,19 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// masked adds updates that only their group's sum reveals (privacy/secagg). Each step ends with a
+// maskedAggregation adds updates that only their group's sum reveals (privacy/secagg). Each step ends with a
 // command; until then its messages are in the mailbox.
-type masked struct {
-	ledAttempt
-	setup *setup
+type maskedAggregation struct {
+	leaderAttempt
+	setup *maskedSetup
 }
 
 // collect runs the steps keys, shares and input.
-func (m masked) collect(ctx context.Context) error {
+func (m maskedAggregation) collect(ctx context.Context) error {
 	steps := []func(context.Context, *state.Round) error{
 		stepKeys: m.fixGroups, stepShares: m.fixSharers, stepInput: m.awaitInput}
 	for step := stepKeys; step <= stepInput; step++ {
-		if r := m.now(); r.Phase == state.PhaseOpen && r.Masks.Step == step {
+		if r := m.current(); r.Phase == state.PhaseOpen && r.Masks.Step == step {
 			if err := steps[step](ctx, r); err != nil {
 				return err
 			}
@@ -36,18 +36,18 @@ func (m masked) collect(ctx context.Context) error {
 }
 
 // combine runs the steps confirm and unmask.
-func (m masked) combine(ctx context.Context) (*roundUpdates, error) {
-	if r := m.now(); r.Phase == state.PhaseCut {
+func (m maskedAggregation) combine(ctx context.Context) (*roundUpdates, error) {
+	if r := m.current(); r.Phase == state.PhaseCut {
 		m.Replica.AnnounceCommit()
 		if err := m.confirm(ctx, r); err != nil {
 			return nil, err
 		}
 	}
-	return m.unmask(ctx, m.now())
+	return m.unmask(ctx, m.current())
 }
 
 // commit ends a step. Other coordinators hold calls that wait for that.
-func (m masked) commit(ctx context.Context, cmd *choirv1.Command) error {
+func (m maskedAggregation) commit(ctx context.Context, cmd *choirv1.Command) error {
 	err := m.ProposeAsLeader(ctx, cmd)
 	if err == nil {
 		m.Replica.AnnounceCommit()
@@ -55,19 +55,19 @@ func (m masked) commit(ctx context.Context, cmd *choirv1.Command) error {
 	return err
 }
 
-// ask gathers the answers to the round's present step.
-func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, error) {
+// gatherStep gathers the answers to the round's present step.
+func (m maskedAggregation) gatherStep(ctx context.Context, r *state.Round, q stepRequest) (gatherResult, error) {
 	q.step, q.fresh = r.Masks.Step, r.Term == m.Replica.Term()
 	q.answered = accepted
 	if q.step != stepInput {
 		q.answered = func(_ *state.Round, node string) bool {
-			_, ok := m.mail.get(m.job, r, node)
+			_, ok := m.mailbox.get(m.job, r, node)
 			return ok
 		}
 	}
 	switch {
 	case r.Adopted() && q.step == stepShares: // they were sent ahead, and are only relayed now
-		q.fresh, q.most = false, grace+time.Duration(len(q.asked))*presence.NodeLoad
+		q.fresh, q.timeout = false, wrongShareGrace+time.Duration(len(q.nodes))*presence.NodeLoad
 	case r.Adopted() && q.step == stepInput:
 		q.adopted = true
 	}
@@ -76,22 +76,22 @@ func (m masked) ask(ctx context.Context, r *state.Round, q question) (gathered, 
 }
 
 // fixGroups waits for keys until the groups reach the goal, and commits the groups.
-func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
-	least, enough := int(m.spec.MinimumCohort), false
-	end, err := m.ask(ctx, r, question{asked: r.Cohort,
-		judge: func(_ *state.Round, silent, pending []string) ([]string, bool) {
-			m.reports.miss(m.job, pending)
+func (m maskedAggregation) fixGroups(ctx context.Context, r *state.Round) error {
+	minCohort, enough := int(m.spec.MinimumCohort), false
+	end, err := m.gatherStep(ctx, r, stepRequest{nodes: r.Cohort,
+		evaluate: func(_ *state.Round, silent, pending []string) ([]string, bool) {
+			m.reports.recordMissing(m.job, pending)
 			if len(pending) == 0 {
-				m.reports.miss(m.job, silent)
+				m.reports.recordMissing(m.job, silent)
 			}
-			refuses := m.presence.Declines.Refusers(m.Replica.State(), attempt.Of(m.key()), nil)
-			nodes := m.announced(r, refuses)
-			if len(nodes) < least || enough && len(nodes) < int(r.Goal) {
+			refuses := m.presence.Declines.DeclinedFunc(m.Replica.State(), attempt.Of(m.key()), nil)
+			nodes := m.announcedKeys(r, refuses)
+			if len(nodes) < minCohort || enough && len(nodes) < int(r.Goal) {
 				return pending, enough // arranging costs more than counting
 			}
-			k := m.arrange(m.setup.work, nodes)
-			enough = members(k.roster) >= least
-			if members(k.roster) >= int(r.Goal) && m.evaluates(r, k, nodes) {
+			k := m.formGroups(m.setup.work, nodes)
+			enough = countMembers(k.roster) >= minCohort
+			if countMembers(k.roster) >= int(r.Goal) && m.evaluates(r, k, nodes) {
 				pending = nil
 			}
 			return pending, enough
@@ -102,10 +102,10 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 	if err != nil {
 		return err
 	}
-	k := m.arrange(m.setup.work, m.announced(r, end.lost))
-	m.reports.leaveOut(m.job, k.leftOut)
-	if n := members(k.roster); n < least {
-		return m.short(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal, end.within,
+	k := m.formGroups(m.setup.work, m.announcedKeys(r, end.lost))
+	m.reports.recordLeftOut(m.job, k.leftOut)
+	if n := countMembers(k.roster); n < minCohort {
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d nodes in groups%s%s", n, r.Goal, end.within,
 			firstLeftOut(k.leftOut)))
 	}
 	id, err := m.storeUncached(ctx, k.encode())
@@ -118,22 +118,22 @@ func (m masked) fixGroups(ctx context.Context, r *state.Round) error {
 	return m.commit(ctx, &choirv1.Command{Body: &choirv1.Command_FixGroups{FixGroups: c}})
 }
 
-// announced returns the keys in the mailbox, except those of nodes that are lost.
-func (m masked) announced(r *state.Round, lost func(string) bool) (nodes []*secagg.Announcement) {
+// announcedKeys returns the keys in the mailbox, except those of nodes that are lost.
+func (m maskedAggregation) announcedKeys(r *state.Round, lost func(string) bool) (nodes []*secagg.Announcement) {
 	for _, node := range r.Cohort {
-		if l, ok := m.mail.get(m.job, r, node); ok && !lost(node) {
+		if l, ok := m.mailbox.get(m.job, r, node); ok && !lost(node) {
 			nodes = append(nodes, l.keys)
 		}
 	}
 	return nodes
 }
 
-// fixed returns the job's fixed sets, if the round takes them only whole.
-func (m masked) fixed() [][]string {
-	return m.Replica.State().Jobs[m.job].WholeIn(m.found.Kind, m.found.Number)
+// fixedSets returns the job's fixed sets, if the round takes them only whole.
+func (m maskedAggregation) fixedSets() [][]string {
+	return m.Replica.State().Jobs[m.job].WholeIn(m.initial.Kind, m.initial.Number)
 }
 
-func members(roster *secagg.Roster) (n int) {
+func countMembers(roster *secagg.Roster) (n int) {
 	for _, g := range roster.Groups {
 		n += len(g.Members)
 	}
@@ -168,14 +168,14 @@ func groupsOf(r *state.Round, k fixedKeys) *choirv1.FixGroups {
 
 // fixSharers waits for the members' sealed shares, and commits those of the groups that have
 // enough.
-func (m masked) fixSharers(ctx context.Context, r *state.Round) error {
-	end, err := m.askGroups(ctx, r, m.needs(r), 0)
+func (m maskedAggregation) fixSharers(ctx context.Context, r *state.Round) error {
+	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
 	if err != nil {
 		return err
 	}
-	shares, n := m.sufficient(r, end.lost)
+	shares, n := m.completeGroups(r, end.lost)
 	if n < int(m.spec.MinimumCohort) {
-		return m.short(ctx, fmt.Sprintf("shares of %d of %d nodes in groups that have enough%s", n,
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("shares of %d of %d nodes in groups that have enough%s", n,
 			r.Masks.Totals().Members, end.within))
 	}
 	id, err := m.storeUncached(ctx, secagg.EncodeMessages(shares))
@@ -197,14 +197,14 @@ func (m masked) fixSharers(ctx context.Context, r *state.Round) error {
 	return err
 }
 
-// sufficient returns the messages of the groups that have enough from nodes that are not lost, and
+// completeGroups returns the messages of the groups that have enough from nodes that are not lost, and
 // their number. Other groups have nil.
-func (m masked) sufficient(
+func (m maskedAggregation) completeGroups(
 	r *state.Round, lost func(string) bool,
 ) (groups []secagg.Messages, n int) {
 	groups = make([]secagg.Messages, len(r.Masks.Groups))
-	for group, need := range m.needs(r) {
-		all := m.mail.of(m.job, r, group)
+	for group, need := range m.requiredReplies(r) {
+		all := m.mailbox.of(m.job, r, group)
 		for i, node := range r.Masks.Groups[group].Members {
 			if lost(node) {
 				all[i] = nil
@@ -218,14 +218,14 @@ func (m masked) sufficient(
 }
 
 // awaitInput waits for the sharers' masked updates.
-func (m masked) awaitInput(ctx context.Context, r *state.Round) error {
+func (m maskedAggregation) awaitInput(ctx context.Context, r *state.Round) error {
 	m.explainZeros(ctx, r)
-	end, err := m.askGroups(ctx, r, m.needs(r), 0)
+	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
 	if err != nil {
 		return err
 	}
-	if t := m.now().Masks.Totals(); t.Viable < m.spec.MinimumCohort {
-		return m.short(ctx, fmt.Sprintf("%d of %d updates%s, %d of them in groups that have enough",
+	if t := m.current().Masks.Totals(); t.Viable < m.spec.MinimumCohort {
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d updates%s, %d of them in groups that have enough",
 			t.Survivors, t.Sharers, end.within, t.Viable))
 	}
 	return nil
@@ -233,18 +233,18 @@ func (m masked) awaitInput(ctx context.Context, r *state.Round) error {
 
 // confirm waits until enough survivors of each group have signed who survived, and charges those
 // groups.
-func (m masked) confirm(ctx context.Context, r *state.Round) error {
-	if !m.Opens(m.Replica.State(), r) {
+func (m maskedAggregation) confirm(ctx context.Context, r *state.Round) error {
+	if !m.CanDecrypt(m.Replica.State(), r) {
 		return abandonf("the leader came after the round began, and cannot open its updates")
 	}
-	end, err := m.askGroups(ctx, r, m.needs(r), 0)
+	end, err := m.gatherGroups(ctx, r, m.requiredReplies(r), 0)
 	if err == nil {
 		err = m.checkUnused(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	signed, _ := m.sufficient(r, func(string) bool { return false }) // a signature stays valid
+	signed, _ := m.completeGroups(r, func(string) bool { return false }) // a signature stays valid
 	confirmed, n := make([]bool, len(signed)), 0
 	for group, messages := range signed {
 		if confirmed[group] = messages != nil; confirmed[group] {
@@ -252,7 +252,7 @@ func (m masked) confirm(ctx context.Context, r *state.Round) error {
 		}
 	}
 	if n < int(m.spec.MinimumCohort) {
-		return m.short(ctx, fmt.Sprintf("%d of %d updates in groups that confirmed%s", n, r.Count,
+		return m.tooFewBeforeCharge(ctx, fmt.Sprintf("%d of %d updates in groups that confirmed%s", n, r.Count,
 			end.within))
 	}
 	id, err := m.storeUncached(ctx, secagg.EncodeMessages(signed))
@@ -265,8 +265,8 @@ func (m masked) confirm(ctx context.Context, r *state.Round) error {
 	return err
 }
 
-// askedIn returns the members of a group of whom a step wants an answer.
-func askedIn(g *state.Group, step choirv1.Step) []string {
+// expectedMembers returns the members of a group of whom a step wants an answer.
+func expectedMembers(g *state.Group, step choirv1.Step) []string {
 	switch {
 	case step == stepShares:
 		return g.Members
@@ -278,18 +278,18 @@ func askedIn(g *state.Group, step choirv1.Step) []string {
 	return nil
 }
 
-// needs returns how many answers each group needs in the round's present step, or 0 if it is left
+// requiredReplies returns how many answers each group needs in the round's present step, or 0 if it is left
 // out. A fixed group needs the shares and updates of all its members.
-func (m masked) needs(r *state.Round) []int {
+func (m maskedAggregation) requiredReplies(r *state.Round) []int {
 	fixed := map[string]bool{}
-	for _, names := range m.fixed() {
+	for _, names := range m.fixedSets() {
 		fixed[names[0]] = true
 	}
 	needs := make([]int, len(r.Masks.Groups))
 	for i := range needs {
 		g := &r.Masks.Groups[i]
 		switch {
-		case len(askedIn(g, r.Masks.Step)) == 0:
+		case len(expectedMembers(g, r.Masks.Step)) == 0:
 		case r.Masks.Step <= stepInput && fixed[g.Members[0]]:
 			needs[i] = len(g.Members)
 		default:
@@ -299,25 +299,25 @@ func (m masked) needs(r *state.Round) []int {
 	return needs
 }
 
-// askGroups waits for the number of answers that each group needs, but not for groups that cannot
+// gatherGroups waits for the number of answers that each group needs, but not for groups that cannot
 // reach it. Before the cut it then waits for stragglers, as each is one more update.
-func (m masked) askGroups(
+func (m maskedAggregation) gatherGroups(
 	ctx context.Context, r *state.Round, needs []int, most time.Duration,
-) (gathered, error) {
-	q, asked := question{most: most}, make([][]string, len(needs))
+) (gatherResult, error) {
+	q, asked := stepRequest{timeout: most}, make([][]string, len(needs))
 	for i, need := range needs {
 		if need > 0 {
-			asked[i] = askedIn(&r.Masks.Groups[i], r.Masks.Step)
-			q.asked = append(q.asked, asked[i]...)
+			asked[i] = expectedMembers(&r.Masks.Groups[i], r.Masks.Step)
+			q.nodes = append(q.nodes, asked[i]...)
 		}
 	}
-	q.judge = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
+	q.evaluate = func(_ *state.Round, silent, pending []string) (awaited []string, enough bool) {
 		var missing, lost []string // of groups that can reach their need, and of the others
 		enough = true
 		isSilent, isPending, viable := setOf(silent), setOf(pending), 0
 		for i, names := range asked {
-			_, quiet := split(slices.Clone(names), func(node string) bool { return isSilent[node] })
-			gone, coming := split(slices.Clone(quiet), func(node string) bool { return isPending[node] })
+			_, quiet := partition(slices.Clone(names), func(node string) bool { return isSilent[node] })
+			gone, coming := partition(slices.Clone(quiet), func(node string) bool { return isPending[node] })
 			have := len(names) - len(quiet)
 			if have+len(coming) < needs[i] {
 				lost = append(lost, gone...)
@@ -332,10 +332,10 @@ func (m masked) askGroups(
 		if r.Masks.Step < stepUnmask && viable < int(m.spec.MinimumCohort) {
 			missing, awaited, enough = nil, nil, false
 		}
-		m.reports.miss(m.job, append(missing, lost...))
+		m.reports.recordMissing(m.job, append(missing, lost...))
 		return awaited, enough
 	}
-	return m.ask(ctx, r, q)
+	return m.gatherStep(ctx, r, q)
 }
 
 func setOf(names []string) map[string]bool {
@@ -346,27 +346,27 @@ func setOf(names []string) map[string]bool {
 	return set
 }
 
-// short abandons an attempt that misses the minimum cohort before its charge. A job with fixed
+// tooFewBeforeCharge abandons an attempt that misses the minimum cohort before its charge. A job with fixed
 // groups waits for them, so the attempt does not count.
-func (m masked) short(ctx context.Context, have string) error {
-	err := m.tooFew(ctx, have+m.missingClause())
-	if len(m.fixed()) > 0 {
-		return &excusedError{abandonError: err, waits: true}
+func (m maskedAggregation) tooFewBeforeCharge(ctx context.Context, have string) error {
+	err := m.tooFewError(ctx, have+m.missingClause())
+	if len(m.fixedSets()) > 0 {
+		return &uncountedError{abandonError: err, waits: true}
 	}
 	return err
 }
 
 // missingClause names the nodes whose answers the last step lacked.
-func (m masked) missingClause() string {
-	nodes := m.OwnReport(m.job).GetMissing()
+func (m maskedAggregation) missingClause() string {
+	nodes := m.MaskingReport(m.job).GetMissing()
 	if len(nodes) == 0 {
 		return ""
 	}
-	return " (missing: " + some(nodes) + ")"
+	return " (missing: " + firstNames(nodes) + ")"
 }
 
-// some names the first few nodes.
-func some(nodes []string) string {
+// firstNames names the first few nodes.
+func firstNames(nodes []string) string {
 	const most = 8
 	if len(nodes) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
@@ -376,17 +376,17 @@ func some(nodes []string) string {
 
 // checkUnused skips a round that some node has helped to unmask before a restore lost it. A second
 // sum, without that node, would reveal its update.
-func (m masked) checkUnused(ctx context.Context) error {
+func (m maskedAggregation) checkUnused(ctx context.Context) error {
 	s := m.Replica.State()
 	if j := s.Jobs[m.job]; j == nil || j.Past == 0 {
 		return nil
 	}
 	used := m.presence.Unmasked(ctx, s, attempt.Of(m.key()))
-	used = slices.DeleteFunc(used, func(node string) bool { return !m.found.Invites(node) })
+	used = slices.DeleteFunc(used, func(node string) bool { return !m.initial.Invites(node) })
 	if len(used) == 0 {
 		return nil
 	}
 	slices.Sort(used)
-	return &excusedError{skip: true, abandonError: abandonf(
-		"it was unmasked before the restore, by %s", some(slices.Compact(used)))}
+	return &uncountedError{skip: true, abandonError: abandonf(
+		"it was unmasked before the restore, by %s", firstNames(slices.Compact(used)))}
 }

@@ -65,7 +65,7 @@ func (l *testLeader) deliver(r *state.Round, step choirv1.Step, members []*membe
 		}
 		l.must(err)
 	}
-	l.pass(batchQuiet)
+	l.pass(batchIdleDelay)
 }
 
 // reply returns the leader's reply to a member's message for a step that is over.

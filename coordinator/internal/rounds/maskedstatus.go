@@ -51,13 +51,13 @@ func (m *maskingReports) begin(
 	})
 }
 
-// miss records whose answers the step lacks.
-func (m *maskingReports) miss(job string, nodes []string) {
+// recordMissing records whose answers the step lacks.
+func (m *maskingReports) recordMissing(job string, nodes []string) {
 	m.edit(job, func(r *stepReport) { r.Missing = slices.Clone(nodes) })
 }
 
-// leaveOut records the nodes that the groups could not take.
-func (m *maskingReports) leaveOut(job string, nodes []secagg.LeftOut) {
+// recordLeftOut records the nodes that the groups could not take.
+func (m *maskingReports) recordLeftOut(job string, nodes []secagg.LeftOut) {
 	m.edit(job, func(r *stepReport) {
 		r.LeftOut = nil
 		for _, l := range nodes[:min(len(nodes), presence.MaxDeclines)] {
@@ -66,8 +66,8 @@ func (m *maskingReports) leaveOut(job string, nodes []secagg.LeftOut) {
 	})
 }
 
-// OwnReport returns what this coordinator knows of a job's masked rounds, or nil.
-func (rs *Rounds) OwnReport(job string) *choirv1.MaskingReport {
+// MaskingReport returns what this coordinator knows of a job's masked rounds, or nil.
+func (rs *Rounds) MaskingReport(job string) *choirv1.MaskingReport {
 	rs.reports.mu.Lock()
 	defer rs.reports.mu.Unlock()
 	r := rs.reports.byJob[job]
@@ -81,7 +81,7 @@ func (rs *Rounds) OwnReport(job string) *choirv1.MaskingReport {
 }
 
 // explainZeros records why groups send zeros in place of their evaluations, if any do.
-func (m masked) explainZeros(ctx context.Context, r *state.Round) {
+func (m maskedAggregation) explainZeros(ctx context.Context, r *state.Round) {
 	k, err := m.setup.fixedKeys(ctx, r)
 	if err != nil || r.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || r.Masks.Apart() {
 		return

@@ -31,7 +31,7 @@ func (rs *Rounds) Measure(ctx context.Context, cmd *choirv1.Command) {
 		cmd.GetCloseRound() != nil && j.State == state.JobRunning && !j.Stopping
 	if !goesOn && !m.Complete {
 		replies := rs.Peers.AskResponsive(ctx, s.Coordinators, &choirv1.PresenceRequest{Job: job})
-		m.Complete = rs.meter.Hear(job, replies) == len(s.Coordinators)-1
+		m.Complete = rs.meter.RecordPeers(job, replies) == len(s.Coordinators)-1
 	}
 	m.Traffic = rs.meter.Readings(job)
 	if r := j.Active(); r != nil && (cmd.GetCloseRound() != nil || cmd.GetAbandonRound() != nil) {
@@ -51,9 +51,9 @@ func Usage(j *state.Job, now time.Time) (run, total *choirv1.Usage) {
 	return j.Tally.Messages(now.UnixMilli(), HasWork(j) && j.Wakes == 0)
 }
 
-// waits holds how long the leader has waited for nodes in each job's open attempt. The zero value
+// waitTimes holds how long the leader has waited for nodes in each job's open attempt. The zero value
 // is empty.
-type waits struct {
+type waitTimes struct {
 	mu    sync.Mutex // guards byJob
 	byJob map[string]*attemptWaits
 }
@@ -65,7 +65,7 @@ type attemptWaits struct {
 }
 
 // add records a wait that has ended.
-func (w *waits) add(id attempt.ID, step choirv1.Step, took time.Duration, last *choirv1.Straggler) {
+func (w *waitTimes) add(id attempt.ID, step choirv1.Step, took time.Duration, last *choirv1.Straggler) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.byJob == nil {
@@ -90,7 +90,7 @@ func (w *waits) add(id attempt.ID, step choirv1.Step, took time.Duration, last *
 }
 
 // of returns a copy of an attempt's waits. They stay, as its end may be proposed again.
-func (w *waits) of(id attempt.ID) (steps []*choirv1.StepTime, last *choirv1.Straggler) {
+func (w *waitTimes) of(id attempt.ID) (steps []*choirv1.StepTime, last *choirv1.Straggler) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	a := w.byJob[id.Job]
@@ -104,7 +104,7 @@ func (w *waits) of(id attempt.ID) (steps []*choirv1.StepTime, last *choirv1.Stra
 }
 
 // forget drops the waits of an attempt that is over.
-func (w *waits) forget(id attempt.ID) {
+func (w *waitTimes) forget(id attempt.ID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if a := w.byJob[id.Job]; a != nil && a.id == id {
@@ -112,8 +112,8 @@ func (w *waits) forget(id attempt.ID) {
 	}
 }
 
-// lastAwaited follows a step, to tell for whom it waited last.
-type lastAwaited struct {
+// stragglerTracker follows a step, to tell for whom it waited last.
+type stragglerTracker struct {
 	asked  int           // nodes of the step
 	node   string        // one of the last nodes
 	nodes  int           // their number
@@ -122,7 +122,7 @@ type lastAwaited struct {
 }
 
 // note takes the nodes that have just answered, and those for which the step still waits.
-func (l *lastAwaited) note(open time.Duration, arrived, awaited []string) {
+func (l *stragglerTracker) note(open time.Duration, arrived, awaited []string) {
 	switch {
 	case len(awaited) > 0:
 		if len(arrived) > 0 || len(awaited) < l.nodes {
@@ -135,7 +135,7 @@ func (l *lastAwaited) note(open time.Duration, arrived, awaited []string) {
 }
 
 // straggler returns nil if the step did not wait, or all its nodes answered in one batch.
-func (l *lastAwaited) straggler(took time.Duration) *choirv1.Straggler {
+func (l *stragglerTracker) straggler(took time.Duration) *choirv1.Straggler {
 	if l.nodes == 0 || l.nodes > 1 && !l.missed && (l.nodes == l.asked || l.since == 0) {
 		return nil
 	}

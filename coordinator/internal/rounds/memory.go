@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// program is what a coordinator needs without models, with room for its garbage.
-	program = 64 << 20
-	// cached is the most that it keeps of small blobs and sums, which save it reading them again.
-	cached = 128 << 20
+	// baseMemory is what a coordinator needs without models, with room for its garbage.
+	baseMemory = 64 << 20
+	// cacheMemory is the most that it keeps of small blobs and sums, which save it reading them again.
+	cacheMemory = 128 << 20
 )
 
 // Memory estimates what jobs need on this coordinator. It refuses jobs that are too large, and
@@ -30,20 +30,20 @@ type Memory struct {
 
 func newMemory(limit int64, jobs *jobCache) *Memory {
 	m := &Memory{limit: limit, jobs: jobs}
-	m.steps = semaphore.NewWeighted(m.forSteps())
+	m.steps = semaphore.NewWeighted(m.stepBudget())
 	return m
 }
 
-// need is the memory that a job takes on a coordinator.
-type need struct {
+// memoryNeed is the memory that a job takes on a coordinator.
+type memoryNeed struct {
 	bytes   int64 // beside the program
 	updates int   // that are in memory at once; 0 if only their sum is
 }
 
 // needOf estimates a job's need. file is the size of its model's file, 0 if that is not known.
-func (m *Memory) needOf(p *ParsedJob, file int64) need {
+func (m *Memory) needOf(p *ParsedJob, file int64) memoryNeed {
 	if p.Query != nil {
-		return need{bytes: 2 * p.Query.Memory()}
+		return memoryNeed{bytes: 2 * p.Query.Memory()}
 	}
 	updates := int(p.spec.Goal)
 	if updates == 0 && p.Each() {
@@ -54,23 +54,23 @@ func (m *Memory) needOf(p *ParsedJob, file int64) need {
 	if !p.Each() {
 		updates = 0
 	}
-	return need{bytes + min(2*bytes, cached), updates}
+	return memoryNeed{bytes + min(2*bytes, cacheMemory), updates}
 }
 
-// refuse returns an error with the figures and the cures if a need exceeds this coordinator's
+// checkNeed returns an error with the figures and the cures if a need exceeds this coordinator's
 // memory.
-func (m *Memory) refuse(n need) error {
+func (m *Memory) checkNeed(n memoryNeed) error {
 	has := m.limit
-	if has == 0 || program+n.bytes <= has {
+	if has == 0 || baseMemory+n.bytes <= has {
 		return nil
 	}
-	cure := "train a smaller model"
+	fix := "train a smaller model"
 	if n.updates > 0 {
-		cure = fmt.Sprintf("lower goal, as the rule holds all %d updates", n.updates)
+		fix = fmt.Sprintf("lower goal, as the rule holds all %d updates", n.updates)
 	}
 	return fmt.Errorf("the job needs about %s on a coordinator, and %s has %s; give it more "+
 		"(the key memory sets the figure), or %s",
-		memory.Size(program+n.bytes), m.jobs.blobs.Self, memory.Size(has), cure)
+		memory.Size(baseMemory+n.bytes), m.jobs.blobs.Self, memory.Size(has), fix)
 }
 
 // Check refuses a new job that is too large for this coordinator, and returns what it needs.
@@ -85,17 +85,17 @@ func (m *Memory) Check(spec *choirv1.JobSpec, file int64) (bytes int64, err erro
 		return 0, nil
 	}
 	n := m.needOf(p, file)
-	return program + n.bytes, m.refuse(n)
+	return baseMemory + n.bytes, m.checkNeed(n)
 }
 
 // Fits is Check for a job in the log. Another coordinator may have accepted it, or this one
 // when it had more memory.
-func (m *Memory) Fits(j *state.Job) error { return m.refuse(m.jobNeed(j)) }
+func (m *Memory) Fits(j *state.Job) error { return m.checkNeed(m.jobNeed(j)) }
 
-func (m *Memory) jobNeed(j *state.Job) need {
+func (m *Memory) jobNeed(j *state.Job) memoryNeed {
 	p, err := m.jobs.get(j)
 	if err != nil {
-		return need{} // its round says why
+		return memoryNeed{} // its round says why
 	}
 	return m.needOf(p, m.jobs.blobs.Size(j.Model))
 }
@@ -103,7 +103,7 @@ func (m *Memory) jobNeed(j *state.Job) need {
 // isLarge reports whether a job's model is so large that each copy counts.
 func (m *Memory) isLarge(job string) bool {
 	j := m.jobs.state().Jobs[job]
-	return j != nil && m.jobNeed(j).bytes >= cached+4*memory.Large
+	return j != nil && m.jobNeed(j).bytes >= cacheMemory+4*memory.Large
 }
 
 // reserve waits until a job's step fits beside those of other jobs. done frees the step's garbage
@@ -113,7 +113,7 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 	if j == nil || !m.isLarge(job) { // small jobs wait for nobody
 		return func() {}, nil
 	}
-	share := min(m.jobNeed(j).bytes, m.forSteps())
+	share := min(m.jobNeed(j).bytes, m.stepBudget())
 	if err := m.steps.Acquire(ctx, share); err != nil {
 		return nil, err
 	}
@@ -123,5 +123,5 @@ func (m *Memory) reserve(ctx context.Context, job string) (done func(), err erro
 	}, nil
 }
 
-// forSteps is the memory that the steps of all jobs share.
-func (m *Memory) forSteps() int64 { return max(m.limit-program, 0) }
+// stepBudget is the memory that the steps of all jobs share.
+func (m *Memory) stepBudget() int64 { return max(m.limit-baseMemory, 0) }

@@ -24,7 +24,7 @@ func (rs *Rounds) addBatches(
 	ctx context.Context, s *state.State, r *state.Round, adder updatecodec.Adder, batches []state.Batch,
 	own map[state.Digest]PartialSum, each func(payload []byte) error,
 ) (updatecodec.Sum, error) {
-	m := &merging{rounds: rs, state: s, round: r, adder: adder, each: each}
+	m := &merger{rounds: rs, state: s, round: r, adder: adder, onPayload: each}
 	var stored []state.Batch
 	for _, b := range batches {
 		switch p, ok := own[b.ID]; {
@@ -56,21 +56,21 @@ func (rs *Rounds) addBatches(
 	return m.sum, nil
 }
 
-// merging adds stored batches to a sum. After an error that sum is discarded.
-type merging struct {
-	rounds *Rounds
-	state  *state.State
-	round  *state.Round
-	adder  updatecodec.Adder
-	each   func(payload []byte) error // may be nil
-	sum    updatecodec.Sum
-	apart  updatecodec.Sum // for one batch at a time; nil until it is needed
+// merger adds stored batches to a sum. After an error that sum is discarded.
+type merger struct {
+	rounds    *Rounds
+	state     *state.State
+	round     *state.Round
+	adder     updatecodec.Adder
+	onPayload func(payload []byte) error // may be nil
+	sum       updatecodec.Sum
+	scratch   updatecodec.Sum // for one batch at a time; nil until it is needed
 }
 
-var errOtherSum = errors.New("it does not hold the sum that was committed")
+var errSumMismatch = errors.New("it does not hold the sum that was committed")
 
 // addStored adds a batch from its blob.
-func (m *merging) addStored(ctx context.Context, b state.Batch) error {
+func (m *merger) addStored(ctx context.Context, b state.Batch) error {
 	blob, err := m.rounds.blobs.Open(ctx, b.ID)
 	if err != nil {
 		return fmt.Errorf("batch %v is lost: %w", b.ID, err)
@@ -83,7 +83,7 @@ func (m *merging) addStored(ctx context.Context, b state.Batch) error {
 }
 
 // add adds a batch of any form.
-func (m *merging) add(r *canon.Reader, b state.Batch) (err error) {
+func (m *merger) add(r *canon.Reader, b state.Batch) (err error) {
 	weight, count := m.sum.Weight()+b.Weight, m.sum.Count()+int64(len(b.Nodes))
 	switch form := r.Uint(); {
 	case r.Err() != nil:
@@ -93,7 +93,7 @@ func (m *merging) add(r *canon.Reader, b state.Batch) (err error) {
 		err = m.readSealed(r, func(plain io.Reader, size int64) error {
 			return m.addUpdates(canon.NewStream(plain, size, 0), b, readBarePayload)
 		})
-	case form == batchPartial && m.each == nil:
+	case form == batchPartial && m.onPayload == nil:
 		err = m.readSealed(r, func(plain io.Reader, size int64) error {
 			return m.addSum(plain, size, b)
 		})
@@ -104,13 +104,13 @@ func (m *merging) add(r *canon.Reader, b state.Batch) (err error) {
 		err = r.Close()
 	}
 	if err == nil && (m.sum.Weight() != weight || m.sum.Count() != count) {
-		err = errOtherSum
+		err = errSumMismatch
 	}
 	return err
 }
 
 // readSealed lets f read the sealed Bytes that follow.
-func (m *merging) readSealed(r *canon.Reader, f func(plain io.Reader, size int64) error) error {
+func (m *merger) readSealed(r *canon.Reader, f func(plain io.Reader, size int64) error) error {
 	plain, err := seal.OpenPieces(r, int64(r.Len(1)), m.rounds.epochs.All()...)
 	if err != nil {
 		return err
@@ -120,13 +120,13 @@ func (m *merging) readSealed(r *canon.Reader, f func(plain io.Reader, size int64
 }
 
 // addSum adds the encoded sum of a batch.
-func (m *merging) addSum(r io.Reader, size int64, b state.Batch) error {
+func (m *merger) addSum(r io.Reader, size int64, b state.Batch) error {
 	h := fedavg.SumHash()
 	if err := m.sum.MergeFrom(io.TeeReader(r, h), size); err != nil {
 		return err
 	}
 	if state.Digest(h.Sum(nil)) != b.Sum {
-		return errOtherSum
+		return errSumMismatch
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ type updateReader func(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (string, state.Digest, error)
 
-func (m *merging) readEnvelope(
+func (m *merger) readEnvelope(
 	r io.Reader, size int64, read intake.PayloadReader,
 ) (node string, digest state.Digest, err error) {
 	return intake.ReadEnvelope(m.state, m.rounds.epochs.All(), r, size, read)
@@ -159,14 +159,14 @@ func readBarePayload(
 // addUpdates adds a list of updates, which must be exactly those that the log has accepted in the
 // batch. That fixes their sum. Its digest is compared, too, unless this would take a second sum
 // for which there is no room.
-func (m *merging) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
+func (m *merger) addUpdates(r *canon.Reader, b state.Batch, next updateReader) error {
 	into, missing := m.sumFor(), slices.Clone(b.Nodes)
 	for n := r.Len(1); n > 0; n-- {
 		size := int64(r.Len(1))
 		if r.Err() != nil {
 			break
 		}
-		node, digest, err := next(r, size, m.adding(into))
+		node, digest, err := next(r, size, m.addingReader(into))
 		if err != nil {
 			return err
 		}
@@ -177,35 +177,35 @@ func (m *merging) addUpdates(r *canon.Reader, b state.Batch, next updateReader) 
 		missing = slices.Delete(missing, i, i+1)
 	}
 	if err := r.Close(); err != nil || len(missing) > 0 {
-		return cmp.Or(err, errOtherSum)
+		return cmp.Or(err, errSumMismatch)
 	}
 	if into.Count() == int64(len(b.Nodes)) {
 		if digest, _ := updatecodec.Digest(into); digest != b.Sum {
-			return errOtherSum
+			return errSumMismatch
 		}
 	}
-	if into == m.apart {
+	if into == m.scratch {
 		return m.sum.Merge(into)
 	}
 	return nil
 }
 
 // sumFor returns the sum to which the updates of a batch are added.
-func (m *merging) sumFor() updatecodec.Sum {
+func (m *merger) sumFor() updatecodec.Sum {
 	switch {
-	case m.sum.Count() == 0 || m.rounds.PartialSums.fit(m.adder) == 1:
+	case m.sum.Count() == 0 || m.rounds.PartialSums.capacity(m.adder) == 1:
 		return m.sum
-	case m.apart == nil:
-		m.apart = m.adder.NewSum()
+	case m.scratch == nil:
+		m.scratch = m.adder.NewSum()
 	default:
-		m.apart.Clear()
+		m.scratch.Clear()
 	}
-	return m.apart
+	return m.scratch
 }
 
-// adding returns a reader that adds payloads to a sum, and hands them to m.each.
-func (m *merging) adding(sum updatecodec.Sum) intake.PayloadReader {
-	if m.each == nil {
+// addingReader returns a reader that adds payloads to a sum, and hands them to m.each.
+func (m *merger) addingReader(sum updatecodec.Sum) intake.PayloadReader {
+	if m.onPayload == nil {
 		return sum.AddFrom
 	}
 	return func(r io.Reader, size int64) (*fedavg.Payload, error) {
@@ -217,6 +217,6 @@ func (m *merging) adding(sum updatecodec.Sum) intake.PayloadReader {
 		if err != nil {
 			return p, err
 		}
-		return p, m.each(payload)
+		return p, m.onPayload(payload)
 	}
 }

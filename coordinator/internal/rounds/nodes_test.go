@@ -97,7 +97,7 @@ func (l *testLeader) send(r *state.Round, nodes string, u *fedavg.Update) {
 		_, err := l.upload(r, node, l.payload(r, node, u))
 		l.must(err)
 	}
-	l.pass(batchQuiet)
+	l.pass(batchIdleDelay)
 }
 
 // answer is send for the open attempt, where the update does not matter.

@@ -40,7 +40,7 @@ type Outlook struct {
 
 	Budget string // why the privacy budget allows no further round
 	Update string // as Rounds.WhyHeldByUpdate
-	Quorum string // as Rounds.WhyTooFew
+	Quorum string // as Rounds.WhyNoQuorum
 	NoSet  string // why a masked job's nodes can form no first set
 }
 
@@ -50,7 +50,7 @@ func (rs *Rounds) Outlook(ctx context.Context, s *state.State, j *state.Job) Out
 	all := rs.Survey(ctx, s, j, SeenWindow(spec))
 	o := Outlook{NextRun: rs.NextRun(ctx, s, j), Excluded: rs.excluded(ctx, s, j, all),
 		Budget: today.BudgetSpent(j), Update: rs.WhyHeldByUpdate(ctx, s, j),
-		Quorum: rs.WhyTooFew(ctx, s, j)}
+		Quorum: rs.WhyNoQuorum(ctx, s, j)}
 	newcomers, moved, exposed := withoutSet(s, j, all,
 		slices.Concat(o.Excluded, LeftOut(today, spec, all)))
 	o.WithoutSet, o.Exposed = slices.Sorted(slices.Values(slices.Concat(newcomers, moved))), exposed
@@ -128,7 +128,7 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 		hasBudget, _ := s.Nodes[name].Budget(spec, kind)
 		fit := exclusionReason(spec, one) == nil || one.Preparing
 		able := fit && hasBudget && overBudget(s, spec, name) == ""
-		busy := rivals(s, "", map[string]bool{}, worksFor(name)) // for any job
+		busy := addCompetingJobs(s, "", map[string]bool{}, worksFor(name)) // for any job
 		if able && heard {
 			seen++
 		}
@@ -138,17 +138,17 @@ func (o *Outlook) countNodes(s *state.State, j *state.Job, all presence.Statuses
 			o.Missing = append(o.Missing, name)
 		}
 	}
-	least, barred := int(spec.MinimumCohort), s.Successors(j)
-	whole := inWholeOf(j.Fixed, j.SmallestSet(), available, func(n string) bool { return !barred[n] })
+	minCohort, barred := int(spec.MinimumCohort), s.Successors(j)
+	whole := countInWhole(j.Fixed, j.SmallestSet(), available, func(n string) bool { return !barred[n] })
 	evaluates := j.Declared().NodesEvaluate && jobspec.Publishes(spec)
-	needsSets := len(j.Fixed) > 0 && (more && len(nextWhole(j)) > 0 ||
+	needsSets := len(j.Fixed) > 0 && (more && len(nextWholeSets(j)) > 0 ||
 		evaluates && (more || j.Active() != nil && j.Active().Number <= spec.Rounds))
 	switch {
-	case needsSets && whole < least:
-		o.Available, o.Needed, o.WholeSets = whole, least, true
+	case needsSets && whole < minCohort:
+		o.Available, o.Needed, o.WholeSets = whole, minCohort, true
 	case more && spec.Goal == 0:
-		o.Available, o.Needed = len(available), max(least, share(spec, seen))
+		o.Available, o.Needed = len(available), max(minCohort, requiredPresent(spec, seen))
 	case more:
-		o.Available, o.Needed = len(available), least
+		o.Available, o.Needed = len(available), minCohort
 	}
 }

@@ -18,7 +18,7 @@ type ParsedJob struct {
 	jobspec.Job
 	spec *choirv1.JobSpec
 	// number of public rows that FLTrust trains on; 0 means all
-	root int
+	rootSize int
 }
 
 // ParsedJob returns a job of the log, parsed. The first call for a job may fetch its schema.
@@ -37,13 +37,13 @@ func ParseJob(spec *choirv1.JobSpec, cfg *Config) (p *ParsedJob, err error) {
 		return nil, fmt.Errorf("job %s: %w", spec.Name, err)
 	}
 	if p.Trusts() {
-		p.root, err = rootExamples(spec)
+		p.rootSize, err = rootDatasetSize(spec)
 	}
 	return p, err
 }
 
-// encoderCure is a further cure for a private job that needs public rows only for its hashed texts.
-func (p *ParsedJob) encoderCure() string {
+// encoderFix is a further cure for a private job that needs public rows only for its hashed texts.
+func (p *ParsedJob) encoderFix() string {
 	s := p.Schema
 	if s == nil || s.Image != nil || p.spec.EveryMs > 0 ||
 		slices.ContainsFunc(s.Columns, func(c schemas.Column) bool { return c.Kind == schemas.Sequence }) {
@@ -67,7 +67,7 @@ func (p *ParsedJob) checkSupported(cfg *Config) error {
 	case p.Declared.Synthetic && jobspec.Publishes(p.spec) && !jobspec.DrawsFeatures(p.spec):
 		return errors.New("validation: nodes of a private job evaluate nothing, and nobody can " +
 			"make up texts, histories or images; name a file of public rows as validation, " +
-			"or set publish: none" + p.encoderCure())
+			"or set publish: none" + p.encoderFix())
 	case jobspec.NamesStudent(p.spec) && len(p.spec.Public) == 0 && !jobspec.SynthesisesRows(p.spec):
 		return errors.New("student: it learns from rows, and nobody can make up texts, histories " +
 			"or images; name a file of rows as public, or leave student out")
@@ -90,11 +90,11 @@ func (rs *Rounds) Shape(j *state.Job, r *state.Round) (fedavg.Shape, error) {
 
 // RoundShape returns the shape that an update in the round must have.
 func (p *ParsedJob) RoundShape(r *state.Round) fedavg.Shape {
-	return p.in(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
+	return p.forRound(r).ShapeOf(r.Kind, r.Number, len(r.Candidates))
 }
 
-// in returns the job for a round.
-func (p *ParsedJob) in(r *state.Round) jobspec.Job {
+// forRound returns the job for a round.
+func (p *ParsedJob) forRound(r *state.Round) jobspec.Job {
 	return p.At(r.Steps).Reviewing(len(r.Reviewed), r.AgainstServed)
 }
 

@@ -14,19 +14,19 @@ import (
 // Participation counts each node's training rounds from the audit log. Each call continues where
 // the last one stopped.
 type Participation struct {
-	mu       sync.Mutex              // guards the fields below
-	read     uint64                  // number of records
-	enrolled map[string]uint64       // by node: record of its first enrolment
-	counted  map[attempt.ID][]string // nodes of training rounds that are still open
-	closed   map[string]*closings    // by the jobs' condition on nodes
+	mu       sync.Mutex               // guards the fields below
+	read     uint64                   // number of records
+	enrolled map[string]uint64        // by node: record of its first enrolment
+	counted  map[attempt.ID][]string  // nodes of training rounds that are still open
+	closed   map[string]*closedRounds // by the jobs' condition on nodes
 }
 
-// closings are the log records of closed training rounds of jobs with the same condition on nodes,
+// closedRounds are the log records of closed training rounds of jobs with the same condition on nodes,
 // in order.
-type closings struct {
-	spec    *choirv1.JobSpec
-	records []uint64
-	took    map[string]uint64 // by node: rounds with its update
+type closedRounds struct {
+	spec         *choirv1.JobSpec
+	records      []uint64
+	participated map[string]uint64 // by node: rounds with its update
 }
 
 // Counts returns two numbers for each node: the training rounds that it took part in, and those
@@ -37,32 +37,32 @@ func (t *Participation) Counts(s *state.State) (took, all map[string]uint64, err
 	defer t.mu.Unlock()
 	if t.enrolled == nil {
 		t.enrolled, t.counted, t.closed = map[string]uint64{}, map[attempt.ID][]string{},
-			map[string]*closings{}
+			map[string]*closedRounds{}
 	}
 	for ; t.read < s.Log.Size(); t.read++ {
 		r, err := audit.Decode(s.Log.Record(t.read))
 		if err != nil {
 			return nil, nil, fmt.Errorf("record %d: %w", t.read, err)
 		}
-		t.take(s, r)
+		t.countRecord(s, r)
 	}
 	took, all = map[string]uint64{}, map[string]uint64{}
 	for name, n := range s.Nodes {
 		for _, c := range t.closed {
-			could := c.took[name]
+			could := c.participated[name]
 			if n.May(c.spec) {
 				before, _ := slices.BinarySearch(c.records, t.enrolled[name])
 				could = uint64(len(c.records) - before)
 			}
-			took[name] += c.took[name]
+			took[name] += c.participated[name]
 			all[name] += could
 		}
 	}
 	return took, all, nil
 }
 
-// take counts one record.
-func (t *Participation) take(s *state.State, r audit.Record) {
+// countRecord counts one record.
+func (t *Participation) countRecord(s *state.State, r audit.Record) {
 	switch r := r.(type) {
 	case *audit.Enrolled:
 		if _, again := t.enrolled[r.Node]; !again {
@@ -104,13 +104,13 @@ func (t *Participation) close(s *state.State, key attempt.ID) {
 		return // the job was deleted, so nobody knows which nodes it could invite
 	}
 	spec := j.MustSpec()
-	if t.closed[where(spec)] == nil {
-		t.closed[where(spec)] = &closings{spec: &choirv1.JobSpec{Where: spec.Where},
-			took: map[string]uint64{}}
+	if t.closed[formatWhere(spec)] == nil {
+		t.closed[formatWhere(spec)] = &closedRounds{spec: &choirv1.JobSpec{Where: spec.Where},
+			participated: map[string]uint64{}}
 	}
-	c := t.closed[where(spec)]
+	c := t.closed[formatWhere(spec)]
 	c.records = append(c.records, t.read)
 	for _, name := range nodes {
-		c.took[name]++
+		c.participated[name]++
 	}
 }

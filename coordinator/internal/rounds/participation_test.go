@@ -22,7 +22,7 @@ func TestParticipationStaysWithinItsRounds(t *testing.T) {
 			&audit.RoundOpened{Job: job, RoundKind: uint8(choirv1.RoundKind_ROUND_KIND_TRAIN)},
 			&audit.BatchAccepted{Job: job, Accepted: []audit.Accepted{{Node: "again"}, {Node: "revoked"}}},
 			&audit.RoundClosed{Job: job}} {
-			p.take(s, r)
+			p.countRecord(s, r)
 			p.read++
 		}
 	}

@@ -32,14 +32,14 @@ func (rs *Rounds) plan(
 			return nil, fmt.Errorf("plan job %s: %w", name, state.ErrStale)
 		}
 		if why := s.BudgetSpent(j); why != "" {
-			return nil, &spentError{why}
+			return nil, &budgetError{why}
 		}
 		if why := s.ForbidsQuery(j); why != "" {
 			return nil, abandonf("%s", why)
 		}
 		if s.WhyUnapproved(j, rs.Config.Now()) != "" || s.LacksMasks(j) != "" || isHeldByUpdate(j) ||
 			s.WhySetsUnfit(j) != "" {
-			if err := rs.Replica.Pause(ctx, look); err != nil {
+			if err := rs.Replica.WaitForChange(ctx, look); err != nil {
 				return nil, err
 			}
 			began = rs.Config.Now()
@@ -51,8 +51,8 @@ func (rs *Rounds) plan(
 			return nil, err
 		}
 		nodes := rs.selection(s, j, job, key, all, waited)
-		rs.tellLeftOut(s, name, nodes.leftOut)
-		early := rs.preparations.awaited(name, nodes, rs.Config.Now()) &&
+		rs.logExcluded(s, name, nodes.excluded)
+		early := rs.preparations.shouldWait(name, nodes, rs.Config.Now()) &&
 			(job.Goal == 0 || len(nodes.free) < int(job.Goal))
 		if nodes.enough(job, waited) && sealable(s) && !early && !s.AwaitsSets(j, nodes.free) {
 			sets, free := planSets(s, j, all, nodes)
@@ -64,7 +64,7 @@ func (rs *Rounds) plan(
 				open.TimeMs = rs.Config.Now().UnixMilli()
 			}
 			if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
-				model, err := rs.from(ctx, j)
+				model, err := rs.startingModel(ctx, j)
 				if err != nil {
 					return nil, err
 				}
@@ -73,16 +73,16 @@ func (rs *Rounds) plan(
 					open.StrategyState = j.Strategy[:]
 				}
 			}
-			if err := rs.wouldOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
+			if err := rs.dryRunOpen(s, open); err == nil || !errors.Is(err, state.ErrCohort) {
 				return open, nil // the log refuses a round that can never open, so the reason is recorded
 			}
 			// Other rounds may still spend or return their reserved budget. Wait for that without a log
 			// entry.
 		}
-		if j.IsQuery() && waited > queryWait {
-			return nil, &abandonError{tooFewToAsk(nodes)}
+		if j.IsQuery() && waited > queryCohortTimeout {
+			return nil, &abandonError{whyQueryNotOpened(nodes)}
 		}
-		if err := rs.Replica.Pause(ctx, look); err != nil {
+		if err := rs.Replica.WaitForChange(ctx, look); err != nil {
 			return nil, err
 		}
 	}
@@ -95,8 +95,8 @@ func sealable(s *state.State) bool {
 		func(c state.Coordinator) bool { return c.Epoch.Recipient != "" })
 }
 
-// wouldOpen returns the error that Apply would return for this round.
-func (rs *Rounds) wouldOpen(s *state.State, open *choirv1.OpenRound) error {
+// dryRunOpen returns the error that Apply would return for this round.
+func (rs *Rounds) dryRunOpen(s *state.State, open *choirv1.OpenRound) error {
 	b, err := state.Encode(&choirv1.Command{Body: &choirv1.Command_OpenRound{OpenRound: open}})
 	if err != nil {
 		return err
@@ -105,12 +105,12 @@ func (rs *Rounds) wouldOpen(s *state.State, open *choirv1.OpenRound) error {
 	return err
 }
 
-// from returns the model from which a job's next training round starts.
-func (rs *Rounds) from(ctx context.Context, j *state.Job) ([]byte, error) {
+// startingModel returns the model from which a job's next training round starts.
+func (rs *Rounds) startingModel(ctx context.Context, j *state.Job) ([]byte, error) {
 	id := j.Model
 	if id.IsZero() {
 		var err error
-		if id, err = rs.initial(ctx, j); err != nil {
+		if id, err = rs.storeInitialModel(ctx, j); err != nil {
 			return nil, err
 		}
 	}
@@ -131,8 +131,8 @@ func (rs *Rounds) eligible(
 	return names
 }
 
-// initial stores the first model of a job without a statistics round.
-func (rs *Rounds) initial(ctx context.Context, j *state.Job) (state.Digest, error) {
+// storeInitialModel stores the first model of a job without a statistics round.
+func (rs *Rounds) storeInitialModel(ctx context.Context, j *state.Job) (state.Digest, error) {
 	p, err := rs.ParsedJob(j)
 	if err != nil {
 		return state.Digest{}, abandon(err)

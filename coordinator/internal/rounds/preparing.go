@@ -30,8 +30,8 @@ type preparations struct {
 	since map[string]time.Time
 }
 
-// awaited reports whether a job's next round waits for the nodes that prepare.
-func (p *preparations) awaited(job string, nodes selection, now time.Time) bool {
+// shouldWait reports whether a job's next round waits for the nodes that prepare.
+func (p *preparations) shouldWait(job string, nodes selection, now time.Time) bool {
 	if nodes.preparing == 0 {
 		p.forget(job)
 		return false
@@ -54,14 +54,14 @@ func (p *preparations) forget(job string) {
 	delete(p.since, job)
 }
 
-// prepares reports whether a node is about to take part in a job with an encoder.
-func prepares(j *state.Job, one presence.Status) bool {
+// isPreparing reports whether a node is about to take part in a job with an encoder.
+func isPreparing(j *state.Job, one presence.Status) bool {
 	return one.Preparing && one.Unfit != nil && len(state.EncoderBlobs(j.MustSpec())) > 0
 }
 
-// invitedPrepare reports whether an attempt is forgiven, because invited nodes were not ready. An
+// invitedPreparingNodes reports whether an attempt is forgiven, because invited nodes were not ready. An
 // honest node is invited in vain once; a lying one must not keep the job from failing.
-func (rs *Rounds) invitedPrepare(
+func (rs *Rounds) invitedPreparingNodes(
 	ctx context.Context, s *state.State, j *state.Job, r *state.Round,
 ) bool {
 	spec := j.MustSpec()

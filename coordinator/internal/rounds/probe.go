@@ -22,8 +22,8 @@ const (
 	probeWait = 30 * time.Second
 )
 
-// failed reports whether the sum of a node's group has failed its check.
-func failed(r *state.Round, node string) bool {
+// groupFailed reports whether the sum of a node's group has failed its check.
+func groupFailed(r *state.Round, node string) bool {
 	group, _, placed := r.Masks.Place(node)
 	return placed && r.Masks.Groups[group].Failed
 }
@@ -44,36 +44,36 @@ func failedGroups(j *state.Job) (n int) {
 func probeSlot(node string) string { return "probe of " + node }
 
 // readProbe verifies that a probe is a survivor's own.
-func (u *setup) readProbe(
+func (u *maskedSetup) readProbe(
 	ctx context.Context, r *state.Round, node string, msg []byte,
-) (letter, error) {
-	adder, err := u.masked(ctx, r)
+) (nodeMessage, error) {
+	adder, err := u.maskedAdder(ctx, r)
 	if err != nil {
-		return letter{}, status.Errorf(codes.Unavailable, "exchange: %v", err)
+		return nodeMessage{}, status.Errorf(codes.Unavailable, "exchange: %v", err)
 	}
 	group, member, _ := r.Masks.Place(node)
 	if err := adder.View(group).CheckProbe(member, msg); err != nil {
-		return letter{}, status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node, r.Number,
+		return nodeMessage{}, status.Errorf(codes.InvalidArgument, "node %s, round %d: %v", node, r.Number,
 			err)
 	}
-	return letter{message: msg, probe: true}, nil
+	return nodeMessage{message: msg, probe: true}, nil
 }
 
 // probe waits for the probes of the groups whose sums have failed, and records who masks wrongly.
-func (m masked) probe(ctx context.Context) error {
-	r := m.now()
-	q := question{step: stepProbe, most: probeWait,
+func (m maskedAggregation) probe(ctx context.Context) error {
+	r := m.current()
+	q := stepRequest{step: stepProbe, timeout: probeWait,
 		answered: func(_ *state.Round, node string) bool {
-			_, ok := m.mail.get(m.job, r, probeSlot(node))
+			_, ok := m.mailbox.get(m.job, r, probeSlot(node))
 			return ok
 		},
-		judge: func(_ *state.Round, _, pending []string) ([]string, bool) { return pending, true }}
+		evaluate: func(_ *state.Round, _, pending []string) ([]string, bool) { return pending, true }}
 	for _, g := range r.Masks.Groups {
 		if g.Failed {
-			q.asked = append(q.asked, g.Names(g.Survivors)...)
+			q.nodes = append(q.nodes, g.Names(g.Survivors)...)
 		}
 	}
-	if len(q.asked) == 0 {
+	if len(q.nodes) == 0 {
 		return nil
 	}
 	m.Replica.AnnounceCommit() // other coordinators hold the survivors' calls
@@ -96,15 +96,15 @@ func (m masked) probe(ctx context.Context) error {
 }
 
 // wrongMaskers judges the probes that a group has sent. The round goes on if they cannot be judged.
-func (m masked) wrongMaskers(ctx context.Context, r *state.Round, group int) (wrong secagg.Set) {
+func (m maskedAggregation) wrongMaskers(ctx context.Context, r *state.Round, group int) (wrong secagg.Set) {
 	members := r.Masks.Groups[group].Members
 	probes := make(secagg.Messages, len(members))
 	for i, node := range members {
-		l, _ := m.mail.get(m.job, r, probeSlot(node))
+		l, _ := m.mailbox.get(m.job, r, probeSlot(node))
 		probes[i] = l.message
 	}
 	log := m.Config.Log.With("job", m.job, "round", r.Number, "group", group+1)
-	adder, err := m.setup.masked(ctx, r)
+	adder, err := m.setup.maskedAdder(ctx, r)
 	if err == nil {
 		wrong, err = adder.View(group).WrongMaskers(probes)
 	}
@@ -122,5 +122,5 @@ func brokenClause(j *state.Job) string {
 	if j == nil || len(j.Broken) == 0 {
 		return ""
 	}
-	return " (wrong masks: " + some(j.Broken) + ")"
+	return " (wrong masks: " + firstNames(j.Broken) + ")"
 }

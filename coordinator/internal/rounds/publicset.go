@@ -60,9 +60,9 @@ func (rs *Rounds) CheckPublicSets(spec *choirv1.JobSpec, sets []PublicSet) error
 			return err
 		case len(rows) == 0:
 			return fmt.Errorf("%s: no rows", s.field)
-		case s.field == "public" && p.root > len(rows):
+		case s.field == "public" && p.rootSize > len(rows):
 			return fmt.Errorf("robust: root is %d, and public has %d rows; omit root to use them all",
-				p.root, len(rows))
+				p.rootSize, len(rows))
 		}
 	}
 	return nil
@@ -125,16 +125,16 @@ func (rs *Rounds) publicExamples(
 	return x, y, nil
 }
 
-// rootOf returns the first public examples, as many as FLTrust trains on.
-func (p *ParsedJob) rootOf(x, y []float32) ([]float32, []float32) {
-	if p.root == 0 || p.root >= len(y) {
+// rootDataset returns the first public examples, as many as FLTrust trains on.
+func (p *ParsedJob) rootDataset(x, y []float32) ([]float32, []float32) {
+	if p.rootSize == 0 || p.rootSize >= len(y) {
 		return x, y
 	}
-	return x[:p.root*p.Schema.Features()], y[:p.root]
+	return x[:p.rootSize*p.Schema.Features()], y[:p.rootSize]
 }
 
-// rootExamples returns how many public rows FLTrust trains on; 0 means all.
-func rootExamples(spec *choirv1.JobSpec) (int, error) {
+// rootDatasetSize returns how many public rows FLTrust trains on; 0 means all.
+func rootDatasetSize(spec *choirv1.JobSpec) (int, error) {
 	s, err := jobspec.Settings(spec)
 	if err != nil {
 		return 0, err

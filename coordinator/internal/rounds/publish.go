@@ -19,7 +19,7 @@ func (rs *Rounds) candidates(ctx context.Context, job string) ([]*choirv1.Varian
 	if err != nil {
 		return nil, err
 	}
-	out, err := rs.compressed(ctx, j, p, j.Model)
+	out, err := rs.storeVariants(ctx, j, p, j.Model)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (rs *Rounds) withBest(
 	if !jobspec.ReleasesBest(p.spec) || j.Best.Round == 0 {
 		return out, nil
 	}
-	best, err := rs.compressed(ctx, j, p, j.Best.Model)
+	best, err := rs.storeVariants(ctx, j, p, j.Best.Model)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (rs *Rounds) publish(ctx context.Context, term uint64, job, spent string) e
 	s := rs.Replica.State()
 	j := s.Jobs[job]
 	if s.WhyUnapproved(j, rs.Config.Now()) != "" {
-		return rs.Replica.Pause(ctx, restingAgain)
+		return rs.Replica.WaitForChange(ctx, scheduleCheckInterval)
 	}
 	p, err := rs.ParsedJob(j)
 	if err != nil {

@@ -19,28 +19,28 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// queryWait is how long a query waits for its minimum cohort to be present. A person waits, too.
-const queryWait = 10 * time.Second
+// queryCohortTimeout is how long a query waits for its minimum cohort to be present. A person waits, too.
+const queryCohortTimeout = 10 * time.Second
 
-// tooFewToAsk says why a query has opened no round.
-func tooFewToAsk(nodes selection) *reasons.Reason {
+// whyQueryNotOpened says why a query has opened no round.
+func whyQueryNotOpened(nodes selection) *reasons.Reason {
 	parts := []*reasons.Reason{reasons.New(reasons.QueryCohort,
 		format.Count(len(nodes.free), "node")+" can be asked", nodes.need)}
-	for _, n := range nodes.leftOut[:min(len(nodes.leftOut), 3)] {
+	for _, n := range nodes.excluded[:min(len(nodes.excluded), 3)] {
 		parts = append(parts, reasons.New(reasons.NodeLeftOut, n.Node, reasonpb.Of(n)))
 	}
 	return reasons.Join(parts...)
 }
 
 // tooFewAnswers is tooFew for a query.
-func (a ledAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
+func (a leaderAttempt) tooFewAnswers(ctx context.Context, n uint32, within string) *abandonError {
 	have := format.Count(n, "node") + " answered" + within
 	return &abandonError{reasons.Join(reasons.New(reasons.QueryCohort, have, a.spec.MinimumCohort),
 		a.presence.WhyDeclined(ctx, a.Replica.State(), attempt.Of(a.key())))}
 }
 
-// storeAnswer turns the sum of a query's round into its answer, and stores that.
-func (rs *Rounds) storeAnswer(
+// storeQueryResult turns the sum of a query's round into its answer, and stores that.
+func (rs *Rounds) storeQueryResult(
 	ctx context.Context, p *ParsedJob, r *state.Round, sum *fedavg.Sum,
 ) (state.Digest, error) {
 	if r == nil {
@@ -50,11 +50,11 @@ func (rs *Rounds) storeAnswer(
 	answer.Nodes = int(sum.Count)
 	s := rs.Replica.State()
 	declined := rs.presence.Declined(ctx, s, attempt.Of(r.Key(p.spec.Name)))
-	all := rs.presence.Survey(ctx, s, p.spec.Name, presence.Remembered)
+	all := rs.presence.Survey(ctx, s, p.spec.Name, presence.Retention)
 	silent := map[string][]string{} // by reason
 	for _, node := range s.Eligible(p.spec) {
 		if !accepted(r, node) {
-			why := whySilent(p.spec, r, node, declined, all)
+			why := whyNoReply(p.spec, r, node, declined, all)
 			silent[why] = append(silent[why], node)
 		}
 	}
@@ -68,7 +68,7 @@ func (rs *Rounds) storeAnswer(
 	return rs.storeUncached(ctx, body)
 }
 
-func whySilent(
+func whyNoReply(
 	spec *choirv1.JobSpec, r *state.Round, node string, declined map[string]*reasons.Reason,
 	all presence.Statuses,
 ) string {

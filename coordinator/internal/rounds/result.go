@@ -18,28 +18,28 @@ type roundResult struct {
 	shadow                      *choirv1.Shadow
 }
 
-// store makes and stores a round's result: the next model for a training round, or the statistics
+// storeResult makes and stores a round's result: the next model for a training round, or the statistics
 // and the initial model for a statistics round.
-func (rs *Rounds) store(
+func (rs *Rounds) storeResult(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
-	var beside sync.WaitGroup // all nodes wait now, so a second processor is free
-	beside.Go(func() { all.digest = all.sum.Digest() })
-	defer beside.Wait()
+	var background sync.WaitGroup // all nodes wait now, so a second processor is free
+	background.Go(func() { all.digest = all.sum.Digest() })
+	defer background.Wait()
 	j := rs.Replica.State().Jobs[job]
 	p, err := rs.ParsedJob(j)
 	if err != nil {
 		return m, err
 	}
 	if p.Query != nil {
-		m.statistics, err = rs.storeAnswer(ctx, p, rs.Latest(job, r), all.sum)
+		m.statistics, err = rs.storeQueryResult(ctx, p, rs.Latest(job, r), all.sum)
 		return m, err
 	}
 	switch r.Kind {
 	case choirv1.RoundKind_ROUND_KIND_STATISTICS:
 		return rs.storeStatistics(ctx, p, j.Model, all.sum)
 	case choirv1.RoundKind_ROUND_KIND_TRAIN:
-		if m, err = rs.storeNext(ctx, j, p, r, all); err == nil {
+		if m, err = rs.storeNextModel(ctx, j, p, r, all); err == nil {
 			m.shadow, err = rs.storeShadow(ctx, p, r, m.model)
 		}
 	}
@@ -68,8 +68,8 @@ func (rs *Rounds) storeStatistics(
 	return m, err
 }
 
-// storeNext makes and stores the next model and the strategy's state.
-func (rs *Rounds) storeNext(
+// storeNextModel makes and stores the next model and the strategy's state.
+func (rs *Rounds) storeNextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, all *roundUpdates,
 ) (m roundResult, err error) {
 	memory.Release(4 * p.Network.Size()) // what the sum was made of
@@ -77,14 +77,14 @@ func (rs *Rounds) storeNext(
 	if err != nil {
 		return m, err
 	}
-	kept, err := rs.kept(ctx, p, r.Strategy)
+	kept, err := rs.strategyState(ctx, p, r.Strategy)
 	if err != nil {
 		return m, err
 	}
-	if global.Params, err = rs.next(ctx, j, p, r, global.Params, kept, all); err != nil {
+	if global.Params, err = rs.nextModel(ctx, j, p, r, global.Params, kept, all); err != nil {
 		return m, err
 	}
-	all.erased = erasedIn(p, r, all.sum)
+	all.underflowPPM = roundUnderflow(p, r, all.sum)
 	if r.Masks == nil { // masked updates have no votes; unmasking found their steps
 		all.steps = p.At(r.Steps).NextSteps(r.Number, all.sum)
 	}
@@ -95,8 +95,8 @@ func (rs *Rounds) storeNext(
 	return m, err
 }
 
-// next combines a round's updates into the next model. It changes kept, the strategy's state.
-func (rs *Rounds) next(
+// nextModel combines a round's updates into the next model. It changes kept, the strategy's state.
+func (rs *Rounds) nextModel(
 	ctx context.Context, j *state.Job, p *ParsedJob, r *state.Round, global []float32,
 	kept [][]float32,
 	all *roundUpdates,
@@ -112,11 +112,11 @@ func (rs *Rounds) next(
 	if a.Strategy.Needs().Public && len(a.Public) == 0 {
 		a.Public = x
 	}
-	counted := fedavg.Counted{Sum: all.sum, Each: all.each, Fleet: int(r.Fleet), Seed: r.Seed,
+	counted := fedavg.Counted{Sum: all.sum, Each: all.byNode, Fleet: int(r.Fleet), Seed: r.Seed,
 		Round: r.Number}
 	if a.Trusts() {
-		x, y = p.rootOf(x, y)
-		counted.Trusted, err = rs.trusted(ctx, &a, fedavg.Work{
+		x, y = p.rootDataset(x, y)
+		counted.Trusted, err = rs.trustedUpdate(ctx, &a, fedavg.Work{
 			Global: global, Shared: a.Shared(kept), X: x, Y: y, Steps: r.Steps,
 			Seed: seeds.Derive("choir/trusted/v1", r.Seed, "", r.Number),
 		})
@@ -140,8 +140,8 @@ func (rs *Rounds) stepFailed(ctx context.Context, job string, r *state.Round, er
 	return abandon(err)
 }
 
-// trusted returns the coordinators' own update.
-func (rs *Rounds) trusted(
+// trustedUpdate returns the coordinators' own update.
+func (rs *Rounds) trustedUpdate(
 	ctx context.Context, a *fedavg.Algorithm, w fedavg.Work,
 ) (*fedavg.Update, error) {
 	if rs.Config.Trusted != nil {
@@ -154,8 +154,8 @@ func (rs *Rounds) trusted(
 	return client.Update(ctx, w)
 }
 
-// kept returns the strategy's state after the previous round.
-func (rs *Rounds) kept(ctx context.Context, p *ParsedJob, id state.Digest) ([][]float32, error) {
+// strategyState returns the strategy's state after the previous round.
+func (rs *Rounds) strategyState(ctx context.Context, p *ParsedJob, id state.Digest) ([][]float32, error) {
 	if id.IsZero() {
 		return p.FirstState(), nil
 	}

@@ -17,8 +17,8 @@ func (rs *Rounds) failureTime(s *state.State, job string) int64 {
 	return rs.Config.Now().UnixMilli()
 }
 
-// WhyTooFew says why a job whose last run had too few judges rests on, empty if it does not.
-func (rs *Rounds) WhyTooFew(ctx context.Context, s *state.State, j *state.Job) string {
+// WhyNoQuorum says why a job whose last run had too few judges rests on, empty if it does not.
+func (rs *Rounds) WhyNoQuorum(ctx context.Context, s *state.State, j *state.Job) string {
 	if j.Shown() != state.JobResting || j.Ending.Outcome != state.RunHeld {
 		return ""
 	}

@@ -49,7 +49,7 @@ func (rs *Rounds) reviewOf(
 	if err != nil {
 		return nil, err
 	}
-	layout := p.in(r).Review
+	layout := p.forRound(r).Review
 	read, err := layout.Read(sum.Scalars[:layout.Len()], sum.Count, p.Declared.LeastEvaluated)
 	if err != nil {
 		return nil, abandon(err)
@@ -71,7 +71,7 @@ func (rs *Rounds) addDistances(
 	if err != nil {
 		return err
 	}
-	scalars := sum.Scalars[p.in(r).Review.Len():]
+	scalars := sum.Scalars[p.forRound(r).Review.Len():]
 	for i, distance := range p.Distances(len(r.Candidates)).Read(scalars, p.Declared.LeastEvaluated) {
 		if to[i].Examples > 0 {
 			to[i].DistancePpm = distance

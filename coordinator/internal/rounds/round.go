@@ -36,7 +36,7 @@ func (rs *Rounds) round(ctx context.Context, term uint64, job string) error {
 	if err != nil {
 		return err
 	}
-	made, err := rs.store(ctx, job, r, counted) // 7
+	made, err := rs.storeResult(ctx, job, r, counted) // 7
 	if err != nil {
 		return err
 	}
@@ -97,13 +97,13 @@ func (rs *Rounds) close(
 	ctx context.Context, job string, r *state.Round, all *roundUpdates, m roundResult,
 ) error {
 	j, sum := rs.Replica.State().Jobs[job], all.sum
-	spec, least := j.MustSpec(), j.Declared().LeastEvaluated
+	spec, minCohort := j.MustSpec(), j.Declared().LeastEvaluated
 	review, err := rs.reviewOf(j, r, sum)
 	if err != nil {
 		return err
 	}
 	cmd := &choirv1.CloseRound{Key: r.Key(job), Sum: all.digest[:], Term: r.Term, Review: review,
-		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.erased}
+		Counted: state.Bitmap(all.counted), Steps: all.steps, ErasedPpm: all.underflowPPM}
 	if !m.model.IsZero() {
 		cmd.Model, cmd.Shadow = m.model[:], m.shadow
 	}
@@ -116,9 +116,9 @@ func (rs *Rounds) close(
 	for i := range sum.Evaluations {
 		sum.Evaluations[i] = updatecodec.EvaluationIn(rs.Replica.State().Speaks(),
 			task.ByKind(task.LabelKind(spec.Schema)), sum.Evaluations[i])
-		e := published(sum, i, least)
+		e := publishedEvaluation(sum, i, minCohort)
 		if protocol.TrainerExchange.In(rs.Replica.State().Speaks()) {
-			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, least)
+			e.Reported = publishedMetrics(sum.Evaluations[i].Reported, minCohort)
 		}
 		cmd.Evaluations = append(cmd.Evaluations, e)
 	}

@@ -81,18 +81,18 @@ type Rounds struct {
 	intake   *intake.Intake
 	meter    *meter.Meter
 
-	News         News
+	Notifier     Notifier
 	Openings     Openings
 	PartialSums  PartialSums
 	jobs         jobCache
 	Memory       *Memory
 	incidents    incidents
-	mail         mailbox
-	setups       setups
+	mailbox      mailbox
+	setups       maskedSetups
 	reports      maskingReports
 	vectors      publicVectors
 	preparations preparations
-	waits        waits
+	waits        waitTimes
 	diskFailed   func(error) // logs, at a limited rate, that the disk takes no blob
 
 	lastStored atomic.Pointer[knownWeights] // the model that this coordinator stored last
@@ -107,7 +107,7 @@ func New(cfg Config, deps Deps) *Rounds {
 	rs := &Rounds{
 		Proposer: deps.Proposer, Config: cfg, blobs: deps.Blobs, epochs: deps.Epochs, tasks: deps.Tasks,
 		presence: deps.Presence, intake: deps.Intake, meter: deps.Meter,
-		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: partialBytes},
+		PartialSums: PartialSums{byJob: map[string]*attemptPartials{}, limit: maxPartialSumBytes},
 		incidents: incidents{log: cfg.Log, proposer: deps.Proposer, tasks: deps.Tasks,
 			recording: map[offence]bool{}},
 		diskFailed: disk.RateLimitedError(cfg.Log,
@@ -132,7 +132,7 @@ func (rs *Rounds) SetMemory(bytes int) {
 // Forget drops what this coordinator holds in memory for an attempt that is over.
 func (rs *Rounds) Forget(job string, r *state.Round) {
 	rs.PartialSums.Take(attempt.Of(r.Key(job)))
-	rs.mail.drop(job, r)
+	rs.mailbox.drop(job, r)
 	rs.waits.forget(attempt.Of(r.Key(job)))
 	rs.setups.mu.Lock()
 	defer rs.setups.mu.Unlock()

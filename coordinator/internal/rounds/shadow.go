@@ -25,7 +25,7 @@ func (rs *Rounds) storeShadow(
 		return nil, nil
 	}
 	defer memory.Release(4 * p.Network.Size())
-	file, err := rs.ownCopy(ctx, r.Start())
+	file, err := rs.mutableBlob(ctx, r.Start())
 	if err != nil { // nodes will fetch the model whole, and a new shadow begins there
 		rs.Config.Log.Warn("the shadow of the model is lost", "job", p.spec.Name, "error", err)
 		return nil, ctx.Err()
@@ -66,9 +66,9 @@ func (rs *Rounds) storeEdits(
 		Difference: link[:], DifferenceBytes: uint64(len(difference))}, err
 }
 
-// ownCopy returns a blob that the caller may change.
-func (rs *Rounds) ownCopy(ctx context.Context, id state.Digest) ([]byte, error) {
-	if body, err := rs.blobs.Local(id); err == nil {
+// mutableBlob returns a blob that the caller may change.
+func (rs *Rounds) mutableBlob(ctx context.Context, id state.Digest) ([]byte, error) {
+	if body, err := rs.blobs.ReadLocal(id); err == nil {
 		return body, nil
 	}
 	body, err := rs.blobs.Get(ctx, id)

@@ -26,7 +26,7 @@ func (rs *Rounds) Describe(
 		}
 		return
 	}
-	report := rs.OwnReport(j.Name)
+	report := rs.MaskingReport(j.Name)
 	for _, reply := range rs.Peers.AskResponsive(ctx, s.Coordinators,
 		&choirv1.PresenceRequest{Masking: j.Name}) {
 		if reply.Masking.GetTerm() > report.GetTerm() {
@@ -44,14 +44,14 @@ func (rs *Rounds) Describe(
 	}
 	if r.Over() || attempt.Of(report.GetKey()) != attempt.Of(r.Key(j.Name)) ||
 		report.Step != r.Masks.Step || len(report.Missing) == 0 ||
-		report.StepMs < uint64(slowFrom.Milliseconds()) {
+		report.StepMs < uint64(slowAfter.Milliseconds()) {
 		return
 	}
 	if r.Masks.Step == stepKeys || r.Masks.Step == stepInput {
 		out.Slow, out.SlowNodes = rs.slowNodes(ctx, s, j.Name, r, report.Missing)
 	}
 	why := fmt.Sprintf("round %d waits in the step %s for %s", r.Number, stepName(report.Step),
-		some(report.Missing))
+		firstNames(report.Missing))
 	if r.Masks.Step == stepUnmask && !j.Outlasts(r) {
 		why += "; its sum must not be repeated, so start these nodes, or end the job " +
 			"for good: choir job stop " + j.Name
@@ -59,8 +59,8 @@ func (rs *Rounds) Describe(
 	out.Reason, out.Cause = reasonpb.Encode(reasons.Plain(why))
 }
 
-// slowFrom is the age of an attempt from which the nodes that it waits for count as slow.
-const slowFrom = 5 * time.Second
+// slowAfter is the age of an attempt from which the nodes that it waits for count as slow.
+const slowAfter = 5 * time.Second
 
 // slowNodes returns the least advanced of the silent nodes for which an open round waits, and the
 // number of all. It changes silent.
@@ -69,7 +69,7 @@ func (rs *Rounds) slowNodes(
 ) (slow []*choirv1.SlowNode, all uint32) {
 	opened := rs.Openings.Of(r.Key(job)).At
 	open := rs.Config.Now().Sub(opened)
-	if opened.IsZero() || open < slowFrom {
+	if opened.IsZero() || open < slowAfter {
 		return nil, 0
 	}
 	return rs.presence.Slow(ctx, s, attempt.Of(r.Key(job)), open, silent)

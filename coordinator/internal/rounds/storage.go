@@ -29,7 +29,7 @@ func (rs *Rounds) storeUncached(ctx context.Context, body []byte) (id state.Dige
 	err = rs.Retry(ctx, func() error {
 		raw, _, err := rs.blobs.PutQuorum(ctx, body)
 		id = raw
-		if own := (*blobs.OwnDiskError)(nil); errors.As(err, &own) {
+		if own := (*blobs.LocalDiskError)(nil); errors.As(err, &own) {
 			rs.diskFailed(err)
 			_ = rs.Replica.StepDown() // a lone voter has no successor and tries again
 		}
@@ -51,10 +51,10 @@ func (rs *Rounds) storeModel(ctx context.Context, m *model.Model) (state.Digest,
 	}
 	var last knownWeights
 	var unread error
-	var beside sync.WaitGroup
-	beside.Go(func() { last.weights, unread = weightsDigest(bytes.NewReader(body), int64(len(body))) })
+	var background sync.WaitGroup
+	background.Go(func() { last.weights, unread = weightsDigest(bytes.NewReader(body), int64(len(body))) })
 	last.blob, err = rs.StoreBlob(ctx, body)
-	beside.Wait()
+	background.Wait()
 	if err == nil && unread == nil {
 		rs.lastStored.Store(&last)
 	}

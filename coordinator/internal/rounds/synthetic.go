@@ -25,7 +25,7 @@ func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	answers := make([]float32, len(y)*outputs)
 	m.Predictor().Predict(x, answers)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	kind, deviation := m.Schema.LabelColumn().Kind, unexplained(answers, outputs)
+	kind, deviation := m.Schema.LabelColumn().Kind, residualDeviation(answers, outputs)
 	for i := range y {
 		switch answer := answers[i*outputs : (i+1)*outputs]; {
 		case kind == schemas.Numeric:
@@ -39,9 +39,9 @@ func syntheticExamples(m *model.Model, seed uint64) (x, y []float32) {
 	return x, y
 }
 
-// unexplained estimates the deviation of a standardised label around the first of each row's
+// residualDeviation estimates the deviation of a standardised label around the first of each row's
 // answers. It is at least .1: gates are relative to the model's error, so there must be one.
-func unexplained(answers []float32, outputs int) float64 {
+func residualDeviation(answers []float32, outputs int) float64 {
 	squares := 0.0
 	for i := 0; i < len(answers); i += outputs {
 		squares += float64(answers[i]) * float64(answers[i])

@@ -16,7 +16,7 @@ func TestSyntheticLabelsFollowTheAnswers(t *testing.T) {
 			t.Errorf("class %d: %v of 7000, want %v", class, counts[class], want)
 		}
 	}
-	if got := unexplained([]float32{.6, 9, -.6, 9}, 2); math.Abs(got-.8) > 1e-6 {
+	if got := residualDeviation([]float32{.6, 9, -.6, 9}, 2); math.Abs(got-.8) > 1e-6 {
 		t.Errorf("answers of deviation .6 leave %v, want .8", got)
 	}
 }

@@ -32,17 +32,17 @@ func TaskOf(s *state.State, j *state.Job, r *state.Round) *choirv1.Task {
 	return t
 }
 
-// Grouped reports whether a round is masked and its groups are fixed.
-func Grouped(r *state.Round) bool { return r.Masks != nil && r.Masks.Step > stepKeys }
+// IsGrouped reports whether a round is masked and its groups are fixed.
+func IsGrouped(r *state.Round) bool { return r.Masks != nil && r.Masks.Step > stepKeys }
 
-// Prepares reports whether a round is masked and does not take updates yet.
-func Prepares(r *state.Round) bool {
+// IsPreparing reports whether a round is masked and does not take updates yet.
+func IsPreparing(r *state.Round) bool {
 	return r != nil && r.Masks != nil && !r.Over() && r.Masks.Step < stepInput
 }
 
-// Keeps reports whether a round that is over keeps a node's update, if it accepted one. Of a masked
+// KeepsUpdate reports whether a round that is over keeps a node's update, if it accepted one. Of a masked
 // round without details it is known only if the round kept all.
-func Keeps(r *state.Round, node string) bool {
+func KeepsUpdate(r *state.Round, node string) bool {
 	if r.Masks != nil && r.Accepted != nil {
 		return r.Counts(node)
 	}

@@ -23,40 +23,40 @@ import (
 
 const (
 	// how long a group with a wrong share waits for one more answer; enough for 64 kbit/s
-	grace = 10 * time.Second
+	wrongShareGrace = 10 * time.Second
 	// how often a round that waits tries again to read what a group needs
-	readAgain = 5 * time.Second
+	readRetry = 5 * time.Second
 )
 
 // unmasking is the progress of a charged round's groups.
 type unmasking struct {
-	masked
-	round *state.Round
-	own   map[state.Digest]PartialSum // sums of batches; each is used once
+	maskedAggregation
+	round     *state.Round
+	localSums map[state.Digest]PartialSum // sums of batches; each is used once
 
-	mu    sync.Mutex // guards own and the fields below while groups are unmasked
-	needs []int      // answers with which each group is tried next; 0: it is counted, or has failed
-	all   roundUpdates
-	more  bool  // a wrong share has raised a group's need
-	cause error // why a group failed
+	mu        sync.Mutex // guards own and the fields below while groups are unmasked
+	needs     []int      // answers with which each group is tried next; 0: it is counted, or has failed
+	all       roundUpdates
+	needsMore bool  // a wrong share has raised a group's need
+	cause     error // why a group failed
 
 	withheld []string // survivors that gave their set no evaluation
 }
 
 // unmask gathers the survivors' shares and returns the sum of the groups that they unmask. If these
 // miss the minimum cohort, the round is void; but if that would end the job, it waits for more.
-func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
-	if err := m.handOn(ctx, r); err != nil {
+func (m maskedAggregation) unmask(ctx context.Context, r *state.Round) (*roundUpdates, error) {
+	if err := m.transferLeadership(ctx, r); err != nil {
 		return nil, err
 	}
-	u := &unmasking{masked: m, round: r, needs: m.needs(r),
-		own: m.ownSums(ctx, attempt.Of(m.key()))}
+	u := &unmasking{maskedAggregation: m, round: r, needs: m.requiredReplies(r),
+		localSums: m.takeLocalSums(ctx, attempt.Of(m.key()))}
 	u.all.counted = make([]bool, len(u.needs))
-	for most := time.Duration(0); most == 0 || u.more; most = grace {
-		if _, err := m.askGroups(ctx, r, u.needs, most); err != nil {
+	for most := time.Duration(0); most == 0 || u.needsMore; most = wrongShareGrace {
+		if _, err := m.gatherGroups(ctx, r, u.needs, most); err != nil {
 			return nil, err
 		}
-		if err := u.try(ctx); err != nil {
+		if err := u.tryGroups(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -73,7 +73,7 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 		if u.cause != nil {
 			have += fmt.Sprintf(" (%v)", u.cause)
 		}
-		return nil, m.tooFew(ctx, have+brokenClause(m.Replica.State().Jobs[m.job])+m.missingClause())
+		return nil, m.tooFewError(ctx, have+brokenClause(m.Replica.State().Jobs[m.job])+m.missingClause())
 	}
 	if r.Masks.Apart() {
 		u.explainSets()
@@ -83,18 +83,18 @@ func (m masked) unmask(ctx context.Context, r *state.Round) (*roundUpdates, erro
 	return &u.all, nil
 }
 
-// handOn gives up the lead if the round's shares are sealed only to other coordinators, and one of
+// transferLeadership gives up the lead if the round's shares are sealed only to other coordinators, and one of
 // them answers.
-func (m masked) handOn(ctx context.Context, r *state.Round) error {
+func (m maskedAggregation) transferLeadership(ctx context.Context, r *state.Round) error {
 	s := m.Replica.State()
-	if m.Opens(s, r) {
+	if m.CanDecrypt(s, r) {
 		return nil
 	}
 	for _, k := range s.RoundKeys(r) {
 		v, _ := s.Coordinator(k.Coordinator)
 		if _, alive := m.Peers.Applied(ctx, v); alive {
 			return errors.Join(fmt.Errorf("%s must lead, as it can open the round's shares", v.Name),
-				m.Replica.StepDownFor(ctx, v))
+				m.Replica.TransferLeadership(ctx, v))
 		}
 	}
 	return nil
@@ -103,19 +103,19 @@ func (m masked) handOn(ctx context.Context, r *state.Round) error {
 // wait unmasks groups as their answers come, until the minimum cohort is there, can no longer be
 // reached, or the job is to stop.
 func (u *unmasking) wait(ctx context.Context) error {
-	again := time.NewTicker(readAgain)
+	again := time.NewTicker(readRetry)
 	defer again.Stop()
 	for {
-		changed, mail := u.Replica.Changed(), u.mail.news.Next()
-		if err := u.try(ctx); err != nil {
+		changed, mail := u.Replica.Changed(), u.mailbox.notifier.Changed()
+		if err := u.tryGroups(ctx); err != nil {
 			return err
 		}
 		counted, open := u.count()
-		j, least := u.Replica.State().Jobs[u.job], int(u.spec.MinimumCohort)
-		if counted >= least || counted+open < least || j.Ended() || j.Stopping {
+		j, minCohort := u.Replica.State().Jobs[u.job], int(u.spec.MinimumCohort)
+		if counted >= minCohort || counted+open < minCohort || j.Ended() || j.Stopping {
 			return nil
 		}
-		u.reports.miss(u.job, u.missing())
+		u.reports.recordMissing(u.job, u.missing())
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -143,23 +143,23 @@ func (u *unmasking) count() (counted, open int) {
 func (u *unmasking) missing() (nodes []string) {
 	for i, g := range u.round.Masks.Groups {
 		if u.needs[i] > 0 {
-			answered := u.mail.of(u.job, u.round, i).Senders()
+			answered := u.mailbox.of(u.job, u.round, i).Senders()
 			nodes = append(nodes, g.Names(g.Survivors&^uint64(answered))...)
 		}
 	}
 	return nodes
 }
 
-// try unmasks the groups that have their answers, one on each processor.
-func (u *unmasking) try(ctx context.Context) error {
-	u.more = false
+// tryGroups unmasks the groups that have their answers, one on each processor.
+func (u *unmasking) tryGroups(ctx context.Context) error {
+	u.needsMore = false
 	work, ctx := errgroup.WithContext(ctx)
 	work.SetLimit(runtime.GOMAXPROCS(0))
 	if u.Memory.isLarge(u.job) { // each group has sums of its own
 		work.SetLimit(1)
 	}
 	for group, need := range slices.Clone(u.needs) {
-		if answers := u.mail.of(u.job, u.round, group); need > 0 && answers.Senders().Len() >= need {
+		if answers := u.mailbox.of(u.job, u.round, group); need > 0 && answers.Senders().Len() >= need {
 			work.Go(func() error { return u.tryGroup(ctx, group, answers) })
 		}
 	}
@@ -168,7 +168,7 @@ func (u *unmasking) try(ctx context.Context) error {
 
 // tryGroup adds a group to the sum, or notes why it cannot.
 func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Messages) error {
-	sum, sets, faults, failure := u.open(ctx, group, answers)
+	sum, sets, faults, failure := u.unmaskGroup(ctx, group, answers)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -179,21 +179,21 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if failure == nil {
-		failure = u.follow(group, sum)
+		failure = u.adaptSteps(group, sum)
 	}
 	if failure == nil {
 		u.noteSets(group, sum, sets)
 	}
 	switch {
 	case errors.Is(failure, secagg.ErrWrapped):
-		return wrapped(group)
+		return overflowError(group)
 	case failure == nil && u.all.sum == nil:
 		u.all.sum, u.all.counted[group], u.needs[group] = sum, true, 0
 	case failure == nil:
 		u.all.counted[group], u.needs[group] = true, 0
 		return u.all.sum.Merge(sum)
 	case few && uint64(answers.Senders()) != u.round.Masks.Groups[group].Survivors:
-		u.needs[group], u.more = answers.Senders().Len()+1, true
+		u.needs[group], u.needsMore = answers.Senders().Len()+1, true
 	default: // a blob that cannot be read now may come back
 		u.cause = fmt.Errorf("group %d: %w", group+1, failure)
 		if bad || few {
@@ -204,12 +204,12 @@ func (u *unmasking) tryGroup(ctx context.Context, group int, answers secagg.Mess
 	return nil
 }
 
-// open merges a group's batches and removes the masks. If the round's evaluations are apart, the
+// unmaskGroup merges a group's batches and removes the masks. If the round's evaluations are apart, the
 // sum has those of the group's whole sets, which are returned too.
-func (u *unmasking) open(
+func (u *unmasking) unmaskGroup(
 	ctx context.Context, group int, answers secagg.Messages,
 ) (*fedavg.Sum, []updatecodec.SetSum, []secagg.Fault, error) {
-	adder, err := u.setup.masked(ctx, u.round)
+	adder, err := u.setup.maskedAdder(ctx, u.round)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -222,9 +222,9 @@ func (u *unmasking) open(
 	own := map[state.Digest]PartialSum{}
 	u.mu.Lock()
 	for _, b := range batches {
-		if p, ok := u.own[b.ID]; ok {
+		if p, ok := u.localSums[b.ID]; ok {
 			own[b.ID] = p
-			delete(u.own, b.ID)
+			delete(u.localSums, b.ID)
 		}
 	}
 	u.mu.Unlock()
@@ -254,7 +254,7 @@ func (u *unmasking) blame(ctx context.Context, group int, faults []secagg.Fault,
 		if f.Kind == secagg.WrongDealer {
 			reason = audit.ReasonWrongDealer
 		}
-		if audit.Graver(reason, u.now().Incidents[members[f.Member]]) {
+		if audit.Graver(reason, u.current().Incidents[members[f.Member]]) {
 			incidents = append(incidents,
 				&choirv1.RecordIncident{Node: members[f.Member], Reason: reason})
 		}

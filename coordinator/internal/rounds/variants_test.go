@@ -119,14 +119,14 @@ func TestStudentWithoutRowsIsRefused(t *testing.T) {
 }
 
 func TestOnlyTextsAreToldOfAnEncoder(t *testing.T) {
-	for schema, told := range map[string]bool{questions: true, pictures(): false} {
+	for schema, declines := range map[string]bool{questions: true, pictures(): false} {
 		p := &ParsedJob{spec: &choirv1.JobSpec{Schema: []byte(schema), Rounds: 1}}
 		var err error
 		if p.Schema, err = jobspec.Schema(p.spec); err != nil {
 			t.Fatal(err)
 		}
-		if cure := p.encoderCure(); strings.Contains(cure, "encoder: ") != told {
-			t.Errorf("%s: %q", p.Schema.Unit, cure)
+		if fix := p.encoderFix(); strings.Contains(fix, "encoder: ") != declines {
+			t.Errorf("%s: %q", p.Schema.Unit, fix)
 		}
 	}
 }

@@ -48,13 +48,13 @@ func overBudget(s *state.State, spec *choirv1.JobSpec, node string) string {
 
 // WaitsForNodes reports whether a job continues as soon as there are nodes for its next round.
 func WaitsForNodes(j *state.Job) bool {
-	_, _, more := next(j)
+	_, _, more := nextRoundKind(j)
 	return more
 }
 
-// next returns the kind of the round that a job would open next. more is false if it would open
+// nextRoundKind returns the kind of the round that a job would open next. more is false if it would open
 // none.
-func next(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind, more bool) {
+func nextRoundKind(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind, more bool) {
 	if j.Active() != nil || !HasWork(j) {
 		return nil, 0, false
 	}
@@ -63,36 +63,36 @@ func next(j *state.Job) (spec *choirv1.JobSpec, kind choirv1.RoundKind, more boo
 	return spec, kind, more
 }
 
-// attendance counts the nodes for a job's next round and names the jobs that keep others busy.
-type attendance struct {
-	eligible int
-	present  int
-	free     int // present nodes with unreserved budget
-	reserved int // present nodes whose remaining budget is all reserved
-	resting  int // nodes that take no tasks now, as outside their hours
-	atWork   int // absent nodes that owe an update to an open round of another job
+// availability counts the nodes for a job's next round and names the jobs that keep others busy.
+type availability struct {
+	eligible      int
+	present       int
+	free          int // present nodes with unreserved budget
+	reserved      int // present nodes whose remaining budget is all reserved
+	resting       int // nodes that take no tasks now, as outside their hours
+	busyElsewhere int // absent nodes that owe an update to an open round of another job
 	// nodes that still work for an earlier round of this job; not counted as present
 	late      int
 	leftOut   int // nodes that call but cannot take part
 	seen      int // eligible nodes that were heard recently
 	preparing int // of those left out: nodes that will take part
 
-	reservers, employers map[string]bool // names of the other jobs
+	reservingJobs, busyJobs map[string]bool // names of the other jobs
 }
 
-// attend counts the nodes for a job's next round and finds the other jobs whose open rounds use
+// countAvailability counts the nodes for a job's next round and finds the other jobs whose open rounds use
 // them.
-func attend(
+func countAvailability(
 	s *state.State, job string, spec *choirv1.JobSpec, kind choirv1.RoundKind, all presence.Statuses,
-) attendance {
-	a := attendance{reservers: map[string]bool{}, employers: map[string]bool{}}
+) availability {
+	a := availability{reservingJobs: map[string]bool{}, busyJobs: map[string]bool{}}
 	for _, name := range s.Eligible(spec) {
 		one, known := all[name]
 		if exclusionReason(spec, one) != nil || overBudget(s, spec, name) != "" {
 			if one.Present() {
 				a.leftOut++
 			}
-			if one.Present() && prepares(s.Jobs[job], one) {
+			if one.Present() && isPreparing(s.Jobs[job], one) {
 				a.preparing++
 			}
 			continue
@@ -106,8 +106,8 @@ func attend(
 			continue
 		}
 		if !all.Present(name) {
-			if rivals(s, job, a.employers, worksFor(name)) {
-				a.atWork++
+			if addCompetingJobs(s, job, a.busyJobs, worksFor(name)) {
+				a.busyElsewhere++
 			} else if one.Resting {
 				a.resting++
 			}
@@ -119,17 +119,17 @@ func attend(
 			a.free++
 		case left:
 			a.reserved++
-			rivals(s, job, a.reservers, reserves(name))
+			addCompetingJobs(s, job, a.reservingJobs, reserves(name))
 		}
 	}
 	return a
 }
 
 // working describes the nodes that work for other jobs, rest, or are still at an earlier round.
-func (a *attendance) working() string {
+func (a *availability) working() string {
 	text := ""
-	if a.atWork > 0 {
-		text = fmt.Sprintf(", away at work for %s: %d", list(a.employers), a.atWork)
+	if a.busyElsewhere > 0 {
+		text = fmt.Sprintf(", away at work for %s: %d", joinNames(a.busyJobs), a.busyElsewhere)
 	}
 	if a.resting > 0 {
 		text += fmt.Sprintf(", resting: %d", a.resting)
@@ -140,7 +140,7 @@ func (a *attendance) working() string {
 	return text
 }
 
-func list(names map[string]bool) string {
+func joinNames(names map[string]bool) string {
 	return strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 }
 
@@ -160,9 +160,9 @@ func reserves(node string) func(*state.Round) bool {
 	}
 }
 
-// rivals adds to the set the other jobs whose active round matches. It reports whether there
+// addCompetingJobs adds to the set the other jobs whose active round matches. It reports whether there
 // is one.
-func rivals(
+func addCompetingJobs(
 	s *state.State, job string, to map[string]bool, matches func(*state.Round) bool,
 ) (any bool) {
 	for name, j := range s.Jobs {
@@ -175,7 +175,7 @@ func rivals(
 
 // WaitReason says what a job's next round lacks. It is nil if the round lacks nothing.
 func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Reason {
-	spec, kind, more := next(j)
+	spec, kind, more := nextRoundKind(j)
 	spent := s.BudgetSpent(j)
 	if !more || spent != "" && spec.EveryMs == 0 || s.AwaitsApproval(j) || s.LacksMasks(j) != "" {
 		return ApprovalReason(s, j, dp.Day(s.Day).Start())
@@ -186,17 +186,17 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	if spent != "" {
 		return reasons.New(reasons.AwaitsWindow, spent)
 	}
-	a := attend(s, j.Name, spec, kind, all)
-	want, least := int(spec.Goal), int(spec.MinimumCohort)
+	a := countAvailability(s, j.Name, spec, kind, all)
+	want, minCohort := int(spec.Goal), int(spec.MinimumCohort)
 	if want == 0 {
-		want = share(spec, a.seen)
+		want = requiredPresent(spec, a.seen)
 	}
 	there := fmt.Sprintf("%d of the %d that may take part%s are present", a.present, a.eligible,
-		where(spec))
+		formatWhere(spec))
 	if a.leftOut > 0 {
 		there += fmt.Sprintf(", %d more cannot take part", a.leftOut)
 	}
-	barred := barredNext(s, j)
+	barred := barredSuccessors(s, j)
 	able := func(node string) bool {
 		return all.Present(node) && !s.Nodes[node].Revoked && !barred[node] &&
 			exclusionReason(spec, all[node]) == nil && overBudget(s, spec, node) == ""
@@ -205,17 +205,17 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	switch {
 	case a.preparing > 0:
 		return reasons.New(reasons.AwaitsEncoder, a.present, a.preparing)
-	case len(nextWhole(j)) > 0 && inWholeGroups(j, s.Eligible(spec), able) < least:
+	case len(nextWholeSets(j)) > 0 && countInWholeGroups(j, s.Eligible(spec), able) < minCohort:
 		lack = fmt.Sprintf("%s; the job's groups are fixed, and take part only whole; %s",
-			some(j.Missing(able)), regroupCure(j))
-	case a.present < least:
-		lack = fmt.Sprintf("%s%s, the minimum cohort is %d", there, a.working(), least)
-	case a.free < least && a.reserved > 0:
-		return reasons.New(reasons.AwaitsBudget, there, a.free, list(a.reservers),
-			a.reserved, least)
-	case a.free < least:
+			firstNames(j.Missing(able)), regroupFix(j))
+	case a.present < minCohort:
+		lack = fmt.Sprintf("%s%s, the minimum cohort is %d", there, a.working(), minCohort)
+	case a.free < minCohort && a.reserved > 0:
+		return reasons.New(reasons.AwaitsBudget, there, a.free, joinNames(a.reservingJobs),
+			a.reserved, minCohort)
+	case a.free < minCohort:
 		lack = fmt.Sprintf("%s%s, with budget left: %d; the minimum cohort is %d", there,
-			a.working(), a.free, least)
+			a.working(), a.free, minCohort)
 	case a.present < want && spec.Goal == 0:
 		lack = fmt.Sprintf("%s%s, and %d are needed, of the %d heard lately", there, a.working(),
 			want, a.seen)
@@ -228,8 +228,8 @@ func WaitReason(s *state.State, j *state.Job, all presence.Statuses) *reasons.Re
 	return reasons.New(reasons.AwaitsNodes, lack)
 }
 
-// where returns a job's condition on nodes, as its file states it.
-func where(spec *choirv1.JobSpec) string {
+// formatWhere returns a job's condition on nodes, as its file states it.
+func formatWhere(spec *choirv1.JobSpec) string {
 	var all []string
 	for _, m := range spec.Where {
 		all = append(all, fmt.Sprintf("%s in [%s]", m.Label, strings.Join(m.Values, ", ")))

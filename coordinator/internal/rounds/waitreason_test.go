@@ -18,8 +18,8 @@ import (
 func TestWhatAJobWaitsFor(t *testing.T) {
 	const train, statistics = choirv1.RoundKind_ROUND_KIND_TRAIN,
 		choirv1.RoundKind_ROUND_KIND_STATISTICS
-	spec := func(budget, least, goal uint32) []byte {
-		b, err := proto.Marshal(&choirv1.JobSpec{Rounds: 9, BudgetRounds: budget, MinimumCohort: least,
+	spec := func(budget, minCohort, goal uint32) []byte {
+		b, err := proto.Marshal(&choirv1.JobSpec{Rounds: 9, BudgetRounds: budget, MinimumCohort: minCohort,
 			Goal: goal, WaitMs: 20_000})
 		if err != nil {
 			t.Fatal(err)
@@ -102,7 +102,7 @@ func TestARunAnewThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 		Plan: review.Plan{Anew: true}, Fixed: [][]string{{"a", "b", "c", "d", "e"}},
 		Rounds: []*state.Round{
 			{Number: 4, Kind: choirv1.RoundKind_ROUND_KIND_EVALUATE, Phase: state.PhaseClosed}}}
-	if _, kind, _ := next(j); kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {
+	if _, kind, _ := nextRoundKind(j); kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		t.Fatalf("its next round is of kind %v", kind)
 	}
 	for _, nodes := range []string{"b c d e", "b c d e x y z"} {
@@ -120,7 +120,7 @@ func TestARunAnewThatLacksWholeSetsNamesTheRegrouping(t *testing.T) {
 
 func TestWaitReasonCountsRestingNodes(t *testing.T) {
 	s := &state.State{Nodes: map[string]state.Node{"a": {}, "b": {}}}
-	a := attend(s, "job", &choirv1.JobSpec{}, choirv1.RoundKind_ROUND_KIND_TRAIN,
+	a := countAvailability(s, "job", &choirv1.JobSpec{}, choirv1.RoundKind_ROUND_KIND_TRAIN,
 		presence.Statuses{"a": {Left: true, Resting: true}, "b": {Left: true}})
 	if got := a.working(); got != ", resting: 1" {
 		t.Errorf("%q", got)

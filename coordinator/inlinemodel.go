@@ -1,0 +1,64 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// inlineModelTimeout is how long a task may wait for its enclosure, which a peer may have to send.
+const inlineModelTimeout = 250 * time.Millisecond
+
+// inlineModel returns a task's model, or its differences from one that the node has, if the poll has
+// room for that. It saves the node a call. Without it the node calls GetBlob.
+func (c nodesService) inlineModel(
+	ctx context.Context, s *state.State, t *choirv1.Task, req *choirv1.PollRequest,
+) *choirv1.Enclosure {
+	room := uint64(min(req.EncloseBytes, rpc.MaxEnclosed))
+	held := req.Models[:min(len(req.Models), rpc.MaxKnown)]
+	if room == 0 || len(t.Model) == 0 || s.RecallOf(state.Digest(t.Model)) != nil ||
+		slices.ContainsFunc(held, func(id []byte) bool { return bytes.Equal(id, t.Model) }) {
+		return nil
+	}
+	base, parts, size := c.blobsToReach(s, t, held)
+	if size == 0 || size > room {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), inlineModelTimeout)
+	defer cancel()
+	e := &choirv1.Enclosure{Base: base}
+	for _, id := range parts {
+		body, err := c.blobs.Get(ctx, id)
+		if err != nil {
+			return nil
+		}
+		e.Data = append(e.Data, body...)
+	}
+	return e
+}
+
+// blobsToReach returns the blobs that bring a node to a task's model: the differences from one of the
+// models that it holds, or else the model. Their size is 0 if it is unknown.
+func (c nodesService) blobsToReach(
+	s *state.State, t *choirv1.Task, held [][]byte,
+) (base []byte, parts []state.Digest, size uint64) {
+	model := state.Digest(t.Model)
+	for _, base := range held {
+		if !t.Shadowed || len(base) != len(model) {
+			continue
+		}
+		chain, size := chainBetween(s, state.Digest(base), model)
+		for _, d := range chain {
+			parts = append(parts, d.Blob)
+		}
+		if parts != nil {
+			return base, parts, size
+		}
+	}
+	return nil, []state.Digest{model}, uint64(c.blobs.Size(model))
+}

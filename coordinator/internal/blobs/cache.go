@@ -1,0 +1,61 @@
+package blobs
+
+import "slices"
+
+const (
+	cacheBytes   = 48 << 20 // limit for all blobs in memory
+	cacheBlobs   = 6        // enough for a model or the variants of a release
+	cacheSeenIDs = 64       // ids of blobs that were read once
+)
+
+// blobCache keeps blobs that were requested more than once. A model that a cohort fetches stays in
+// memory; a batch that is merged once does not. The zero value is empty. It is not safe for
+// concurrent use.
+type blobCache struct {
+	seen [][32]byte   // read once, oldest first
+	kept []cachedBlob // least recently used first
+}
+
+type cachedBlob struct {
+	id   [32]byte
+	body []byte
+}
+
+func (m *blobCache) get(id [32]byte) ([]byte, bool) {
+	i := slices.IndexFunc(m.kept, func(k cachedBlob) bool { return k.id == id })
+	if i < 0 {
+		return nil, false
+	}
+	k := m.kept[i]
+	m.kept = append(slices.Delete(m.kept, i, i+1), k)
+	return k.body, true
+}
+
+// add records that a blob was read, and keeps it from the second time on.
+func (m *blobCache) add(id [32]byte, body []byte) {
+	i := slices.Index(m.seen, id)
+	if i < 0 {
+		if m.seen = append(m.seen, id); len(m.seen) > cacheSeenIDs {
+			m.seen = slices.Delete(m.seen, 0, 1)
+		}
+		return
+	}
+	m.seen = slices.Delete(m.seen, i, i+1)
+	m.keep(id, body)
+}
+
+// keep adds a blob and drops the least recently used ones beyond the limits.
+func (m *blobCache) keep(id [32]byte, body []byte) {
+	if len(body) > cacheBytes {
+		return
+	}
+	m.kept = append(m.kept, cachedBlob{id, body})
+	total := 0
+	for _, k := range m.kept {
+		total += len(k.body)
+	}
+	for total > cacheBytes || len(m.kept) > cacheBlobs {
+		total -= len(m.kept[0].body)
+		m.kept = slices.Delete(m.kept, 0, 1)
+	}
+}

@@ -1,0 +1,110 @@
+package blobs
+
+import (
+	"slices"
+	"sync"
+
+	"choir.example/internal/encoding/blob"
+	"choir.example/privacy/seal"
+)
+
+const (
+	leafCacheSize   = 16  // leaves in memory, for all readers together
+	lengthCacheSize = 256 // blobs whose length is remembered
+)
+
+// leafCache holds the leaves that were read last. A reader copies what it needs and keeps no
+// leaf, so memory does not follow the number of readers. The zero value is empty.
+type leafCache struct {
+	mu    sync.Mutex  // guards slots and their field wanted
+	slots []*leafSlot // least recently used first
+}
+
+type leafKey struct {
+	id [32]byte
+	i  int
+}
+
+type leafSlot struct {
+	wanted leafKey
+
+	mu   sync.Mutex // guards the fields below
+	key  leafKey
+	leaf []byte // part of buf; nil if the slot is empty
+	buf  []byte
+}
+
+// read fills b from an offset of a blob.
+func (c *leafCache) read(f leafFile, b []byte, at int64) (n int, err error) {
+	for n < len(b) && err == nil {
+		from, m := at+int64(n), 0
+		key := leafKey{f.id, int(from / blob.LeafBytes)}
+		m, err = c.slot(key).read(f, key, b[n:], int(from%blob.LeafBytes))
+		n += m
+	}
+	return n, err
+}
+
+// slot returns the slot that has a leaf or will take it.
+func (c *leafCache) slot(key leafKey) *leafSlot {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.IndexFunc(c.slots, func(s *leafSlot) bool { return s.wanted == key })
+	if i < 0 && len(c.slots) < leafCacheSize {
+		c.slots = slices.Insert(c.slots, 0, &leafSlot{})
+	}
+	i = max(i, 0)
+	s := c.slots[i]
+	s.wanted, c.slots = key, append(slices.Delete(c.slots, i, i+1), s)
+	return s
+}
+
+func (s *leafSlot) read(f leafFile, key leafKey, b []byte, at int) (n int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.leaf == nil || s.key != key {
+		if need := int(min(f.size+seal.Overhead, sealedLeafBytes)); len(s.buf) < need {
+			s.buf = make([]byte, need)
+		}
+		s.key = key
+		if s.leaf, err = f.leaf(key.i, s.buf); err != nil {
+			return 0, err
+		}
+	}
+	return copy(b, s.leaf[at:]), nil
+}
+
+func (c *leafCache) drop() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.slots = nil
+}
+
+// lengthCache remembers how long the blobs are that were written or verified lately. Seals do not show
+// that a file has lost its last leaves. The zero value is empty.
+type lengthCache struct {
+	mu    sync.Mutex // guards known
+	known map[[32]byte]int64
+}
+
+func (l *lengthCache) add(id [32]byte, size int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.known == nil || len(l.known) >= lengthCacheSize {
+		l.known = map[[32]byte]int64{}
+	}
+	l.known[id] = size
+}
+
+func (l *lengthCache) has(id [32]byte, size int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	known, ok := l.known[id]
+	return ok && known == size
+}
+
+func (l *lengthCache) forget(id [32]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.known, id)
+}

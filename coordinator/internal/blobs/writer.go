@@ -1,0 +1,236 @@
+package blobs
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/platform/memory"
+	"choir.example/internal/platform/osfile"
+	"choir.example/privacy/seal"
+)
+
+// maxBufferedBytes is the largest blob that a draft collects in memory.
+const maxBufferedBytes = 8 << 20
+
+// PutQuorumFrom is PutQuorum for the bytes that write produces. The caller estimates their number,
+// or gives 0. It never holds a large blob in memory. The writer's errors may be ignored.
+func (s *Store) PutQuorumFrom(
+	ctx context.Context, about int, write func(io.Writer) error,
+) (id [32]byte, holders []string, err error) {
+	d := &blobWriter{store: s}
+	defer d.close()
+	if about > maxBufferedBytes {
+		d.spill()
+		about = blob.LeafBytes
+	}
+	d.pending = make([]byte, 0, about)
+	if err := write(d); err != nil || d.err != nil {
+		return id, nil, cmp.Or(d.err, err)
+	}
+	if d.file == nil {
+		return s.PutQuorum(ctx, d.pending)
+	}
+	d.flush()
+	id = d.leaves.ID()
+	if d.err == nil {
+		d.checkWrite(d.file.reseal(id))
+	}
+	d.commit()
+	if d.err != nil {
+		return id, nil, d.err
+	}
+	return s.replicate(ctx, id)
+}
+
+// blobWriter is a blob that is being written. A large one goes to the disk leaf by leaf.
+type blobWriter struct {
+	store   *Store
+	pending []byte // not in the file yet
+	size    int
+	file    *sealedFile // nil while the blob is small
+	leaves  blob.Leaves // of what is in the file
+	err     error       // the first one; it ends the draft
+}
+
+// spill gives the draft its file. The id is not known yet, so the leaves are sealed for a random
+// one.
+func (d *blobWriter) spill() {
+	d.file = &sealedFile{store: d.store, provisional: true}
+	rand.Read(d.file.id[:])
+}
+
+// Write implements io.Writer. If the disk refuses the bytes, the error is an *LocalDiskError.
+func (d *blobWriter) Write(b []byte) (int, error) {
+	if d.size += len(b); d.size > MaxBytes && d.err == nil {
+		d.err = tooLargeError(d.size)
+	}
+	if d.file == nil && d.size > maxBufferedBytes {
+		d.spill()
+		held := d.pending
+		d.pending = make([]byte, 0, blob.LeafBytes)
+		d.add(held)
+	}
+	d.add(b)
+	if d.err != nil {
+		return 0, d.err
+	}
+	return len(b), nil
+}
+
+func (d *blobWriter) add(b []byte) {
+	if d.file == nil {
+		d.pending = append(d.pending, b...)
+		return
+	}
+	for len(b) > 0 && d.err == nil {
+		n := min(len(b), blob.LeafBytes-len(d.pending))
+		if d.pending, b = append(d.pending, b[:n]...), b[n:]; len(d.pending) == blob.LeafBytes {
+			d.flush()
+		}
+	}
+}
+
+// flush writes the pending bytes as a leaf.
+func (d *blobWriter) flush() {
+	if len(d.pending) > 0 && d.err == nil {
+		d.leaves.Add(d.pending)
+		d.checkWrite(d.file.add(d.pending))
+		d.pending = d.pending[:0]
+	}
+}
+
+// checkWrite ends the draft if the disk has returned an error.
+func (d *blobWriter) checkWrite(err error) {
+	if err != nil {
+		d.store.space.record(err, d.size)
+		d.err = &LocalDiskError{fmt.Errorf("store blob: %w", err)}
+	}
+}
+
+// commit gives the file its name.
+func (d *blobWriter) commit() {
+	if d.err == nil {
+		d.checkWrite(d.file.commit())
+	}
+	if d.err == nil {
+		d.store.space.record(nil, d.size)
+	}
+}
+
+// close removes what was not stored.
+func (d *blobWriter) close() {
+	if d.file != nil {
+		d.file.discard()
+	}
+}
+
+func tooLargeError(bytes int) error {
+	return fmt.Errorf("store blob of %d bytes: at most %d are allowed", bytes, MaxBytes)
+}
+
+// sealedFile is the temporary file of a blob. It takes the gate for each write, so its writer may
+// wait for the network in between.
+type sealedFile struct {
+	store *Store
+	id    [32]byte // for which the leaves are sealed
+	f     *os.File // nil before the first write
+	size  int64    // of the blob so far
+
+	provisional bool // id is random, so all leaves will be written again
+}
+
+// syncLeaves is how many leaves are written before the disk begins with them.
+const syncLeaves = 4
+
+// write calls f, after it has created the file if there is none.
+func (w *sealedFile) write(f func() error) error {
+	return w.store.Write(func() (err error) {
+		if w.f == nil {
+			w.store.swept.Do(w.store.removeTempFiles)
+			if err = makeDirs(w.store.Dir); err == nil {
+				w.f, err = osfile.CreateTemp(w.store.Dir, ".new-")
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return f()
+	})
+}
+
+// add appends leaves. Only the last one of a blob may be short.
+func (w *sealedFile) add(leaves []byte) error {
+	for leaf := range slices.Chunk(leaves, blob.LeafBytes) {
+		if err := w.put(w.id, int(w.size/blob.LeafBytes), leaf); err != nil {
+			return err
+		}
+		w.size += int64(len(leaf))
+	}
+	return nil
+}
+
+// put seals a blob's i-th leaf into its place.
+func (w *sealedFile) put(id [32]byte, i int, leaf []byte) error {
+	sealed := w.store.Box.AppendSeal(memory.Buffer(len(leaf)+seal.Overhead), leafAssociatedData(id, i), leaf)
+	defer memory.Reuse(sealed)
+	return w.write(func() error {
+		_, err := w.f.WriteAt(sealed, int64(i)*sealedLeafBytes)
+		if i%syncLeaves == syncLeaves-1 && !(w.provisional && id == w.id) {
+			osfile.StartSync(w.f)
+		}
+		return err
+	})
+}
+
+// reseal binds the leaves to another id.
+func (w *sealedFile) reseal(id [32]byte) error {
+	from, buf := leafFile{w.store, w.id, w.f, w.size}, make([]byte, sealedLeafBytes)
+	for i := range from.count() {
+		leaf, err := from.leaf(i, buf)
+		if err == nil {
+			err = w.put(id, i, leaf)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	w.id = id
+	return nil
+}
+
+// commit stores the blob completely or not at all, even if the power fails: it syncs and renames
+// the file, and syncs the directory.
+func (w *sealedFile) commit() error {
+	path := w.store.Path(w.id)
+	err := w.write(func() error {
+		if err := errors.Join(w.f.Sync(), w.f.Close(), makeDirs(filepath.Dir(path))); err != nil {
+			return err
+		}
+		if err := osfile.Rename(w.f.Name(), path); err != nil {
+			return err
+		}
+		w.f = nil
+		return osfile.SyncDir(filepath.Dir(path))
+	})
+	if err == nil {
+		w.store.lengths.add(w.id, w.size)
+	}
+	return err
+}
+
+// discard removes the file unless it was committed. The next start removes what remains.
+func (w *sealedFile) discard() {
+	if w.f != nil {
+		_ = w.f.Close()
+		_ = w.store.Write(func() error { return os.Remove(w.f.Name()) })
+		w.f = nil
+	}
+}

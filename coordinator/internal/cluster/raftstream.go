@@ -1,0 +1,119 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// raftStallTimeout is how long a raft message may pause in the middle. The goroutine that reads a snapshot
+// also handles votes, so a leader that dies while it sends one would block an election.
+const raftStallTimeout = 5 * time.Second
+
+// raftStream is raft's view of the wire. Close ends its connections and pending dials: raft waits
+// for its goroutines when it stops, and each may be sending to a dead machine.
+type raftStream struct {
+	*connQueue
+	wire        *Wire
+	ctx         context.Context // of all dials
+	cancelDials context.CancelFunc
+
+	mu    sync.Mutex // guards conns
+	conns map[*raftConn]bool
+}
+
+// RaftStream returns the connections of raft.
+func (w *Wire) RaftStream() raft.StreamLayer {
+	s := &raftStream{connQueue: w.queues[ProtoRaft], wire: w, conns: map[*raftConn]bool{}}
+	s.ctx, s.cancelDials = context.WithCancel(context.Background())
+	return s
+}
+
+// Dial opens a raft connection to a peer.
+func (s *raftStream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	conn, err := s.wire.dialTLS(s.ctx, ProtoRaft, string(address), timeout)
+	if err != nil {
+		return nil, err
+	}
+	return s.track(conn)
+}
+
+// Accept returns the next connection of a peer.
+func (s *raftStream) Accept() (net.Conn, error) {
+	conn, err := s.connQueue.Accept()
+	if err != nil {
+		return nil, err
+	}
+	kept, err := s.track(conn)
+	if err != nil {
+		return nil, err
+	}
+	return &raftRequests{Conn: kept}, nil
+}
+
+// Close ends all connections.
+func (s *raftStream) Close() error {
+	s.cancelDials()
+	s.mu.Lock()
+	conns := s.conns
+	s.conns = nil
+	s.mu.Unlock()
+	for c := range conns {
+		_ = c.Conn.Close()
+	}
+	return s.connQueue.Close()
+}
+
+func (s *raftStream) track(conn net.Conn) (net.Conn, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.conns == nil {
+		_ = conn.Close()
+		return nil, net.ErrClosed
+	}
+	c := &raftConn{conn, s}
+	s.conns[c] = true
+	return c, nil
+}
+
+type raftConn struct {
+	net.Conn
+	stream *raftStream
+}
+
+// Close closes the connection.
+func (c *raftConn) Close() error {
+	c.stream.mu.Lock()
+	delete(c.stream.conns, c)
+	c.stream.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// raftRequests is a connection on which a peer sends one request at a time. It may idle between
+// requests, but not between the first byte of a request and the answer.
+type raftRequests struct {
+	net.Conn
+	begun atomic.Bool
+}
+
+func (c *raftRequests) Read(b []byte) (int, error) {
+	if c.begun.Load() {
+		_ = c.SetReadDeadline(time.Now().Add(raftStallTimeout))
+	}
+	n, err := c.Conn.Read(b)
+	if err != nil {
+		_ = c.Close() // otherwise raft would read on, to skip the message
+	}
+	c.begun.Store(true)
+	return n, err
+}
+
+func (c *raftRequests) Write(b []byte) (int, error) {
+	c.begun.Store(false)
+	_ = c.SetReadDeadline(time.Time{})
+	return c.Conn.Write(b)
+}

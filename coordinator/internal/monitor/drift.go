@@ -1,0 +1,110 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"choir.example/internal/eval/livequality"
+	"choir.example/internal/present/format"
+	"choir.example/internal/present/overview"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// drift collects what nodes say about one column.
+type drift struct {
+	nodes, models     []string
+	descriptionCounts map[string]int // how often each description was told
+	job               string
+}
+
+// checkColumns makes one concern of each column that has drifted from a release, or is far from a
+// job's statistics.
+func (a *assessor) checkColumns() {
+	byColumn := map[string]*drift{}
+	note := func(n Node, column, model, job, how string) {
+		if byColumn[column] == nil {
+			byColumn[column] = &drift{descriptionCounts: map[string]int{}, job: job}
+		}
+		d := byColumn[column]
+		d.nodes, d.models = append(d.nodes, n.Name), append(d.models, model)
+		d.descriptionCounts[how]++
+	}
+	watched := a.watchedJobs()
+	for _, n := range a.Nodes {
+		if a.offlineFor(n) > weekend || n.Condition.GetWithheld() != "" {
+			continue
+		}
+		for _, m := range n.Condition.GetModels() {
+			for _, c := range m.Drifted {
+				if a.isRecent(c.Day) {
+					r, _ := a.State.Newest(m.Model)
+					note(n, c.Column, m.Model, r.Job, overview.HowDrifted(c))
+				}
+			}
+		}
+		for _, c := range n.Report.GetOddColumns() {
+			old := c.SinceDay > 0 && livequality.DayOf(a.Now) > c.SinceDay+outlierAlertDays
+			if model, ok := watched[c.Job]; ok && !old {
+				note(n, c.Column, model, c.Job, c.How)
+			}
+		}
+	}
+	a.addDrifts(byColumn)
+}
+
+// outlierAlertDays is how long a column that is far from the federation's needs a person. If nobody has
+// corrected it by then, the shop does differ, and only its job's status goes on naming it.
+const outlierAlertDays = 30
+
+// watchedJobs returns the model of each plain job that is under way, or has made a newest release.
+// It leaves out protected models.
+func (a *assessor) watchedJobs() map[string]string {
+	models := map[string]string{}
+	for name, j := range a.State.Jobs {
+		model := j.MustSpec().Model
+		r, released := a.State.Newest(model)
+		hidden := j.Declared().Guarded() || WhyNoMetrics(a.State) != "" ||
+			released && whyProtected(a.State, r) != ""
+		if !hidden && (!j.Ended() || r.Job == name) {
+			models[name] = model
+		}
+	}
+	return models
+}
+
+func (a *assessor) addDrifts(byColumn map[string]*drift) {
+	for _, d := range byColumn {
+		d.nodes, d.models = sortedSet(d.nodes), sortedSet(d.models)
+	}
+	columns := slices.SortedFunc(maps.Keys(byColumn), func(x, y string) int {
+		return cmp.Or(cmp.Compare(len(byColumn[y].nodes), len(byColumn[x].nodes)), cmp.Compare(x, y))
+	})
+	for _, column := range columns[:min(len(columns), maxAlertsPerKind)] {
+		d := byColumn[column]
+		how := slices.MinFunc(slices.Collect(maps.Keys(d.descriptionCounts)),
+			func(x, y string) int {
+				return cmp.Or(cmp.Compare(d.descriptionCounts[y], d.descriptionCounts[x]), cmp.Compare(x, y))
+			})
+		c := &choirv1.Concern{Kind: overview.Drift,
+			Text: fmt.Sprintf("column %s of %s has drifted on %s: %s", column, overview.Names(d.models),
+				overview.Nodes(d.nodes), how),
+			Cure: nodeStatusHint + "; if a caller or an export has changed, as to another unit, mend it, " +
+				"and replace wrong imports; if the values are right, " + retrainHint(a.State.Jobs[d.job])}
+		if len(d.models) == 1 {
+			c.Model, c.Job = d.models[0], d.job
+		}
+		a.add(c, d.nodes...)
+	}
+	if len(columns) > maxAlertsPerKind {
+		var nodes []string
+		for _, column := range columns[maxAlertsPerKind:] {
+			nodes = append(nodes, byColumn[column].nodes...)
+		}
+		nodes = sortedSet(nodes)
+		a.add(&choirv1.Concern{Kind: overview.Drift, Cure: nodeStatusHint,
+			Text: fmt.Sprintf("drift in %s (%s) on %s", format.Count(len(columns)-maxAlertsPerKind,
+				"more column"), overview.Names(columns[maxAlertsPerKind:]), overview.Nodes(nodes))}, nodes...)
+	}
+}

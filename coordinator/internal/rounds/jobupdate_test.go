@@ -1,0 +1,77 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+func TestGuardAJobStandsStillWhileANarrowingUpdateWaits(t *testing.T) {
+	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c")
+		s, j := l.resting(review.Window{})
+		j.Update = &state.Update{Spec: j.Spec, Reshapes: true, Narrows: true, Approved: true}
+		if why := l.WhyHeldByUpdate(t.Context(), s, j); why != "" {
+			t.Errorf("the update waits for nothing, and the job %s", why)
+		}
+		for _, node := range []string{"a", "b"} {
+			l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
+		}
+		why := l.WhyHeldByUpdate(t.Context(), s, j)
+		if !strings.Contains(why, "opens no further round") || !strings.Contains(why, "upgrade a, b") {
+			t.Errorf("the reason is %q", why)
+		}
+		j.Wakes = 1 // its run is due, and the leader must only pause
+		ctx, cancel := context.WithTimeout(t.Context(), scheduleCheckInterval/2)
+		defer cancel()
+		if err := l.awaitNextRun(ctx, 1, j); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("the rest ends: %v", err)
+		}
+		j.Update.Approved = false
+		if why := l.WhyHeldByUpdate(t.Context(), s, j); why != "" {
+			t.Errorf("nobody has approved the update, and the job %s", why)
+		}
+	})
+}
+
+// Updates and job continue leave the same state in either order.
+func TestAnUpdateOfThePeriodMovesOnlyAPlannedRun(t *testing.T) {
+	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+		now := time.Now().UnixMilli()
+		for _, every := range []int64{12 * 3600e3, 48 * 3600e3} {
+			s, j := l.resting(review.Window{})
+			j.Runs.MayTry, j.Ending.Time, j.Wakes = false, now-1000, now-1000+86400e3
+			spec := j.MustSpec()
+			spec.EveryMs = uint64(every)
+			j.Update = state.UpdateOf(&choirv1.SubmitJob{Spec: spec})
+			if at := l.NextRun(t.Context(), s, j); at != j.Ending.Time+every {
+				t.Errorf("the next run is %d ms after the last, want %d", at-j.Ending.Time, every)
+			}
+			j.Wakes = j.Ending.Time // as job continue sets it
+			if at := l.NextRun(t.Context(), s, j); at != now {
+				t.Errorf("every %d ms: the continued run begins in %d ms, want now", every, at-now)
+			}
+		}
+	})
+}
+
+func TestAnUpdateBeginsAtOnceAfterARecall(t *testing.T) {
+	withLeader(t, "a b", func(t *testing.T, l *testLeader) {
+		s, j := l.resting(review.Window{})
+		j.Runs.MayTry, j.Update = false, &state.Update{Spec: j.Spec}
+		if at := l.updateBegins(t.Context(), s, j); at != j.Wakes {
+			t.Errorf("it begins at %d, want the next run at %d", at, j.Wakes)
+		}
+		s.Releases["m"][0].Recalled = 1
+		if at := l.updateBegins(t.Context(), s, j); at != time.Now().UnixMilli() {
+			t.Errorf("after a recall it begins at %d, want now", at)
+		}
+	})
+}

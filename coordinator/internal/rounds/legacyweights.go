@@ -1,0 +1,254 @@
+package rounds
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/encoding/blob"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/protocol"
+	"choir.example/model"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Before protocol V4 the log named model files without their weights. Coordinators add those of the
+// files that they still have. A file that is gone is recognised in a copy of it: under its old
+// name, the copy has the digest that the log holds.
+
+const (
+	maxWeightsPerCommand = 256 // files in one command
+	// A command that was made just before protocol V4 came into force may be applied this much later.
+	lateCommandGrace = time.Minute
+)
+
+// BackfillWeights adds the weights of older model files to the log. The leader calls it once
+// protocol V4 is in force. It returns when it has read all files that it should have.
+func (rs *Rounds) BackfillWeights(ctx context.Context) {
+	for wait := lateCommandGrace; ctx.Err() == nil; wait = min(4*wait, 24*time.Hour) {
+		err := rs.backfillWeights(ctx)
+		if err == nil && wait > lateCommandGrace {
+			return
+		}
+		if err != nil && ctx.Err() == nil {
+			rs.Config.Log.Warn("the weights of older models are not all recorded yet", "error", err)
+		}
+		pause.For(ctx, wait)
+	}
+}
+
+func (rs *Rounds) backfillWeights(ctx context.Context) (failed error) {
+	s := rs.Replica.State()
+	older, kept := legacyFiles(s), keptModels(s)
+	var found, pushed []*choirv1.FileWeights
+	for _, id := range slices.SortedFunc(maps.Keys(older),
+		func(a, b state.Digest) int { return bytes.Compare(a[:], b[:]) }) {
+		if !kept[id] && !rs.blobs.Has(id) {
+			continue
+		}
+		weights, err := rs.storedWeights(ctx, id)
+		if err != nil {
+			failed = err
+			continue
+		}
+		found = append(found, &choirv1.FileWeights{Blob: id[:], Weights: weights[:]})
+		if older[id].pushed {
+			pushed = append(pushed, found[len(found)-1])
+		}
+		delete(older, id)
+	}
+	for _, f := range pushed {
+		if len(older) == 0 {
+			break
+		}
+		m, err := rs.LoadModel(ctx, state.Digest(f.Blob))
+		if err != nil {
+			failed = err
+			continue
+		}
+		for _, id := range matchingFiles(s, *m, older) {
+			found = append(found, &choirv1.FileWeights{Blob: id[:], Weights: f.Weights})
+			delete(older, id)
+		}
+	}
+	return errors.Join(failed, rs.recordWeights(ctx, found))
+}
+
+func (rs *Rounds) recordWeights(ctx context.Context, all []*choirv1.FileWeights) error {
+	for files := range slices.Chunk(all, maxWeightsPerCommand) {
+		cmd := &choirv1.Command_RecordWeights{RecordWeights: &choirv1.Weights{Files: files}}
+		err := rs.Commit(ctx, &choirv1.Command{Body: cmd},
+			func(s *state.State) bool { return !s.WeightsOf([32]byte(files[0].Blob)).IsZero() })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matchLegacyFiles records which older files an operator's file is a copy of. It returns the order that
+// recalled the file's weights, nil if none did.
+func (rs *Rounds) matchLegacyFiles(
+	ctx context.Context, m *model.Model, file []byte,
+) (*audit.Order, error) {
+	weights, err := weightsDigest(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		return nil, err
+	}
+	s := rs.Replica.State()
+	older, recall := legacyFiles(s), s.RecallOfWeights(weights)
+	if !protocol.WeightDigests.In(s.Speaks()) {
+		// the log takes no weights yet, so only recalls matter
+		maps.DeleteFunc(older, func(id state.Digest, _ legacyFile) bool { return s.RecallOf(id) == nil })
+	}
+	var found []*choirv1.FileWeights
+	for _, id := range matchingFiles(s, *m, older) {
+		found = append(found, &choirv1.FileWeights{Blob: id[:], Weights: weights[:]})
+		if recall == nil {
+			recall = s.RecallOf(id)
+		}
+	}
+	if !protocol.WeightDigests.In(s.Speaks()) {
+		return recall, nil
+	}
+	return recall, rs.recordWeights(ctx, found)
+}
+
+// legacyFile is a model file whose weights the log lacks.
+type legacyFile struct {
+	job    string
+	pushed bool // an operator gave it
+}
+
+// legacyFiles looks through the whole log for models of training rounds, operators' files and
+// published variants without their weights.
+func legacyFiles(s *state.State) map[state.Digest]legacyFile {
+	kinds := []audit.Kind{audit.KindRoundClosed, audit.KindStartModel, audit.KindReleased,
+		audit.KindWeights}
+	files, known := map[state.Digest]legacyFile{}, map[state.Digest]bool{{}: true}
+	add := func(id state.Digest, f legacyFile) {
+		if _, listed := files[id]; !listed && !known[id] {
+			files[id] = f
+		}
+	}
+	for i := range s.Log.Size() {
+		raw := s.Log.Record(i)
+		if !slices.Contains(kinds, audit.Kind(raw[1])) { // follows the version; both are below 128
+			continue
+		}
+		record, _ := audit.Decode(raw) // Apply has encoded it
+		switch r := record.(type) {
+		case *audit.RoundClosed:
+			if r.Round > 0 {
+				add(r.Model, legacyFile{job: r.Job})
+			}
+		case *audit.StartModel:
+			if r.Model == "" {
+				add(r.Blob, legacyFile{job: r.Job, pushed: true})
+			}
+		case *audit.Released:
+			for _, v := range r.Variants {
+				if v.Published {
+					add(v.Blob, legacyFile{job: r.Job})
+				}
+			}
+		case *audit.Weights:
+			for _, f := range r.Files {
+				known[f.Blob] = true
+				delete(files, f.Blob)
+			}
+		}
+	}
+	return files
+}
+
+// keptModels returns the model files that some coordinator should have.
+func keptModels(s *state.State) map[state.Digest]bool {
+	kept := map[state.Digest]bool{}
+	for _, j := range s.Jobs {
+		for _, id := range j.Models() {
+			kept[id] = true
+		}
+	}
+	for _, releases := range s.Releases {
+		for _, r := range releases {
+			for _, id := range r.Blobs() {
+				kept[id] = kept[id] || !r.Deleted
+			}
+		}
+	}
+	for id := range s.Orders.RecalledBlobs() {
+		delete(kept, id)
+	}
+	return kept
+}
+
+// modelMetadata is what a job writes into a model file, beside what it has learnt.
+type modelMetadata struct {
+	name, unseen string
+	thresholds   model.Thresholds
+	job          string // only in a trainer's model
+}
+
+// matchingFiles returns those older files that differ from a model only by their caption and the name
+// of their variant.
+func matchingFiles(
+	s *state.State, m model.Model, older map[state.Digest]legacyFile,
+) (ids []state.Digest) {
+	if m.External != nil {
+		m.External = new(*m.External)
+	}
+	for c := range candidateMetadata(s, &m, older) {
+		m.Name, m.Unseen, m.Thresholds = c.name, c.unseen, c.thresholds
+		if m.External != nil {
+			m.External.Job = c.job
+		}
+		for _, m.Variant = range []string{model.VariantFloat32, model.VariantStudent} {
+			file, err := m.Encode() // fails if the caption does not fit the model
+			id := state.Digest(blob.ID(file))
+			if _, ok := older[id]; ok && err == nil && !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
+}
+
+// candidateMetadata returns what the jobs of older files may have written into a model. The settings of a
+// deleted job are gone, so the model's own, and none, stand in for them.
+func candidateMetadata(s *state.State, m *model.Model, older map[state.Digest]legacyFile) map[modelMetadata]bool {
+	names, all := map[string]string{}, map[modelMetadata]bool{}
+	for _, f := range older {
+		names[f.job] = m.Name
+	}
+	for name, releases := range s.Releases {
+		for _, r := range releases {
+			if _, ok := names[r.Job]; ok {
+				names[r.Job] = name
+			}
+		}
+	}
+	for job, name := range names {
+		tries := []modelMetadata{{name: name}, {name: name, unseen: m.Unseen, thresholds: m.Thresholds}}
+		if j := s.Jobs[job]; j != nil {
+			spec := j.MustSpec()
+			tries = []modelMetadata{{name: spec.Model, unseen: spec.Unseen,
+				thresholds: model.Thresholds{Alert: spec.Alert, Unsure: spec.Unsure}}}
+		}
+		for _, c := range tries {
+			if m.Schema == nil { // such a file has no name
+				c = modelMetadata{}
+			}
+			if m.External != nil {
+				c.job = job
+			}
+			all[c] = true
+		}
+	}
+	return all
+}

@@ -1,0 +1,207 @@
+package rounds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/job/updatecodec"
+	"choir.example/privacy/secagg"
+)
+
+// maskedSetup is what the committed steps of a masked attempt have fixed. Each of its blobs is read and
+// decoded once, when the first call needs it. Its methods take the round at a step that has the
+// blob.
+type maskedSetup struct {
+	rounds *Rounds
+	job    *state.Job
+	opened uint64   // raft index of the attempt
+	work   [32]byte // over which nodes sign their keys
+	next   func() nextAttempt
+
+	keys, ahead           lazy[fixedKeys]
+	shares, confirmations lazy[[]secagg.Messages]
+	adder                 lazy[*updatecodec.Masked]
+}
+
+// fixedKeys is the blob of FixGroups.
+type fixedKeys struct {
+	roster  *secagg.Roster
+	leftOut []secagg.LeftOut
+	sets    [][]secagg.Set // within each group, if the round's evaluations are apart
+}
+
+// maskedSetups holds the setup of each job's open masked attempt. The zero value is empty.
+type maskedSetups struct {
+	mu    sync.Mutex // guards byJob
+	byJob map[string]*maskedSetup
+}
+
+// setupOf returns the setup of a round of the state.
+func (rs *Rounds) setupOf(s *state.State, job string, r *state.Round) *maskedSetup {
+	rs.setups.mu.Lock()
+	defer rs.setups.mu.Unlock()
+	u := rs.setups.byJob[job]
+	if u != nil && u.opened == r.Opened {
+		return u
+	}
+	u = &maskedSetup{rounds: rs, job: s.Jobs[job], opened: r.Opened,
+		work: jobspec.WorkDigest(TaskOf(s, s.Jobs[job], r))}
+	u.next = sync.OnceValue(func() nextAttempt { return rs.nextOf(s, s.Jobs[job], r) })
+	if now := rs.Latest(job, r); now != nil && !now.Over() {
+		if rs.setups.byJob == nil {
+			rs.setups.byJob = map[string]*maskedSetup{}
+		}
+		rs.setups.byJob[job] = u
+	}
+	return u
+}
+
+// encodingOf returns how the round's updates are encoded.
+func (u *maskedSetup) encodingOf(r *state.Round) (updatecodec.Round, error) {
+	p, err := u.rounds.ParsedJob(u.job)
+	if err != nil {
+		return updatecodec.Round{}, err
+	}
+	e := p.forRound(r).Round(r.Kind, r.Number, len(r.Candidates))
+	e.Apart = r.Masks.Apart()
+	return e, nil
+}
+
+func (k fixedKeys) encode() []byte {
+	var w canon.Writer
+	w.Bytes(k.roster.Encode())
+	w.Uint(uint64(len(k.leftOut)))
+	for _, l := range k.leftOut {
+		w.String(l.Name)
+		w.String(l.Reason)
+	}
+	for _, sets := range k.sets {
+		w.Uint(uint64(len(sets)))
+		for _, set := range sets {
+			w.Uint(uint64(set))
+		}
+	}
+	return w.Buf
+}
+
+// readKeys reads what encode wrote.
+func (rs *Rounds) readKeys(ctx context.Context, id state.Digest) (k fixedKeys, err error) {
+	body, err := rs.blobs.Get(ctx, id)
+	if err != nil {
+		return k, fmt.Errorf("read the groups' keys: %w", err)
+	}
+	rd := canon.NewReader(body)
+	k.roster, err = secagg.DecodeRoster(rd.Bytes())
+	for n := rd.Len(2); n > 0 && rd.Err() == nil; n-- {
+		k.leftOut = append(k.leftOut, secagg.LeftOut{Name: rd.String(), Reason: rd.String()})
+	}
+	for err == nil && rd.More() && len(k.sets) < len(k.roster.Groups) {
+		sets := make([]secagg.Set, rd.Len(1))
+		for i := range sets {
+			sets[i] = secagg.Set(rd.Uint())
+		}
+		k.sets = append(k.sets, sets)
+	}
+	if err = errors.Join(err, rd.Close()); err != nil {
+		return k, fmt.Errorf("read the groups' keys: %w", err)
+	}
+	return k, nil
+}
+
+func (u *maskedSetup) fixedKeys(ctx context.Context, r *state.Round) (fixedKeys, error) {
+	return u.keys.get(ctx, func() (k fixedKeys, err error) {
+		if k, err = u.rounds.readKeys(ctx, r.Masks.Keys); err != nil {
+			return k, err
+		}
+		if r.Adopted() {
+			k.roster = k.roster.Adopt(u.work)
+		}
+		if !slices.EqualFunc(k.roster.Groups, r.Masks.Groups, sameMembers) {
+			return k, errors.New("the groups' keys are not those of the committed groups")
+		}
+		return k, nil
+	})
+}
+
+func sameMembers(keys *secagg.Group, g state.Group) bool {
+	return slices.EqualFunc(keys.Members, g.Members,
+		func(m secagg.Member, name string) bool { return m.Name == name })
+}
+
+func (u *maskedSetup) group(ctx context.Context, r *state.Round, group int) (*secagg.Group, error) {
+	k, err := u.fixedKeys(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return k.roster.Groups[group], nil
+}
+
+// whyLeftOut returns a clause on why the groups could not take a node, if that is known.
+func (u *maskedSetup) whyLeftOut(ctx context.Context, r *state.Round, node string) string {
+	k, _ := u.fixedKeys(ctx, r) // without the blob the node gets no reason
+	for _, l := range k.leftOut {
+		if l.Name == node {
+			return ": " + l.Reason
+		}
+	}
+	return ""
+}
+
+func (u *maskedSetup) sharesOf(ctx context.Context, r *state.Round, group int) (secagg.Messages, error) {
+	return u.messages(ctx, &u.shares, r.Masks.Shares, group)
+}
+
+func (u *maskedSetup) confirmationsOf(
+	ctx context.Context, r *state.Round, group int,
+) (secagg.Messages, error) {
+	return u.messages(ctx, &u.confirmations, r.Masks.Confirmations, group)
+}
+
+// messages returns one group's part of a blob of messages.
+func (u *maskedSetup) messages(
+	ctx context.Context, cache *lazy[[]secagg.Messages], id state.Digest, group int,
+) (secagg.Messages, error) {
+	all, err := cache.get(ctx, func() ([]secagg.Messages, error) {
+		body, err := u.rounds.blobs.Get(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		return secagg.DecodeMessages(body)
+	})
+	if err == nil && group >= len(all) {
+		err = fmt.Errorf("it has only %d groups", len(all))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the nodes' messages in blob %v: %w", id, err)
+	}
+	return all[group], nil
+}
+
+// maskedAdder returns what checks and adds the sharers' updates.
+func (u *maskedSetup) maskedAdder(ctx context.Context, r *state.Round) (*updatecodec.Masked, error) {
+	return u.adder.get(ctx, func() (*updatecodec.Masked, error) {
+		k, err := u.fixedKeys(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		e, err := u.encodingOf(r)
+		if err != nil {
+			return nil, err
+		}
+		var sharers []secagg.Set
+		for _, g := range r.Masks.Groups {
+			sharers = append(sharers, secagg.Set(g.Sharers))
+		}
+		adder, err := e.Masked(k.roster, sharers)
+		if err != nil {
+			return nil, err
+		}
+		return adder, adder.WithSets(setsOf(r))
+	})
+}

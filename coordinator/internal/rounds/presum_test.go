@@ -1,0 +1,61 @@
+package rounds
+
+import (
+	"testing"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/fedavg"
+	"choir.example/internal/job/jobspec"
+	"choir.example/model"
+)
+
+// withLargeUpdates opens a round whose updates take nearly a megabyte.
+func withLargeUpdates(t *testing.T, test func(*testLeader, *state.Round, *fedavg.Update)) {
+	withLeader(t, "a b c", func(_ *testing.T, l *testLeader) {
+		l.arrive("a b c")
+		spec := l.trainingJob(1, fedavg.Settings{})
+		var err error
+		spec.Algorithm, err = jobspec.Encode(&fedavg.Settings{
+			Architecture: model.Architecture{Name: "mlp", Hidden: []int{570, 570}}})
+		l.must(err)
+		l.submit(spec)
+		l.logged("OpenRound")
+		r := l.invited("a b c")
+		test(l, r, l.update(r, 2, 100_000))
+	})
+}
+
+func TestLargeUpdatesShareABatch(t *testing.T) {
+	withLargeUpdates(t, func(l *testLeader, r *state.Round, u *fedavg.Update) {
+		other := l.update(r, 5, -70_000)
+		l.send(r, "a", u)
+		l.pass(2 * batchIdleDelay)
+		l.send(r, "b", other)
+		l.logged("")
+		l.send(r, "c", u)
+		if r = l.closedWith(r, u, other, u); len(r.Batches) != 1 {
+			t.Errorf("%d batches", len(r.Batches))
+		}
+	})
+}
+
+func TestLargeUpdatesDoNotWaitForAStraggler(t *testing.T) {
+	withLargeUpdates(t, func(l *testLeader, r *state.Round, u *fedavg.Update) {
+		l.send(r, "a b", u)
+		l.pass(200 * time.Millisecond)
+		l.logged("AcceptBatch")
+		l.send(r, "c", u)
+		l.closedWith(r, u, u, u)
+	})
+}
+
+func TestLargeUpdatesDoNotWaitBeyondTheDeadline(t *testing.T) {
+	withLargeUpdates(t, func(l *testLeader, r *state.Round, u *fedavg.Update) {
+		l.Openings.Note(r.Key(testJob), time.Now(), l.Replica.Term())
+		l.pass(time.Minute - 2*batchIdleDelay)
+		l.send(r, "a b", u)
+		l.pass(time.Second)
+		l.closedWith(r, u, u)
+	})
+}

@@ -1,0 +1,100 @@
+package rounds
+
+import (
+	"strings"
+	"testing"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// resting returns a state whose daily job has learnt from a window, and whose review calls for a
+// trial: there are far more rows like those.
+func (l *testLeader) resting(train review.Window) (*state.State, *state.Job) {
+	spec, err := proto.Marshal(&choirv1.JobSpec{Name: testJob, Model: "m", Schema: []byte("{}"),
+		EveryMs: 86400e3, MinimumCohort: 2})
+	l.must(err)
+	rows := make([]int64, review.Bands)
+	rows[0] = 1000
+	j := &state.Job{Name: testJob, Spec: spec, State: state.JobRunning, Wakes: 1 << 50,
+		Runs: state.Runs{MayTry: true}}
+	j.Runs.Review = &review.Review{Rows: rows, WindowRows: 100, NewRows: 1000}
+	s := *l.Replica.State()
+	s.Protocol = protocol.V4
+	s.Releases = map[string][]state.Release{
+		"m": {{Version: 1, Train: train, Variants: []state.Variant{{Published: true}}}}}
+	return &s, j
+}
+
+func TestOlderNodesAndPlans(t *testing.T) {
+	withLeader(t, "a b c d e", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c d e")
+		all, newest := review.Window{}, review.Window{At: 1, Newest: 50_000}
+		for _, c := range []struct {
+			train review.Window
+			older string
+			plans bool
+			note  string
+		}{
+			{all, "", true, ""},
+			{all, "a", false, "trains on all rows"},
+			{newest, "a b", true, "leaves out nodes that are too old for that; upgrade a, b"},
+			{newest, "a b c", false, "trains on all rows"},
+		} {
+			for _, node := range strings.Fields(c.older) {
+				l.says(node, &choirv1.PollRequest{Protocol: protocol.V3})
+			}
+			s, j := l.resting(c.train)
+			if _, tries := l.trialOf(t.Context(), s, j, 2); tries != c.plans {
+				t.Errorf("%+v: a trial begins: %v", c, tries)
+			}
+			plan := l.scheduledPlan(t.Context(), s, j, 2)
+			if (plan != review.Plan{}) != c.plans || c.plans && plan.Train != c.train {
+				t.Errorf("%+v: the plan is %+v", c, plan)
+			}
+			notes := WhyUnplanned(s, j, l.Survey(t.Context(), s, j, state.DefaultSeen))
+			if !strings.Contains(strings.Join(notes, "\n"), c.note) {
+				t.Errorf("%+v: notes %q", c, notes)
+			}
+		}
+	})
+}
+
+func TestAMaskedJobNeedsATermForWindowsAndTrials(t *testing.T) {
+	withLeader(t, "a b c", func(t *testing.T, l *testLeader) {
+		l.arrive("a b c")
+		for _, renews := range []bool{false, true} {
+			s, j := l.resting(review.Window{At: 1, Newest: 50_000})
+			spec := j.MustSpec()
+			spec.Algorithm = []byte(`{"privacy":{"updates":"masked"}}`)
+			masked, err := proto.Marshal(spec)
+			l.must(err)
+			j.Spec, j.Renews = masked, renews
+			_, tries := l.trialOf(t.Context(), s, j, 2)
+			plan := l.scheduledPlan(t.Context(), s, j, 2)
+			notes := strings.Join(WhyUnplanned(s, j, nil), "\n")
+			if tries != renews || (plan != review.Plan{}) != renews ||
+				strings.Contains(notes, "--renew-statistics") == renews {
+				t.Errorf("with the term %v: trial %v, plan %+v, notes %q", renews, tries, plan, notes)
+			}
+		}
+	})
+}
+
+func TestPublicValidationRowsAreNoted(t *testing.T) {
+	for algorithm, want := range map[string]int{`{}`: 1, `{"privacy":{"protect":"example"}}`: 0} {
+		spec, err := proto.Marshal(&choirv1.JobSpec{Schema: []byte("{}"), EveryMs: 86400e3,
+			Validation: []byte("rows"), Algorithm: []byte(algorithm)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		j := &state.Job{Name: testJob, Spec: spec, State: state.JobRunning}
+		if notes := WhyUnplanned(&state.State{Protocol: protocol.V4}, j, nil); len(notes) != want {
+			t.Errorf("with %s the notes are %q", algorithm, notes)
+		}
+	}
+}

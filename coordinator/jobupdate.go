@@ -1,0 +1,132 @@
+package coordinator
+
+import (
+	"context"
+
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// update commits an update of a recurring job, unless it would change nothing.
+func (c *Coordinator) update(
+	ctx context.Context, req *choirv1.SubmitJobRequest,
+) (*choirv1.SubmitJobReply, error) {
+	const doing = "update job"
+	if req.Spec != nil {
+		return nil, status.Error(codes.InvalidArgument, doing+": want spec or update, not both")
+	}
+	req.Spec = req.Update
+	name, s := req.Spec.Name, c.replica.State()
+	j := s.Jobs[name]
+	switch {
+	case !protocol.JobUpdates.In(s.Speaks()):
+		return nil, status.Errorf(codes.FailedPrecondition, "%s: it needs protocol %d, and the "+
+			"coordinators have agreed on %d; upgrade all of them", doing,
+			protocol.JobUpdates.Version(), s.Speaks())
+	case j == nil:
+		return nil, status.Errorf(codes.NotFound, "job %q does not exist", name)
+	case j.MustSpec().EveryMs == 0:
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: it does not recur; submit a job "+
+			"of another name, with model: %s", doing, name, j.MustSpec().Model)
+	case !protocol.SwitchToMasking.In(s.Speaks()) && !j.Declared().Guarded() &&
+		jobspec.Declare(req.Spec).NeedsSets():
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: a switch to masks needs protocol "+
+			"%d, and the coordinators have agreed on %d; upgrade all of them", doing, name,
+			protocol.SwitchToMasking.Version(), s.Speaks())
+	}
+	if _, err := c.checkJob(ctx, doing, req, func() error { return nil }); err != nil {
+		return nil, err
+	}
+	inheritDefaults(req, j.MustSpec())
+	cmd := &choirv1.SubmitJob{Spec: req.Spec, TimeMs: c.deps.Now().UnixMilli()}
+	if err := c.rounds.PrepareUpdate(ctx, j, cmd, req); err != nil {
+		return nil, status.Errorf(codes.FailedPrecondition, "%s %s: %v", doing, name, err)
+	}
+	if err := c.completeSubmission(ctx, doing, cmd); err != nil {
+		return nil, err
+	}
+	done := func(s *state.State) bool {
+		j := s.Jobs[name]
+		return j != nil && (j.HasUpdate(cmd) || j.Update == nil && j.HasSettings(cmd))
+	}
+	repeated := done(s)
+	var err error
+	if !repeated {
+		err = c.proposer.Commit(ctx,
+			&choirv1.Command{Body: &choirv1.Command_SubmitJob{SubmitJob: cmd}}, done)
+	}
+	if err != nil {
+		return nil, rpcError(doing, err)
+	}
+	update, err := c.describeCommitted(ctx, j, cmd)
+	if err != nil {
+		return nil, rpcError("the job is updated, but describe its update", err)
+	}
+	update.Repeated = repeated
+	reply := &choirv1.SubmitJobReply{Name: name, Update: update}
+	if !jobspec.Declare(cmd.Spec).Guarded() { // it may invite further nodes
+		reply.Warnings = rounds.PlainJobWarnings(s, j)
+	}
+	return reply, nil
+}
+
+// inheritDefaults gives an update what coordinators have chosen for its job, so that the job's own file
+// changes nothing.
+func inheritDefaults(req *choirv1.SubmitJobRequest, present *choirv1.JobSpec) {
+	spec := req.Spec
+	if req.FitDuration && (present.LongestMs > 0 || present.DurationMs != spec.DurationMs) {
+		spec.LongestMs = uint64(rounds.MaxAttemptDuration.Milliseconds())
+	}
+	if jobspec.IsOutline(present) {
+		spec.Protocol = max(spec.Protocol, protocol.LargeJobs.Version())
+	}
+	if len(present.StartStatistics) > 0 && protocol.ImputationValues.In(present.Protocol) &&
+		!protocol.ImputationValues.In(state.SpecNeeds(present)) { // its statistics need that
+		spec.Protocol = max(spec.Protocol, present.Protocol)
+	}
+}
+
+// describeCommitted describes an update of a job, which is given as it was before. The update may
+// have taken effect already.
+func (c *Coordinator) describeCommitted(
+	ctx context.Context, before *state.Job, cmd *choirv1.SubmitJob,
+) (*choirv1.JobUpdate, error) {
+	if before.HasSettings(cmd) {
+		return &choirv1.JobUpdate{}, nil
+	}
+	s := c.replica.State()
+	j := s.Jobs[before.Name]
+	begun := j == nil || !j.HasUpdate(cmd)
+	if begun {
+		then := *before
+		j, then.Update = &then, state.UpdateOf(cmd)
+	}
+	out, err := c.rounds.DescribeUpdate(ctx, s, j)
+	if err != nil {
+		return nil, err
+	}
+	if begun {
+		out.Waits, out.BeginsMs = "", cmd.TimeMs
+	}
+	return out, c.rounds.PreviewUpdate(ctx, s, j, out)
+}
+
+// addUpdate adds a job's specification and its pending update to its status.
+func (c *Coordinator) addUpdate(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
+) {
+	out.Spec = j.MustSpec()
+	if j.Update == nil {
+		return
+	}
+	var err error
+	if out.Update, err = c.rounds.DescribeUpdate(ctx, s, j); err != nil {
+		out.Notes = append(out.Notes, "it has a pending update: "+err.Error())
+	}
+}

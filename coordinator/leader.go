@@ -1,0 +1,72 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"choir.example/coordinator/internal/rounds"
+	"choir.example/coordinator/state"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// lead runs all jobs at the same time, for as long as this coordinator leads.
+func (c *Coordinator) lead(ctx context.Context, term uint64) {
+	c.deps.Log.Info("this coordinator leads", "term", term)
+	if f := c.deps.Observe.Leading; f != nil {
+		f(c.cfg.Name, term)
+	}
+	c.commitGenesis(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { c.reconcile(ctx) })
+	wg.Go(func() {
+		c.negotiateProtocol(ctx)
+		c.move(ctx)
+		c.rounds.BackfillWeights(ctx)
+	})
+	driven, ended := map[string]bool{}, make(chan string)
+	for ctx.Err() == nil {
+		changed := c.replica.Changed()
+		for name, j := range c.replica.State().Jobs {
+			if rounds.HasWork(j) && !driven[name] { // also a job that had rested and goes on
+				driven[name] = true
+				wg.Go(func() {
+					c.rounds.RunJob(ctx, term, name)
+					select {
+					case ended <- name:
+					case <-ctx.Done():
+					}
+				})
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case name := <-ended:
+			delete(driven, name)
+		}
+	}
+}
+
+// commitGenesis commits the genesis if nobody has. All founding voters have the same configuration, so any
+// of them may do it.
+func (c *Coordinator) commitGenesis(ctx context.Context) {
+	if c.replica.State().Cluster != "" {
+		return
+	}
+	g := &choirv1.Genesis{Cluster: c.cfg.Cluster, Root: c.certificates.Load().root.Raw,
+		TimeMs: c.deps.Now().UnixMilli(), Officers: c.cfg.Officers}
+	for _, v := range c.cfg.Voters {
+		g.Coordinators = append(g.Coordinators,
+			&choirv1.CoordinatorEntry{Name: v.Name, Address: v.Address, Chain: v.Chain})
+	}
+	err := c.proposer.Retry(ctx,
+		func() error {
+			return c.proposer.ProposeAsLeader(ctx,
+				&choirv1.Command{Body: &choirv1.Command_Genesis{Genesis: g}})
+		})
+	if err != nil && ctx.Err() == nil && !errors.Is(err, state.ErrExists) {
+		c.deps.Log.Error("federation not founded", "error", err)
+	}
+}

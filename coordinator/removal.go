@@ -1,0 +1,196 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/internal/cluster"
+	"choir.example/internal/platform/pause"
+	"choir.example/internal/rpc"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/seal"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	// how often a coordinator that hears of no leader asks whether it was removed
+	removalCheckInterval = 2 * time.Second
+	// restoreCheckInterval is how often every coordinator asks whether the federation was restored without
+	// it. A majority that was thought lost hears of a leader when it comes back, so that alone tells
+	// nothing.
+	restoreCheckInterval = time.Minute
+)
+
+// Membership tells the holder of a certificate whether its membership was ended. Nobody else learns
+// anything.
+func (c enrolmentService) Membership(
+	_ context.Context, req *choirv1.MembershipRequest,
+) (*choirv1.MembershipReply, error) {
+	id, err := requester(req, c.roots(), c.deps.Now())
+	if err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "membership: %v", err)
+	}
+	return &choirv1.MembershipReply{Ended: c.membershipEnded(id), Lost: c.lostInRestore(id),
+		TimeMs: c.deps.Now().UnixMilli()}, nil
+}
+
+// lostInRestore reports whether a restore lost a node's enrolment.
+func (c enrolmentService) lostInRestore(id seal.Identity) bool {
+	s := c.replica.State()
+	_, ok := s.Nodes[id.Name]
+	return id.Role == seal.RoleNode && !ok && len(s.Restored.Numbers) > 0 && c.freshness.ready() == nil
+}
+
+// requester returns who asks. The certificate may have expired meanwhile.
+func requester(
+	req *choirv1.MembershipRequest, roots seal.Lineage, now time.Time,
+) (id seal.Identity, err error) {
+	if len(req.Chain) == 0 {
+		return id, errors.New("no certificate")
+	}
+	leaf, err := x509.ParseCertificate(req.Chain[0])
+	if err != nil {
+		return id, err
+	}
+	if id, err = roots.VerifyChain(req.Chain, clampToValidity(leaf, now)); err != nil {
+		return id, err
+	}
+	if !seal.VerifyMembership(id.Key, req.Chain[0], req.Signature) {
+		return id, fmt.Errorf("the question is not signed by the key of %s", cluster.CallerName(id))
+	}
+	return id, nil
+}
+
+// clampToValidity returns the time nearest to now at which a certificate is valid. It begins in the
+// future if its issuer's clock was ahead.
+func clampToValidity(leaf *x509.Certificate, now time.Time) time.Time {
+	switch {
+	case now.After(leaf.NotAfter):
+		return leaf.NotAfter
+	case now.Before(leaf.NotBefore):
+		return leaf.NotBefore
+	}
+	return now
+}
+
+// membershipEnded reports whether the log here ended somebody's membership. Unlike admit, it does not take a
+// member that is not known here yet for one that was removed.
+func (c enrolmentService) membershipEnded(id seal.Identity) bool {
+	s := c.replica.State()
+	switch id.Role {
+	case seal.RoleNode:
+		n, ok := s.Nodes[id.Name]
+		return ok && (n.Revoked || !bytes.Equal(n.Key, id.Key))
+	case seal.RoleCoordinator:
+		return c.isRemoved(id.Name, id.Key)
+	}
+	return s.Revoked[seal.Fingerprint(id.Certificate.Raw)]
+}
+
+// awaitRemoval waits until another coordinator says that this one was removed, or shows that the
+// federation was restored without it. A removed coordinator may miss both, because the others shut
+// it out. One answer is enough: a removal is final. It returns false when ctx ends.
+func (c *Coordinator) awaitRemoval(ctx context.Context) bool {
+	var asked time.Time
+	for {
+		pause.For(ctx, removalCheckInterval)
+		if ctx.Err() != nil {
+			return false
+		}
+		// a coordinator that is still catching up knows of no restore
+		if now := c.deps.Now(); c.freshness.ready() == nil && now.Sub(asked) >= restoreCheckInterval {
+			asked = now
+			if slices.ContainsFunc(c.peerAddresses(),
+				func(address string) bool { return c.provesLaterRestore(ctx, address) }) {
+				return true
+			}
+		}
+		if leader, _ := c.replica.Leader(); leader != "" {
+			continue
+		}
+		own := c.certificates.Load().credential
+		req := &choirv1.MembershipRequest{Chain: own.Chain,
+			Signature: seal.ProveMembership(own.Key, own.Chain[0])}
+		for _, address := range c.peerAddresses() {
+			if reply, err := c.queryMembership(ctx, address, req); err == nil && reply.Ended {
+				return true
+			}
+		}
+	}
+}
+
+// peerAddresses are the addresses of the coordinators in raft's configuration, which may be newer than the
+// state.
+func (c *Coordinator) peerAddresses() (addresses []string) {
+	servers, err := c.replica.Servers()
+	if err != nil {
+		return nil
+	}
+	for _, srv := range servers {
+		if string(srv.ID) != c.cfg.Name {
+			addresses = append(addresses, string(srv.Address))
+		}
+	}
+	return addresses
+}
+
+// queryMembership asks one coordinator, without a certificate: a removed one would be refused with
+// it.
+func (c *Coordinator) queryMembership(
+	ctx context.Context, address string, req *choirv1.MembershipRequest,
+) (reply *choirv1.MembershipReply, err error) {
+	anonymous := c.clientTLS(cluster.ProtoGRPC, nil)
+	anonymous.GetClientCertificate = nil
+	err = c.callAnonymously(ctx, address, anonymous,
+		func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+			reply, err = choirv1.NewEnrolmentClient(conn).Membership(ctx, req)
+			return err
+		})
+	return reply, err
+}
+
+// provesLaterRestore reports whether a coordinator proves, by the root's signature, a later restore than
+// this one knows. The coordinator that answers need not be a voter here.
+func (c *Coordinator) provesLaterRestore(ctx context.Context, address string) bool {
+	root, restored := c.roots().Present(), false
+	stranger := seal.ClientTLS(nil, root, c.deps.Now, cluster.ProtoGRPC, nil)
+	err := c.callAnonymously(ctx, address, stranger,
+		func(ctx context.Context, conn *grpc.ClientConn) error {
+			reply, err := choirv1.NewRestorationsClient(conn).Restoration(ctx, &choirv1.RestorationRequest{})
+			if err != nil || len(reply.Record) == 0 {
+				return err
+			}
+			record, err := audit.Decode(reply.Record)
+			r, ok := record.(*audit.Restored)
+			if err != nil || !ok || r.Verify(root) != nil {
+				return err
+			}
+			restored = audit.EntryOf(r.Number) > c.replica.State().Index
+			return nil
+		})
+	return err == nil && restored
+}
+
+func (c *Coordinator) callAnonymously(
+	ctx context.Context, address string, config *tls.Config,
+	ask func(context.Context, *grpc.ClientConn) error,
+) error {
+	conn, err := rpc.Dial(address, c.wire.DialRaw, config, rpc.Client()...)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return ask(ctx, conn)
+}

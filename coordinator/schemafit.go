@@ -1,0 +1,35 @@
+package coordinator
+
+import (
+	"context"
+
+	"choir.example/coordinator/state"
+	"choir.example/internal/job/capability"
+	"choir.example/internal/present/schemafit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// addSchemaFit tells which nodes are far from a job's statistics, and adds notes about them and about
+// what its schema leaves out. It asks all coordinators for all nodes' reports.
+func (c *Coordinator) addSchemaFit(
+	ctx context.Context, s *state.State, j *state.Job, out *choirv1.JobStatus,
+) {
+	out.OddNodes = c.presence.OutlierNodes(ctx, s, j)
+	misfit, spec := schemafit.Of(j.Review.Message(), out.OddNodes), j.MustSpec()
+	if misfit == nil {
+		return
+	}
+	table := "TABLE"
+	if reads, err := state.Reads(spec); err == nil {
+		table = reads.Table
+	}
+	out.Notes = append(out.Notes, misfit.Lines(j.Name, table, spec.EveryMs > 0 && !j.Ended(),
+		j.Declared().Family.Has(capability.Trainer))...)
+}
+
+// Fit says how the nodes' rows do not fit a job.
+func (c consoleSource) Fit(ctx context.Context, s *state.State, j *state.Job) []string {
+	out := &choirv1.JobStatus{}
+	c.addSchemaFit(ctx, s, j, out)
+	return out.Notes
+}

@@ -1,0 +1,121 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"choir.example/coordinator/state"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+const (
+	headMaxAge  = time.Minute // how long a signed head passes for the newest, however many nodes ask
+	maxPrefixes = 2           // the node's own head, and the one under a proof
+)
+
+// headsService shows nodes that the log extends the heads that they hold.
+type headsService struct {
+	choirv1.UnimplementedHeadsServer
+	*Coordinator
+	turn chan *cachedHead // holds the one value; whoever takes it may gather signatures
+}
+
+// cachedHead is the last head that was signed because a node asked.
+type cachedHead struct {
+	audit.Head
+	roster uint64    // version of the voter list whose majority signed
+	tried  time.Time // when signatures were last gathered
+	err    error     // of that try
+}
+
+func newHeadsService(c *Coordinator) headsService {
+	s := headsService{Coordinator: c, turn: make(chan *cachedHead, 1)}
+	s.turn <- &cachedHead{}
+	return s
+}
+
+// Prove returns a head that a majority has signed, with a prefix for each size that it covers.
+func (c headsService) Prove(
+	ctx context.Context, req *choirv1.ProveHeadRequest,
+) (*choirv1.ProveHeadReply, error) {
+	if len(req.Sizes) > maxPrefixes || slices.Contains(req.Sizes, 0) {
+		return nil, status.Errorf(codes.InvalidArgument,
+			"prove head: want at most %d sizes, each above 0", maxPrefixes)
+	}
+	s, h, err := c.coveringHead(ctx, req)
+	if err != nil {
+		return nil, status.Errorf(codes.Unavailable, "prove head: %v", err)
+	}
+	reply, sizes := &choirv1.ProveHeadReply{Head: h.Encode(), Protocol: s.Speaks()}, req.Sizes
+	record, _ := audit.Decode(s.Restored.Record) // most federations have none
+	if r, ok := record.(*audit.Restored); ok && r.Number > req.Restore {
+		reply.Restored, sizes = s.Restored.Record, append(slices.Clip(sizes), r.Records)
+	}
+	for _, size := range sizes {
+		if size > h.Size {
+			continue
+		}
+		p, err := s.Log.ProvePrefix(size, h)
+		if err != nil {
+			return nil, status.Errorf(codes.Internal, "prove head: %v", err)
+		}
+		prefix := &choirv1.LogPrefix{Size: size, Root: p.Root[:]}
+		for _, hash := range p.Path {
+			prefix.Path = append(prefix.Path, hash[:])
+		}
+		reply.Prefixes = append(reply.Prefixes, prefix)
+	}
+	return reply, nil
+}
+
+// coveringHead returns a signed head that covers as much of a request as this log can, and a state that
+// has its records. While no majority signs, an older head serves where it suffices.
+func (c headsService) coveringHead(
+	ctx context.Context, req *choirv1.ProveHeadRequest,
+) (*state.State, audit.Head, error) {
+	var held *cachedHead
+	select {
+	case held = <-c.turn:
+		defer func() { c.turn <- held }()
+	case <-ctx.Done():
+		return nil, audit.Head{}, ctx.Err()
+	}
+	attested := c.attester.latest.Load()
+	s := c.replica.State() // after the heads, so that it has their records
+	if held.roster != s.RosterVersion() {
+		*held = cachedHead{roster: s.RosterVersion()}
+	}
+	if attested.roster == held.roster && attested.Size > held.Size {
+		held.Head = attested.Head
+	}
+	need := max(1, min(slices.Max(append([]uint64{0}, req.Sizes...)), s.Log.Size()))
+	age := time.Since(held.tried)
+	stale := req.Newest && held.Size < s.Log.Size() && age >= headMaxAge
+	if stale || held.Size < need && (held.err == nil || age >= attestRetry) {
+		// Other nodes wait for this try, so one that hangs up does not end it.
+		h, err := c.attester.signedHead(context.WithoutCancel(ctx), s, s.Majority())
+		held.tried, held.err = time.Now(), err
+		if err == nil {
+			held.Head = h
+		}
+	}
+	if held.Size < need && held.err != nil {
+		return nil, audit.Head{}, held.err
+	}
+	return s, held.Head, nil
+}
+
+// ownHead is the head of the applied log, signed by this coordinator alone.
+func (c nodesService) ownHead(s *state.State) []byte {
+	if s.Log.Size() == 0 {
+		return nil
+	}
+	h := audit.Head{Cluster: s.Cluster, Size: s.Log.Size(), Root: s.Log.Root()}
+	h.Signatures = []audit.Signature{c.attester.signHead(h)}
+	return h.Encode()
+}

@@ -1,0 +1,208 @@
+package state
+
+import (
+	"crypto/sha256"
+	"slices"
+	"sort"
+
+	"choir.example/internal/eval/stopping"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	"choir.example/model/task"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Best is the best model that a job's training rounds have made. A round evaluates the model that
+// it starts from, so a model is compared when the next round closes. The last model is never
+// compared here.
+type Best struct {
+	Round      uint64 // training round that made it
+	Model      Digest
+	Evaluation Evaluation // without histograms
+	Worse      uint32     // number of later rounds in a row whose model was not better
+
+	// in jobs with min_gain: Evaluation's examples of the rarer answer, and the last round before
+	// the job was continued or trained again
+	Rarest int64  `json:",omitempty"`
+	Since  uint64 `json:",omitempty"`
+
+	// in jobs with fixed sets: the loss on each set of Evaluation, by its first node
+	Sets map[string]stopping.SetLoss `json:",omitempty"`
+}
+
+// lossesOf returns the losses of a round's sets by their first nodes, nil if it has none.
+func lossesOf(r *Round, sets []*choirv1.SetEvaluation) map[string]stopping.SetLoss {
+	if len(sets) == 0 {
+		return nil
+	}
+	losses := map[string]stopping.SetLoss{}
+	for _, s := range sets {
+		first := r.Masks.Groups[s.Group-1].Names(s.Members)[0]
+		losses[first] = stopping.SetLoss{Examples: s.Examples, Loss: s.Loss}
+	}
+	return losses
+}
+
+// point returns the evaluation of a round's model as the rule of early stopping reads it.
+func (e *Evaluation) point(labelTask task.Task, round uint64) stopping.Point {
+	return stopping.PointOf(round, e.Nodes, new(e.counts()), e.Figures(labelTask))
+}
+
+// curve returns the evaluations of the models that the job has made since it last began to train.
+func (j *Job) curve(labelTask task.Task) (points []stopping.Point) {
+	made := uint64(0)
+	for _, r := range j.trainingRounds() {
+		if made > 0 && (r.Masks == nil || !r.Masks.Blind) { // silence is no lack of gain
+			points = append(points, r.Evaluation[0].point(labelTask, made))
+		}
+		made = r.Number
+	}
+	return points
+}
+
+// trainingRounds returns the closed training rounds since the job last began to train.
+func (j *Job) trainingRounds() []*Round {
+	from := sort.Search(len(j.Rounds), func(i int) bool { return j.Rounds[i].Number > j.Best.Since })
+	return slices.DeleteFunc(slices.Clone(j.Rounds[from:]), func(r *Round) bool {
+		return r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || r.Phase != PhaseClosed
+	})
+}
+
+// restartCurve gives the job's next rounds their full patience.
+func (j *Job) restartCurve(spec *choirv1.JobSpec) {
+	if spec.MinGainPpm > 0 {
+		j.Best.Since = j.Trained
+	}
+}
+
+// comparesRounds reports whether a job compares the models of its rounds.
+func comparesRounds(spec *choirv1.JobSpec) bool {
+	return spec.Patience > 0 || jobspec.ReleasesBest(spec)
+}
+
+// compareRound compares the model that a closing training round evaluated with the best earlier
+// one. It compares committed integers, so all replicas agree.
+func (j *Job) compareRound(spec *choirv1.JobSpec, r *Round, sets []*choirv1.SetEvaluation) {
+	// The first round of a run evaluates a model that none of its training rounds made.
+	if !comparesRounds(spec) || j.Trained <= j.Began || r.Model == j.Served || r.Model == j.From {
+		return
+	}
+	if r.Evaluation[0].Examples == 0 { // too few nodes evaluated it
+		return
+	}
+	e, labelTask := r.Evaluation[0], j.task()
+	latest, best := e.point(labelTask, j.Trained), j.Best.Evaluation.point(labelTask, j.Best.Round)
+	best.Rarest = j.Best.Rarest
+	latest.Sets, best.Sets = lossesOf(r, sets), j.Best.Sets
+	better, comparable := jobspec.Stop(spec).Compare(labelTask, latest, best)
+	if !comparable {
+		return
+	}
+	if !better {
+		j.Best.Worse++
+		return
+	}
+	e.dropHistograms()
+	j.Best = Best{Round: j.Trained, Model: r.Model, Evaluation: e, Since: j.Best.Since, Sets: latest.Sets}
+	if spec.MinGainPpm > 0 {
+		j.Best.Rarest = latest.Rarest
+	}
+}
+
+// stopEarly makes a closing training round the job's last one if its models no longer
+// improve. It shortens the specification, so everything that follows treats the job as one
+// with fewer rounds.
+func (t *transition) stopEarly(j *Job, spec *choirv1.JobSpec, r *Round) error {
+	if r.Kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.Patience == 0 ||
+		r.Number >= spec.Rounds ||
+		!j.hasPlateaued(spec) && !t.outOfRounds(spec) {
+		return nil
+	}
+	spec.Rounds, j.Early = r.Number, r.Number
+	if err := j.storeRounds(spec); err != nil {
+		return err
+	}
+	t.record(&audit.JobControlled{Job: j.Name, Action: actionEarlyStop, Spec: sha256.Sum256(j.Spec)})
+	return nil
+}
+
+// hasPlateaued reports whether the job's models no longer improve. A planned run that trains on from the
+// served model counts as having stood at that model before. So without a gain it ends after its
+// patience, and not after twice as many rounds.
+func (j *Job) hasPlateaued(spec *choirv1.JobSpec) bool {
+	labelTask := j.task()
+	curve := j.curve(labelTask)
+	if j.Began > 0 && !j.Plan.Anew && !j.Served.IsZero() && len(curve) >= int(spec.Patience) &&
+		len(curve) > 0 {
+		served := j.trainingRounds()[0].Evaluation[0].point(labelTask, j.Began)
+		curve = append(slices.Repeat([]stopping.Point{served}, int(spec.Patience)), curve...)
+	}
+	return jobspec.Stop(spec).Ends(labelTask, curve, j.Best.Worse)
+}
+
+// outOfRounds reports whether budget_rounds leaves too few nodes for another round of a job with
+// min_gain. Its rounds are only a bound, so it ends and does not fail.
+func (s *State) outOfRounds(spec *choirv1.JobSpec) bool {
+	if spec.MinGainPpm == 0 || spec.BudgetRounds == 0 {
+		return false
+	}
+	able := uint32(0)
+	for _, n := range s.Nodes {
+		if left, _ := n.Budget(spec, choirv1.RoundKind_ROUND_KIND_TRAIN); left && n.May(spec) {
+			able++
+		}
+	}
+	return able < spec.MinimumCohort
+}
+
+// actionEarlyStop is the action in the audit record of a job whose training ended early.
+const actionEarlyStop = "early"
+
+// Contender is a model that a job may release, with the variants that the evaluation round
+// measured.
+type Contender struct {
+	Round       uint64 // training round that made it
+	Variants    []Digest
+	Evaluations []Evaluation
+}
+
+// Winner returns the model that the job should release after its evaluation round: the last
+// round's, or the best round's if the job asks for that and it scored better on the same nodes.
+// served is the evaluation of the served model, if the round evaluated that, too. ok is false if no
+// evaluation round is closed.
+func (j *Job) Winner(spec *choirv1.JobSpec) (w Contender, served Evaluation, ok bool) {
+	r := j.Closed(spec.Rounds + 1)
+	if r == nil {
+		return Contender{}, Evaluation{}, false
+	}
+	ids, evaluations := r.Candidates, r.Evaluation
+	if last := len(ids) - 1; last > 0 && ids[last] == j.Served {
+		ids, evaluations, served = ids[:last], evaluations[:last], evaluations[last]
+	} else if i := slices.Index(ids, j.Served); i >= 0 && protocol.RunPlans.In(r.Protocol) {
+		served = evaluations[i] // the run has made it again, from the same rows
+	}
+	at := slices.Index(ids, j.Best.Model) // its variants follow those of the last round's model
+	labelTask := j.task()
+	switch {
+	case !jobspec.ReleasesBest(spec) || at <= 0:
+		return Contender{j.Trained, ids, evaluations}, served, true
+	case jobspec.Stop(spec).Better(labelTask, evaluations[at].point(labelTask, j.Best.Round),
+		evaluations[0].point(labelTask, j.Trained)):
+		return Contender{j.Best.Round, ids[at:], evaluations[at:]}, served, true
+	}
+	return Contender{j.Trained, ids[:at], evaluations[:at]}, served, true
+}
+
+// releasableModel returns the float32 model for a release of a training round. ok is false if the job
+// may not release that round. If both the last and the best round are possible, the evaluation
+// round decides, in Apply. With a public set the leader decides, which evaluated both models on it.
+func (j *Job) releasableModel(spec *choirv1.JobSpec, round uint64) (model Digest, ok bool) {
+	switch {
+	case round == j.Trained:
+		return j.Model, true
+	case round == j.Best.Round && round > 0 && jobspec.ReleasesBest(spec):
+		return j.Best.Model, true
+	}
+	return Digest{}, false
+}

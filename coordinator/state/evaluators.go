@@ -1,0 +1,314 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"choir.example/internal/reasons"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A run replaces a release only if at least half of the nodes behind that release have judged it.
+// Otherwise two kiosks could replace the model of all shops over a weekend.
+//
+// Backers belong to a model's name, not to one release. So they hold for pushed releases and
+// rollbacks, and a release that half of them judged does not halve them.
+
+// Backers are the nodes that have judged a model's releases and are not gone.
+type Backers struct {
+	// for each, the time of the first run that it has missed since it last judged one, in Unix
+	// milliseconds; 0 if it has missed none
+	Nodes map[string]int64 `json:",omitempty"`
+	// the most of them that had validation rows in one run. The log does not say which.
+	Count int64 `json:",omitempty"`
+	// the time of the first run that was held since the last one that was not
+	Short int64 `json:",omitempty"`
+	// the time of the last judged run. If the next comes late, the times above move forward.
+	Judged int64 `json:",omitempty"`
+}
+
+// DefaultSeen is how long a node counts as recently seen, unless a job says otherwise.
+const DefaultSeen = 24 * time.Hour
+
+// absenceTimeout returns how long a node must miss a job's runs until it no longer counts, in
+// milliseconds. That outlasts weekends and holidays.
+func absenceTimeout(spec *choirv1.JobSpec) int64 {
+	seen := cmp.Or(int64(min(spec.SeenMs, 1<<50)), DefaultSeen.Milliseconds())
+	return max(14*seen, 3*int64(spec.EveryMs))
+}
+
+// maxAbsenceStep returns the most that the time between two judged runs adds to an absence, in
+// milliseconds. So a node misses at least four runs before it is gone, however long the job has
+// lacked an approval, has failed or was on hold, and however far the leader's clock has jumped.
+func maxAbsenceStep(spec *choirv1.JobSpec) int64 { return (absenceTimeout(spec) + 2) / 3 }
+
+// backers returns a copy of a model's backers at a time, without those that are gone. Members of a
+// job's fixed sets never go by themselves: their absence silences others, until a person regroups.
+// left is the number of revoked ones that it has dropped.
+func (s *State) backers(j *Job, spec *choirv1.JobSpec, now int64) (b Backers, left int64) {
+	b, known := s.Backers[spec.Model]
+	if !known {
+		b = s.assumedBackers(spec)
+	}
+	b.Nodes = maps.Clone(b.Nodes)
+	if b.Judged > 0 {
+		b.excuse(max(now-b.Judged-maxAbsenceStep(spec), 0))
+	}
+	for _, x := range s.Ledger.Successions {
+		if _, backs := b.Nodes[x.From]; backs {
+			delete(b.Nodes, x.From)
+			if _, known := b.Nodes[x.Node]; !known {
+				b.Nodes[x.Node] = 0
+			}
+		}
+	}
+	sets, patience := j.setsByNode(), absenceTimeout(spec)
+	gone := func(since int64) bool { return since > 0 && now-since >= patience }
+	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
+		if s.Nodes[name].Revoked {
+			left++
+		}
+		if s.Nodes[name].Revoked || gone(b.Nodes[name]) && sets[name] == nil {
+			delete(b.Nodes, name)
+		}
+	}
+	b.Count = min(b.Count, int64(len(b.Nodes)))
+	return b, left
+}
+
+// excuse shortens all absences by so many milliseconds.
+func (b *Backers) excuse(ms int64) {
+	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
+		if b.Nodes[name] > 0 {
+			b.Nodes[name] += ms
+		}
+	}
+	if b.Short > 0 {
+		b.Short += ms
+	}
+}
+
+// assumedBackers stands in for the backers of releases from before protocol V4. Those say how many
+// nodes have judged them, but not which.
+func (s *State) assumedBackers(spec *choirv1.JobSpec) Backers {
+	b := Backers{Nodes: map[string]int64{}}
+	r, ok := s.newest(spec.Model, func(r Release) bool { return r.Variants[0].Evaluation.Nodes > 0 })
+	if !ok {
+		return b
+	}
+	b.Count = r.Variants[0].Evaluation.Nodes
+	for _, name := range s.NodeNames() {
+		if s.Nodes[name].Spent > 0 { // it has trained
+			b.Nodes[name] = 0
+		}
+	}
+	return b
+}
+
+// A quorum is how many of the backers that a job may invite are there.
+type quorum struct {
+	present, total int64
+	missing        []string // sorted
+}
+
+func (q quorum) reached() bool { return 2*q.present >= q.total }
+
+func (s *State) quorum(b Backers, spec *choirv1.JobSpec, there map[string]bool) (q quorum) {
+	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
+		switch {
+		case !s.Nodes[name].May(spec):
+		case there[name]:
+			q.present++
+		default:
+			q.missing = append(q.missing, name)
+		}
+	}
+	q.total = min(b.Count, q.present+int64(len(q.missing)))
+	return q
+}
+
+// evaluators returns the nodes for which a job's closed evaluation round speaks, and how many of them
+// had validation rows, given that number for the round itself. Under masks they are the members of
+// whole sets. A sample speaks for all nodes that it was drawn from, if it has half of its goal.
+func (j *Job) evaluators(spec *choirv1.JobSpec, measured int64) (nodes map[string]bool, count int64) {
+	r, nodes := j.Closed(spec.Rounds+1), map[string]bool{}
+	if r == nil || measured == 0 {
+		return nodes, 0
+	}
+	for _, name := range r.counted() {
+		nodes[name] = true
+	}
+	if spec.Goal == 0 || 2*r.Count < spec.Goal {
+		return nodes, measured
+	}
+	others, own := r.Spare, len(nodes)
+	if r.Count >= spec.Goal { // the round did not wait for the rest
+		others = slices.Concat(others, r.Cohort)
+	}
+	maps.Copy(nodes, j.inWholeSets(others))
+	if len(nodes) == own {
+		return nodes, measured
+	}
+	return nodes, int64(len(nodes))
+}
+
+// counted returns the nodes whose updates are in the sum of a closed round.
+func (r *Round) counted() (names []string) {
+	if r.Masks == nil {
+		return slices.Sorted(maps.Keys(r.Accepted))
+	}
+	for _, g := range r.Masks.Groups {
+		if g.Counted {
+			names = append(names, g.Names(g.Survivors)...)
+		}
+	}
+	return names
+}
+
+// inWholeSets returns the nodes without those whose fixed set lacks a member.
+func (j *Job) inWholeSets(names []string) map[string]bool {
+	nodes := map[string]bool{}
+	for _, name := range names {
+		nodes[name] = true
+	}
+	for _, set := range j.Fixed {
+		if slices.ContainsFunc(set, func(name string) bool { return !nodes[name] }) {
+			for _, name := range set {
+				delete(nodes, name)
+			}
+		}
+	}
+	return nodes
+}
+
+// noteSpare remembers the available nodes that an opening evaluation round does not invite.
+func (t *transition) noteSpare(r *Round, spec *choirv1.JobSpec, available []byte) {
+	if !t.tracksRunOutcomes() || r.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || spec.Goal == 0 {
+		return
+	}
+	for i, name := range t.NodeNames() {
+		if bit(available, i) && t.Nodes[name].May(spec) && !r.Invites(name) {
+			r.Spare = append(r.Spare, name)
+		}
+	}
+}
+
+// recordEvaluators notes which backers have judged a job's run, in which so many nodes had validation
+// rows. It says why they are too few, empty if they are enough. Only then do new nodes join them.
+func (t *transition) recordEvaluators(
+	j *Job, spec *choirv1.JobSpec, now, measured int64,
+) *reasons.Reason {
+	if !t.tracksRunOutcomes() || !j.Declared().NodesEvaluate {
+		return nil
+	}
+	evaluators, count := j.evaluators(spec, measured)
+	b, left := t.backers(j, spec, now)
+	if t.ignoresEarlierEvaluators(j, spec) {
+		b = Backers{}
+	}
+	q := t.quorum(b, spec, evaluators)
+	if len(q.missing) == 0 && count > 0 { // so whoever else had validation rows is gone
+		if b.Short > 0 && now-b.Short >= absenceTimeout(spec) {
+			left = b.Count
+		}
+		b.Count = min(b.Count, max(count, t.Backers[spec.Model].Count-left))
+		q = t.quorum(b, spec, evaluators)
+	}
+	q.present = min(q.present, count)
+	held := spec.EveryMs > 0 && !q.reached()
+	next := Backers{Nodes: map[string]int64{}, Count: max(b.Count, count),
+		Judged: cmp.Or(now, b.Judged)}
+	if held {
+		next.Count, next.Short = b.Count, cmp.Or(b.Short, now)
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
+		next.Nodes[name] = cmp.Or(b.Nodes[name], now)
+	}
+	for _, name := range slices.Sorted(maps.Keys(evaluators)) {
+		if _, backs := b.Nodes[name]; backs || !held {
+			next.Nodes[name] = 0
+		}
+	}
+	if len(next.Nodes) > 0 {
+		t.Backers = put(t.Backers, spec.Model, next)
+	}
+	if !held {
+		return nil
+	}
+	return notReleased(reasons.New(reasons.TooFewBackers, q.present, q.total, j.quorumFix(spec, q)))
+}
+
+// ignoresEarlierEvaluators reports whether a recurring job owes nothing to earlier backers: nothing is served,
+// or a person has submitted the job to replace a release that it cannot be compared with.
+func (s *State) ignoresEarlierEvaluators(j *Job, spec *choirv1.JobSpec) bool {
+	if spec.EveryMs == 0 || !j.Served.IsZero() {
+		return false
+	}
+	r, ok := s.Baseline(spec)
+	compared := j.Release > 0 || j.Ending.Outcome == RunLost || j.Ending.Outcome == RunHeld
+	return !ok || r.Recalled > 0 || !compared
+}
+
+// WhyTooFew says why a job whose last run was held would be held again with the present nodes,
+// empty if it would not. The leader then saves them the training. Only the end of a run notes who
+// is absent, so one takes place after every_ms if a missing backer has not been noted, and after
+// maxAbsenceStep if one can become gone.
+func (s *State) WhyTooFew(j *Job, now time.Time, present func(node string) bool) string {
+	if j.Wakes == 0 || j.Ending.Outcome != RunHeld {
+		return ""
+	}
+	spec := j.MustSpec()
+	b, _ := s.backers(j, spec, now.UnixMilli())
+	there := slices.DeleteFunc(s.Eligible(spec), func(name string) bool { return !present(name) })
+	q := s.quorum(b, spec, j.inWholeSets(there))
+	unnoted := slices.ContainsFunc(q.missing, func(name string) bool { return b.Nodes[name] == 0 })
+	sets, waited := j.setsByNode(), now.UnixMilli()-j.Ending.Time
+	mayGo := slices.ContainsFunc(q.missing, func(name string) bool { return sets[name] == nil })
+	if q.reached() || unnoted && waited >= int64(spec.EveryMs) || mayGo && waited >= maxAbsenceStep(spec) {
+		return ""
+	}
+	return notReleased(reasons.Plain(fmt.Sprintf("only %d of the %d nodes behind it could judge "+
+		"a new model, and half must; %s", q.present, q.total, j.quorumFix(spec, q)))).String()
+}
+
+// quorumFix says how a job gets enough judges.
+func (j *Job) quorumFix(spec *choirv1.JobSpec, q quorum) string {
+	const most = 8
+	names := strings.Join(q.missing[:min(len(q.missing), most)], ", ")
+	if len(q.missing) > most {
+		names += fmt.Sprintf(" and %d more", len(q.missing)-most)
+	}
+	after := time.Duration(min(absenceTimeout(spec), 1<<43)) * time.Millisecond
+	patience := after.String()
+	if after >= 48*time.Hour {
+		patience = fmt.Sprintf("%d days", after/(24*time.Hour))
+	}
+	switch {
+	case len(q.missing) == 0:
+		return "the others have no validation rows: import some, or they stop counting after " + patience
+	case j.fixedSetOf(q.missing) != nil:
+		return fmt.Sprintf("the fixed sets of %s are not whole: start their members, or if some are "+
+			"gone for good, revoke those and see choir job regroup %s", names, j.Name)
+	}
+	return fmt.Sprintf("it waits for %s: nodes stop counting after %s, or at once by choir "+
+		"cluster revoke NAME", names, patience)
+}
+
+// resetAbsences restarts the time after which backers are gone. Nobody has missed a run while the
+// job was paused or stopped.
+func (t *transition) resetAbsences(j *Job) {
+	spec := j.MustSpec()
+	b, known := t.Backers[spec.Model]
+	if !known || spec.EveryMs == 0 {
+		return
+	}
+	nodes := map[string]int64{}
+	for _, name := range slices.Sorted(maps.Keys(b.Nodes)) {
+		nodes[name] = 0
+	}
+	t.Backers = put(t.Backers, spec.Model, Backers{Nodes: nodes, Count: b.Count})
+}

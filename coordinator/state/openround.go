@@ -1,0 +1,358 @@
+package state
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"choir.example/fedavg"
+	"choir.example/internal/encoding/canon"
+	"choir.example/internal/eval/review"
+	"choir.example/internal/job/jobspec"
+	"choir.example/internal/protocol"
+	"choir.example/privacy/audit"
+	"choir.example/privacy/dp"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// maxCandidates is the maximum number of models in an evaluation round. The limit exists because
+// the round's close carries two histograms for each model. 8 are the variants of two models;
+// protocol V2 adds further variants and the served model.
+func (t *transition) maxCandidates() int {
+	if protocol.SmallVariants.In(t.Speaks()) {
+		return 16
+	}
+	return 8
+}
+
+// Next returns the number, attempt and kind of the next round that a running job needs. ok is false
+// while a round is open, and after all rounds including the evaluation are closed.
+func (j *Job) Next(spec *choirv1.JobSpec) (key *choirv1.RoundKey, kind choirv1.RoundKind, ok bool) {
+	if j.State != JobRunning || j.Active() != nil || j.Wakes > 0 {
+		return nil, 0, false
+	}
+	number, attempt := uint64(0), j.Past+1
+	if len(spec.Schema) == 0 || len(spec.StartStatistics) > 0 {
+		// no columns, or the statistics of a release
+		number = 1
+	}
+	if last := j.Current(); last != nil {
+		number, attempt = last.Number+1, j.Past+1
+		// An abandoned evaluation is not repeated if the job got more training rounds since.
+		again := last.Kind != choirv1.RoundKind_ROUND_KIND_EVALUATE || last.Number > spec.Rounds
+		if last.Phase == PhaseAbandoned && again && !j.isRoundConsumed(last) {
+			number, attempt = last.Number, max(last.Attempt, j.Past)+1
+		}
+	}
+	if first := j.firstRound(); number < first {
+		number, attempt = first, j.Past+1
+	}
+	switch {
+	case number == j.Began:
+		kind = choirv1.RoundKind_ROUND_KIND_STATISTICS
+	case number <= spec.Rounds:
+		kind = choirv1.RoundKind_ROUND_KIND_TRAIN
+	case number == spec.Rounds+1 && j.Declared().NodesEvaluate && jobspec.Publishes(spec):
+		kind = choirv1.RoundKind_ROUND_KIND_EVALUATE
+	default:
+		return nil, 0, false
+	}
+	return &choirv1.RoundKey{Job: j.Name, Round: number, Attempt: attempt}, kind, true
+}
+
+// openRound draws the cohort from the available nodes with enough budget, and reserves that budget.
+// In a private job its record charges them.
+func (t *transition) openRound(c *choirv1.OpenRound) error {
+	j, err := t.editJob(c.GetKey().GetJob())
+	if err != nil {
+		return err
+	}
+	spec := j.MustSpec()
+	key, kind, ok := j.Next(spec)
+	t.recordDate(c.TimeMs) // approvals end by the log's date
+	switch {
+	case !ok || !proto.Equal(key, c.Key) || kind != c.Kind || c.Roster != t.Roster:
+		return fmt.Errorf("open round %d attempt %d of job %s: %w",
+			c.Key.Round, c.Key.Attempt, j.Name, ErrStale)
+	case c.Term != t.term: // the leader that planned it no longer leads
+		return fmt.Errorf("open by the plan of term %d in term %d: %w", c.Term, t.term, ErrStale)
+	case t.ForbidsQuery(j) != "":
+		return t.permitRounds(j, spec)
+	case t.AwaitsApproval(j):
+		return fmt.Errorf("open a round of job %s: %w: no officer has approved it", j.Name, ErrState)
+	case j.Update.Binds():
+		return fmt.Errorf("open a round of job %s: %w: an approved update narrows its terms, and must "+
+			"take effect first", j.Name, ErrStale)
+	case j.Update.AwaitsRegrouping():
+		return fmt.Errorf("open a round of job %s: %w: its switch to masks waits for a regrouping",
+			j.Name, ErrStale)
+	case t.LacksMasks(j) != "":
+		return t.permitRounds(j, spec)
+	case len(c.NoiseSeed) > 0:
+		return fmt.Errorf("%w: a noise seed without a mechanism", ErrFormat)
+	}
+	if err := j.beginSets(c); err != nil {
+		return err
+	}
+	r := &Round{
+		Number: key.Round, Attempt: key.Attempt, Kind: kind, Phase: PhaseOpen,
+		Term: c.Term, Seed: c.Seed,
+		Opened: t.index, Accepted: map[string]Acceptance{}, Incidents: map[string]string{},
+		Protocol: t.Protocol, Masks: j.newMasks(c),
+	}
+	if r.Day, err = j.windowEnd(c); err != nil {
+		return err
+	}
+	if r.Model, r.Candidates, err = t.roundModels(c); err != nil {
+		return err
+	}
+	if err := j.openReview(spec, r, c); err != nil {
+		return err
+	}
+	if j.startsWith(spec, kind) {
+		j.Model = r.Model
+	}
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN && r.Model != j.Model ||
+		kind == choirv1.RoundKind_ROUND_KIND_EVALUATE && r.Candidates[0] != j.Model {
+		return fmt.Errorf("open round %d of job %s: its model is not the job's: %w",
+			r.Number, j.Name, ErrStale)
+	}
+	if r.Strategy, err = optionalDigest("strategy_state", c.StrategyState); err != nil {
+		return err
+	}
+	if want := (kind == choirv1.RoundKind_ROUND_KIND_TRAIN); want && r.Strategy != j.Strategy ||
+		!want && !r.Strategy.IsZero() {
+		return fmt.Errorf("open round %d of job %s: its strategy's state is not the job's: %w",
+			r.Number, j.Name, ErrStale)
+	}
+	r.Steps = j.stepsFor(r)
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		r.Shadow = j.Shadow.Blob
+	}
+	if r.Cohort, err = t.cohort(j, spec, kind, c); err != nil {
+		return fmt.Errorf("open round %d of job %s: %w", r.Number, j.Name, err)
+	}
+	if t.AwaitsSets(j, r.Cohort) {
+		return fmt.Errorf("open round %d of job %s while another job forms sets of its nodes: %w",
+			r.Number, j.Name, ErrStale)
+	}
+	if len(spec.Algorithm) > 0 {
+		r.Fleet = uint32(len(t.Eligible(spec)))
+	}
+	r.Invited, r.Goal = uint32(len(r.Cohort)), uint32(len(r.Cohort))
+	if spec.Goal > 0 {
+		r.Goal = min(r.Goal, spec.Goal)
+	}
+	t.noteSpare(r, spec, c.Available)
+	r.Epochs = t.newestEpochs()
+	r.Plan = planDigest(t.Cluster, j, r)
+	if kind == choirv1.RoundKind_ROUND_KIND_TRAIN {
+		t.editNodes(r.Cohort, func(n *Node) { n.Reserved++ })
+	}
+	j.Rounds = append(compact(j.Rounds, r.Number), r)
+	t.record(&audit.RoundOpened{
+		Job: j.Name, Round: r.Number, Attempt: r.Attempt, RoundKind: uint8(kind), Plan: r.Plan,
+		Model: r.Model, Candidates: digestBytes(r.Candidates), Strategy: r.Strategy,
+		Cohort: r.Cohort, MinimumCohort: spec.MinimumCohort, Goal: r.Goal,
+	})
+	t.recordSteps(j, r)
+	return t.adopt(j, r, c)
+}
+
+// startsWith reports whether the job begins with this round because it has no statistics round. The
+// round then names the job's first model.
+func (j *Job) startsWith(spec *choirv1.JobSpec, kind choirv1.RoundKind) bool {
+	return len(spec.Schema) == 0 && kind == choirv1.RoundKind_ROUND_KIND_TRAIN && j.Model.IsZero()
+}
+
+// roundModels checks the models of a round: a training round has one, an evaluation round has
+// candidates, and a statistics round has none.
+func (t *transition) roundModels(c *choirv1.OpenRound) (Digest, []Digest, error) {
+	m, err := optionalDigest("model", c.Model)
+	if err != nil {
+		return m, nil, err
+	}
+	var ds []Digest
+	for _, b := range c.Candidates {
+		d, err := digest("candidates", b)
+		if err != nil {
+			return m, nil, err
+		}
+		if slices.Contains(ds, d) {
+			return m, nil, fmt.Errorf("%w: candidate %v is named twice", ErrFormat, d)
+		}
+		ds = append(ds, d)
+	}
+	train, evaluate := c.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN,
+		c.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
+	if train == m.IsZero() || evaluate == (len(ds) == 0) || len(ds) > t.maxCandidates() {
+		return m, nil, fmt.Errorf("%w: a %v round with model %v and %d candidates",
+			ErrFormat, c.Kind, m, len(ds))
+	}
+	return m, ds, nil
+}
+
+// Eligible returns the names of the nodes that a job may invite, sorted: they are not revoked and
+// match its labels. They need not be available.
+func (s *State) Eligible(spec *choirv1.JobSpec) []string {
+	return slices.DeleteFunc(s.NodeNames(), func(name string) bool { return !s.Nodes[name].May(spec) })
+}
+
+// May reports whether a job may invite the node: it is not revoked and matches the job's labels.
+func (n Node) May(spec *choirv1.JobSpec) bool {
+	return !n.Revoked && !slices.ContainsFunc(spec.Where, func(m *choirv1.LabelMatch) bool {
+		return !slices.Contains(m.Values, n.Labels[m.Label])
+	})
+}
+
+// Budget reports whether the node has budget left for a round of the job, and whether some of that
+// is not reserved for other rounds.
+func (n Node) Budget(spec *choirv1.JobSpec, kind choirv1.RoundKind) (left, unreserved bool) {
+	if kind != choirv1.RoundKind_ROUND_KIND_TRAIN || spec.BudgetRounds == 0 {
+		return true, true
+	}
+	return n.Spent < spec.BudgetRounds, n.Spent+n.Reserved < spec.BudgetRounds
+}
+
+// cohort draws the nodes to invite: the number that the job asks for, or all if it has no goal.
+func (t *transition) cohort(
+	j *Job, spec *choirv1.JobSpec, kind choirv1.RoundKind, c *choirv1.OpenRound,
+) ([]string, error) {
+	names := t.NodeNames()
+	if !isBitmap(c.Available, len(names)) {
+		return nil, fmt.Errorf("%w: the availability bitmap of %d bytes is not one of %d nodes",
+			ErrFormat, len(c.Available), len(names))
+	}
+	var free []string
+	ledger := t.Ledger.On(dp.DayOf(time.UnixMilli(c.TimeMs)))
+	eligible, left := 0, 0 // left counts nodes with budget, even if unavailable or reserved
+	for i, name := range names {
+		n := t.Nodes[name]
+		if !n.May(spec) {
+			continue
+		}
+		eligible++
+		some, unreserved := n.Budget(spec, kind)
+		if !some || j.Refuses(ledger, name, c.Key.Round) != "" {
+			continue
+		}
+		left++
+		if bit(c.Available, i) && unreserved {
+			free = append(free, name)
+		}
+	}
+	if least := int(spec.MinimumCohort); len(free) < least {
+		if left < least && left < eligible {
+			return nil, fmt.Errorf("%w: %d of %d nodes have some left, the minimum cohort is %d",
+				ErrBudget, left, eligible, least)
+		}
+		return nil, fmt.Errorf("%w: %d available with budget, the minimum cohort is %d",
+			ErrCohort, len(free), least)
+	}
+	want := cohortSize(spec, j.Declared())
+	switch {
+	case len(j.WholeIn(kind, c.Key.Round)) > 0:
+		return j.drawWholeSets(spec, c.Seed, free)
+	case len(j.Fixed)+len(j.Former) > 0 && want < len(free):
+		sets := jobspec.Sets{Fixed: j.Fixed, Former: j.Former, Smallest: j.SmallestSet()}
+		return sets.Draw(c.Seed, free, want, MaxMasked), nil
+	}
+	return fedavg.Cohort(c.Seed, free, want), nil
+}
+
+// Invite is the maximum number of nodes that a round invites: the goal and the job's
+// over-selection, so that the round need not wait for nodes that stay away. It is at most
+// fedavg.MaxUpdates, the limit of a sum, or MaxMasked.
+func Invite(spec *choirv1.JobSpec) int { return cohortSize(spec, jobspec.Declare(spec)) }
+
+func cohortSize(spec *choirv1.JobSpec, d jobspec.Declared) int {
+	most := maxCohort(d)
+	if spec.Goal == 0 {
+		return int(most)
+	}
+	more := (uint64(spec.Goal)*uint64(spec.OverSelectionPercent) + 99) / 100
+	return int(min(uint64(spec.Goal)+more, most))
+}
+
+// planDigest is the digest of everything about a round that a node has to trust.
+func planDigest(cluster string, j *Job, r *Round) Digest {
+	var w canon.Writer
+	w.String("choir/plan/v1")
+	w.String(cluster)
+	w.String(j.Name)
+	w.Bytes(j.Spec)
+	w.Uint(r.Number)
+	w.Uint(uint64(r.Attempt))
+	w.Uint(uint64(r.Kind))
+	w.Uint(r.Seed)
+	w.Fixed(r.Model[:])
+	w.Uint(uint64(len(r.Candidates)))
+	for _, d := range r.Candidates {
+		w.Fixed(d[:])
+	}
+	w.Uint(uint64(len(r.Cohort)))
+	for _, name := range r.Cohort {
+		w.String(name)
+	}
+	w.Uint(uint64(r.Goal))
+	w.Bytes(r.Noise)
+	if r.Fleet > 0 {
+		w.Uint(uint64(r.Fleet))
+		w.Fixed(r.Strategy[:])
+	}
+	for _, step := range r.Steps {
+		w.Int(int64(step))
+	}
+	if !r.Shadow.IsZero() {
+		w.Fixed(r.Shadow[:])
+	}
+	if r.Day != 0 {
+		w.Int(r.Day)
+	}
+	if j.Began > 0 {
+		w.Uint(j.Began)
+		for _, window := range []review.Window{j.Plan.Train, j.Plan.Judge} {
+			w.Int(window.At)
+			w.Uint(uint64(window.Newest))
+		}
+	}
+	for _, i := range r.Reviewed {
+		w.Uint(uint64(i))
+	}
+	if r.AgainstServed {
+		w.String("served")
+	}
+	return sha256.Sum256(w.Buf)
+}
+
+// compact drops details that are too old for receipts. It keeps those of rounds closed within the
+// last KeepRounds rounds. Since a round may have many abandoned attempts, it keeps the details of
+// only the last KeepRounds attempts.
+func compact(rounds []*Round, number uint64) []*Round {
+	rounds = slices.Clone(rounds)
+	for i, r := range rounds {
+		recent := r.Number+KeepRounds >= number &&
+			(r.Phase == PhaseClosed || i+KeepRounds >= len(rounds))
+		if recent || r.Accepted == nil {
+			continue
+		}
+		small := *r
+		small.Accepted, small.Batches, small.Cohort, small.Incidents = nil, nil, nil, nil
+		small.Masks, small.Spare = r.Masks.compact(), nil
+		small.dropHistograms()
+		rounds[i] = &small
+	}
+	return rounds
+}
+
+// dropHistograms drops the histograms and sums, by far the largest part of a round. The figures
+// computed from them stay.
+func (r *Round) dropHistograms() {
+	r.Evaluation = slices.Clone(r.Evaluation)
+	for k := range r.Evaluation {
+		r.Evaluation[k].dropHistograms()
+	}
+}

@@ -1,0 +1,198 @@
+package state
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"time"
+
+	"choir.example/internal/eval/review"
+	"choir.example/internal/protocol"
+	"choir.example/internal/reasons"
+	"choir.example/privacy/audit"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// A job with every_ms never finishes. After its release it rests, and then trains again from the
+// served model. A resting job is still a running one, so it can be paused, resumed and stopped like
+// any other.
+
+// actionRetrain makes a resting job train again. The leader proposes it when the time has come;
+// people cannot.
+const actionRetrain = "again"
+
+// actionRetrainUnreleased replaces actionRetrain in the audit record of a run that starts from the job's last
+// model, although that was not released.
+const actionRetrainUnreleased = "onward"
+
+// actionRest is the action in the audit record of a job that starts to rest.
+const actionRest = "rest"
+
+// Again returns the command that makes a resting job train again. time is the leader's clock in
+// Unix milliseconds.
+func Again(job string, time int64, term uint64) *choirv1.Command {
+	return &choirv1.Command{Body: &choirv1.Command_ControlJob{ControlJob: &choirv1.ControlJob{
+		Job: job, Action: actionRetrain, TimeMs: time, Term: term,
+	}}}
+}
+
+// beginRest makes a job rest until every_ms after from, a time in Unix milliseconds.
+func (t *transition) beginRest(j *Job, spec *choirv1.JobSpec, from int64, reason *reasons.Reason) {
+	j.Wakes, j.Runs.MayTry = from+int64(spec.EveryMs), false
+	t.setReason(j, reason)
+	if j.Runs.Due > 0 { // a trial keeps the job's rhythm, unless that leaves the nodes no rest
+		j.Wakes = min(j.Wakes, max(j.Runs.Due, from+int64(spec.EveryMs/4)))
+	}
+	t.record(&audit.JobControlled{Job: j.Name, Action: actionRest, Spec: sha256.Sum256(j.Spec)})
+}
+
+// runNow makes a resting job's next run due now, for an operator who has new rows. It reports
+// whether it could. Before protocol V4 no run has an Ending, so old logs keep their refusals.
+func (s *State) runNow(j *Job) bool {
+	if j.Wakes == 0 || j.Ending.Time == 0 || j.hasFixedSchedule() || s.HeldByRecall(j) {
+		return false
+	}
+	j.Wakes = min(j.Wakes, j.Ending.Time)
+	return true
+}
+
+// hasFixedSchedule reports whether a job may not run more often than its terms say. Budgets count
+// periods, and masked sums of runs in quick succession differ by the rows of few nodes.
+func (j *Job) hasFixedSchedule() bool { return j.Approved != "" || j.Declared().Guarded() }
+
+// retrain starts the next rounds of a resting job.
+func (t *transition) retrain(j *Job, c *choirv1.ControlJob) error {
+	plan := review.PlanOf(c.Plan)
+	if j.State != JobRunning || j.Wakes == 0 || c.Term != t.term ||
+		plan.Trial && !j.Runs.MayTry || !plan.Trial && c.TimeMs < j.Wakes {
+		return fmt.Errorf("train job %s again: %w", j.Name, ErrStale)
+	}
+	if err := t.checkPlan(j, plan); err != nil {
+		return err
+	}
+	spec := j.MustSpec()
+	j.Runs.MayTry = false
+	t.replaceIncomparable(j, spec, c.Baseline)
+	why, err := t.whyHeld(j, spec, c.Baseline)
+	if err != nil {
+		return err
+	}
+	if why == nil && !j.Ending.Resumes {
+		why = j.planUpdated(spec, c.Baseline, &plan)
+	}
+	if why != nil {
+		t.setReason(j, why)
+		if !plan.Trial {
+			j.Wakes = c.TimeMs + int64(spec.EveryMs)
+		}
+		return nil
+	}
+	if j.Ending.Resumes {
+		t.resumeRun(j)
+		return nil
+	}
+	j.dropFailedRun(spec)
+	j.planAfterVoidRound(&plan)
+	if plan.Trial {
+		j.Runs.Due = j.Wakes
+	}
+	// A run that failed in its statistics round has left none.
+	if j.Statistics.IsZero() && len(c.Baseline.GetStatistics()) == 0 && len(spec.Schema) > 0 &&
+		(j.Began > 0 || plan != review.Plan{}) {
+		plan.Anew = true
+	}
+	began := t.numberRun(j, spec, plan)
+	if err := t.checkExtended(j, spec, spec.EveryRounds); err != nil {
+		return err
+	}
+	if err := j.storeRounds(spec); err != nil {
+		return err
+	}
+	action := t.chooseStart(j, spec, c.Baseline)
+	j.Wakes, j.Early, j.Best = 0, 0, Best{}
+	t.setReason(j, nil)
+	j.restartCurve(spec)
+	t.record(&audit.JobControlled{Job: j.Name, Action: action, Rounds: spec.EveryRounds,
+		Spec: sha256.Sum256(j.Spec)})
+	if err := t.startFromServed(j, spec, c.Baseline); err != nil {
+		return err
+	}
+	t.beginRun(j, spec, plan, began)
+	t.dropOldRounds(j)
+	return nil
+}
+
+// chooseStart gives a run its first model, and returns the action that the audit log records. That
+// model is usually the newest release's. The strategy's state belongs to the last round's model. If
+// the release has another model, the strategy starts without state.
+func (t *transition) chooseStart(j *Job, spec *choirv1.JobSpec, b *choirv1.Baseline) string {
+	if j.startsWithoutBaseline(b) {
+		return j.startWithoutBaseline()
+	}
+	j.Served = t.servedModel(j, spec)
+	if !j.Served.IsZero() && j.Served != j.Model {
+		if t.keepsUnreleasedModel(j, spec) {
+			j.Onward++
+			return actionRetrainUnreleased
+		}
+		j.restartFrom(j.Served)
+	}
+	j.Onward = 0
+	return actionRetrain
+}
+
+// keepsUnreleasedModel reports whether a job keeps a model that did not beat its own release. A job with a
+// window does: its runs are short and noised, so good ones often lose, and a job that discards them
+// can stay at a poor release for ever. It starts over after losing for a whole window, so that a
+// spoilt model does not last. A rollback is a newer release, so it makes the job start over, too.
+func (s *State) keepsUnreleasedModel(j *Job, spec *choirv1.JobSpec) bool {
+	r, ok := s.Baseline(spec)
+	if !ok || r.Version != j.Release || j.Declared().Privacy.Window == 0 || j.Statistics.IsZero() ||
+		j.Ending.Outcome == RunFailed {
+		return false
+	}
+	runs, _ := j.Declared().Runs(spec)
+	return j.Onward+1 < runs
+}
+
+// servedModel returns the float32 model of the job's newest release that nodes can serve, zero if
+// there is none.
+func (s *State) servedModel(j *Job, spec *choirv1.JobSpec) Digest {
+	if r, ok := s.served(j, spec); ok {
+		return r.Variants[0].Blob
+	}
+	return Digest{}
+}
+
+// served returns the job's newest release that nodes can serve.
+func (s *State) served(j *Job, spec *choirv1.JobSpec) (Release, bool) {
+	return s.newest(spec.Model, func(r Release) bool { return r.Job == j.Name && !r.Deleted })
+}
+
+// checkDeletable refuses to delete the release from which a job with every_ms trains again.
+func (s *State) checkDeletable(r Release) error {
+	if protocol.ServedBaselines.In(s.Speaks()) {
+		return s.checkNoBaseline(r)
+	}
+	j, ok := s.Jobs[r.Job]
+	if !ok {
+		return nil
+	}
+	spec := j.MustSpec()
+	if last, _ := s.served(j, spec); spec.EveryMs > 0 && last.Version == r.Version {
+		return fmt.Errorf("delete release %d of %s: %w: job %s trains on from it; wait for its next release, or delete the job first",
+			r.Version, r.Model, ErrState, j.Name)
+	}
+	return nil
+}
+
+// restingUntil says until when a job rests, empty if it does not rest. It gives no time before an
+// update, because the leader decides when that begins.
+func (s *State) restingUntil(j *Job) string {
+	if j.Wakes == 0 || j.State != JobRunning {
+		return ""
+	}
+	if j.Update != nil && s.WhyUpdateWaits(j) == "" {
+		return "its next run applies an update"
+	}
+	return "goes on at " + time.UnixMilli(j.Wakes).UTC().Format("2006-01-02 15:04 MST")
+}

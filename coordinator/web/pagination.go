@@ -1,0 +1,44 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+)
+
+// pageRows is the number of rows that a long table shows on one page.
+const pageRows = 100
+
+// pager is the position of one page in a long list, with links to the pages before and after it.
+type pager struct {
+	From, To, Of uint64 // rows From+1 to To of Of
+	Back, On     string // links; empty at the ends
+}
+
+// pageOf returns the page of a list of n rows that the request asks for. Its "from" parameter is
+// the number of rows to skip; anything but a valid number means 0.
+func pageOf(r *http.Request, n uint64) pager { return pageBy(r, "from", pageRows, int(n)) }
+
+// pageBy is pageOf for one of several lists on a page, with its own parameter and number of rows.
+func pageBy(r *http.Request, parameter string, rows uint64, length int) pager {
+	n := uint64(length)
+	from, err := strconv.ParseUint(r.URL.Query().Get(parameter), 10, 64)
+	if err != nil || from >= n {
+		from = 0
+	}
+	p := pager{From: from, To: min(from+rows, n), Of: n}
+	link := func(from uint64) string { return fmt.Sprintf("?%s=%d", parameter, from) }
+	if from > 0 {
+		p.Back = link(from - min(from, rows))
+	}
+	if p.To < n {
+		p.On = link(p.To)
+	}
+	return p
+}
+
+// pageSlice returns the rows of the page.
+func pageSlice[T any](p pager, rows []T) []T { return rows[p.From:p.To] }
+
+// First returns the number of the page's first row, counted from 1.
+func (p pager) First() uint64 { return p.From + 1 }
