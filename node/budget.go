@@ -26,7 +26,7 @@ type Budget struct {
 	succession *budget.Succession
 	ledger     *budget.Ledger
 	policy     policy.Rules
-	ask        budget.Ask // nil without a Node
+	sendClaim  budget.ClaimFunc // nil without a Node
 }
 
 // Standing says what restores and retirement have done to a node's budget.
@@ -86,10 +86,10 @@ func (b *Budget) Succeed(ctx context.Context, c Claim) (_ *Spent, err error) {
 	case c.TrustLog:
 		err = b.succession.TrustLog(c.From)
 	}
-	if err == nil && b.ask != nil {
+	if err == nil && b.sendClaim != nil {
 		ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 		defer cancel()
-		_ = b.succession.Settle(ctx, b.ask) // the result shows what still waits
+		_ = b.succession.Settle(ctx, b.sendClaim) // the result shows what still waits
 	}
 	return b.spent(), err
 }
@@ -105,11 +105,11 @@ func (b *Budget) spent() *Spent {
 	return s
 }
 
-// settleClaims puts claims to the coordinators until the returned function is called.
-func (n *Node) settleClaims(ctx context.Context) (stop func()) {
+// startClaims puts claims to the coordinators until the returned function is called.
+func (n *Node) startClaims(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { n.budget.succession.Run(ctx, n.askSuccession, n.deps.Log) })
+	wg.Go(func() { n.budget.succession.Run(ctx, n.sendClaim, n.deps.Log) })
 	return func() {
 		cancel()
 		wg.Wait()
@@ -134,7 +134,7 @@ func (n *Node) serveBudget(mux *http.ServeMux) {
 	}))
 }
 
-func askBudget[T any](ctx context.Context, c *Controller, name string, q any) (out T, err error) {
+func callBudget[T any](ctx context.Context, c *Controller, name string, q any) (out T, err error) {
 	body, err := json.Marshal(q)
 	if err == nil {
 		err = c.call(ctx, http.MethodPost, "/v1/budget/"+name, bytes.NewReader(body), &out)
@@ -144,18 +144,18 @@ func askBudget[T any](ctx context.Context, c *Controller, name string, q any) (o
 
 // Retire is Budget.Retire for a running node.
 func (c *Controller) Retire(ctx context.Context, successor string) ([]byte, error) {
-	return askBudget[[]byte](ctx, c, "retire", successor)
+	return callBudget[[]byte](ctx, c, "retire", successor)
 }
 
 // Succeed is Budget.Succeed for a running node.
 func (c *Controller) Succeed(ctx context.Context, claim Claim) (*Spent, error) {
-	return askBudget[*Spent](ctx, c, "succeed", claim)
+	return callBudget[*Spent](ctx, c, "succeed", claim)
 }
 
-func (n *Node) askSuccession(
+func (n *Node) sendClaim(
 	ctx context.Context, req *choirv1.SucceedRequest,
 ) (*choirv1.SucceedReply, error) {
-	return n.client.Succeed(ctx, req, budget.Answers)
+	return n.client.ClaimSuccession(ctx, req, budget.IsDefinitive)
 }
 
 func newBudget(

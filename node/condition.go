@@ -15,48 +15,50 @@ import (
 // LiveQuality is how a model has done on the node, by day. Its method Lines words that.
 type LiveQuality = livemetrics.Quality
 
-// permission is what a coordinator has last said about figures.
-type permission struct {
-	figures   bool
-	asked     map[string]uint64 // the releases that the poll named
-	protected []string
-	at        time.Time
+// reportPermission is what a coordinator has last said about figures.
+type reportPermission struct {
+	metricsAllowed bool
+	releases       map[string]uint64 // the releases that the poll named
+	protected      []string
+	at             time.Time
 }
 
-// permissionLasts is how long a permission holds. A node that was cut off asks again first, because
+// permissionTTL is how long a permission holds. A node that was cut off asks again first, because
 // an officer may have set a cap meanwhile.
-const permissionLasts = 3 * time.Minute
+const permissionTTL = 3 * time.Minute
 
-func (n *Node) hearPermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
-	n.permission.Store(&permission{reply.Figures, req.Versions, reply.ProtectedModels, time.Now()})
+func (n *Node) updatePermission(req *choirv1.PollRequest, reply *choirv1.PollReply) {
+	n.permission.Store(&reportPermission{reply.Figures, req.Versions, reply.ProtectedModels, time.Now()})
 	for _, name := range reply.ProtectedModels {
 		n.live.Withhold(name, req.Versions[name])
 	}
 }
 
-// withholds reports whether findings about the rows are known to stay on the machine.
-func (n *Node) withholds() bool {
+// withholdsMetrics reports whether findings about the rows are known to stay on the machine.
+func (n *Node) withholdsMetrics() bool {
 	p := n.permission.Load()
-	return n.whyWithheld() != "" || p != nil && !p.figures
+	return n.withheldReason() != "" || p != nil && !p.metricsAllowed
 }
 
-// mayTellOfRows reports whether findings about the rows may leave now.
-func (n *Node) mayTellOfRows() bool { return n.permission.Load().holds() && !n.withholds() }
+// mayReportDataMetrics reports whether findings about the rows may leave now.
+func (n *Node) mayReportDataMetrics() bool {
+	return n.permission.Load().isValid() && !n.withholdsMetrics()
+}
 
 // mayReportRelease reports whether metrics of a release may leave now. Coordinators say whether a
 // release is protected only for the version that the last poll named.
 func (n *Node) mayReportRelease(model string, version uint64) bool {
 	p := n.permission.Load()
-	return p.holds() && p.figures && n.whyWithheld() == "" &&
-		p.asked[model] == version && !slices.Contains(p.protected, model)
+	return p.isValid() && p.metricsAllowed && n.withheldReason() == "" &&
+		p.releases[model] == version && !slices.Contains(p.protected, model)
 }
 
 // modelReports returns the releases that a poll names. Keeping an older release depends on the
 // rows, so the node reports that only while it knows that no officer's policy forbids metrics.
 func (n *Node) modelReports() []*choirv1.ModelReport {
 	p := n.permission.Load()
-	reports := n.releases.ModelReports(!p.holds() || !p.figures)
-	if !p.holds() && !n.trainer.HidesRows() { // operators would see a protected node for one poll
+	reports := n.releases.ModelReports(!p.isValid() || !p.metricsAllowed)
+	if !p.isValid() && !n.trainer.ProtectsRows() { // operators would see a protected node for one poll
 		for _, m := range reports {
 			m.VerifiedOnly = false
 		}
@@ -70,29 +72,29 @@ func (n *Node) trainerStatus() string {
 	switch {
 	case !n.deps.Trainer.ShareErrors:
 		return text
-	case n.withholds():
+	case n.withholdsMetrics():
 		return text + "; its last lines stay here despite share_errors, because " +
-			cmp.Or(n.whyWithheld(), policyWithholds)
+			cmp.Or(n.withheldReason(), withheldByPolicy)
 	}
 	return text + "; if it fails, operators see its last lines, which may hold rows (share_errors)"
 }
 
-const policyWithholds = "the coordinators' policy allows no figures"
+const withheldByPolicy = "the coordinators' policy allows no figures"
 
-// oddColumns returns the findings that a poll tells.
-func (n *Node) oddColumns() []*choirv1.OddColumn {
-	if !n.permission.Load().holds() {
+// outlierColumns returns the findings that a poll tells.
+func (n *Node) outlierColumns() []*choirv1.OddColumn {
+	if !n.permission.Load().isValid() {
 		return nil
 	}
-	return n.trainer.Columns.Told()
+	return n.trainer.Columns.Reportable()
 }
 
-func (p *permission) holds() bool { return p != nil && time.Since(p.at) <= permissionLasts }
+func (p *reportPermission) isValid() bool { return p != nil && time.Since(p.at) <= permissionTTL }
 
-// whyWithheld says why the node itself lets no figure about its rows leave; empty if it does.
-func (n *Node) whyWithheld() string {
+// withheldReason says why the node itself lets no figure about its rows leave; empty if it does.
+func (n *Node) withheldReason() string {
 	switch {
-	case n.trainer.HidesRows():
+	case n.trainer.ProtectsRows():
 		return "its rows are protected"
 	case n.cfg.Report != nil && !*n.cfg.Report:
 		return "its owner has set report: false"
@@ -103,15 +105,15 @@ func (n *Node) whyWithheld() string {
 // condition returns what a poll tells of the node. It is nil while the node does not know what it
 // may tell, so coordinators keep what they have.
 func (n *Node) condition() *choirv1.Condition {
-	c, p := &choirv1.Condition{Withheld: n.whyWithheld()}, n.permission.Load()
+	c, p := &choirv1.Condition{Withheld: n.withheldReason()}, n.permission.Load()
 	switch {
 	case !n.env.reportCondition:
 		return nil
 	case c.Withheld != "":
-	case !p.holds():
+	case !p.isValid():
 		return nil
-	case !p.figures:
-		c.Withheld = policyWithholds
+	case !p.metricsAllowed:
+		c.Withheld = withheldByPolicy
 	}
 	if begin := n.schedule.NextHours(); !begin.IsZero() {
 		c.RestsUntilMs = begin.UnixMilli()
@@ -130,7 +132,7 @@ func (n *Node) condition() *choirv1.Condition {
 		return c
 	}
 	for _, used := range n.server.InUse() {
-		if p.asked[used.Name] > 0 && !slices.Contains(p.protected, used.Name) &&
+		if p.releases[used.Name] > 0 && !slices.Contains(p.protected, used.Name) &&
 			len(c.Models) < livequality.MaxModels {
 			c.Models = append(c.Models, n.live.Condition(used.Name))
 		}

@@ -42,10 +42,10 @@ func withLiveFigure(t *testing.T, change func(*Config), test func(*testing.T, *N
 func TestAPollHasFiguresOnlyWithAFreshPermission(t *testing.T) {
 	withLiveFigure(t, func(c *Config) { c.Hours = "2-3 UTC" }, func(t *testing.T, n *Node) {
 		after := func(reply *choirv1.PollReply) *choirv1.Condition {
-			n.hear(t.Context(), n.request(nil), reply)
-			return n.request(nil).Condition
+			n.handlePollReply(t.Context(), n.pollRequest(nil), reply)
+			return n.pollRequest(nil).Condition
 		}
-		if c := n.request(nil).Condition; c != nil {
+		if c := n.pollRequest(nil).Condition; c != nil {
 			t.Errorf("before any reply: %v", c)
 		}
 		c := after(&choirv1.PollReply{Figures: true})
@@ -53,12 +53,12 @@ func TestAPollHasFiguresOnlyWithAFreshPermission(t *testing.T) {
 			c.Models[0].Rows[0] != 90 || time.Until(time.UnixMilli(c.RestsUntilMs)) != 14*time.Hour {
 			t.Errorf("with permission: %v", c)
 		}
-		time.Sleep(permissionLasts + time.Second)
-		if c := n.request(nil).Condition; c != nil {
+		time.Sleep(permissionTTL + time.Second)
+		if c := n.pollRequest(nil).Condition; c != nil {
 			t.Errorf("after a while without replies: %v", c)
 		}
 		if c := after(&choirv1.PollReply{}); c.Withheld == "" || len(c.Tables)+len(c.Models) > 0 ||
-			!n.withholds() {
+			!n.withholdsMetrics() {
 			t.Errorf("under a cap: %v", c)
 		}
 		c = after(&choirv1.PollReply{Figures: true, ProtectedModels: []string{"toy"}})
@@ -74,10 +74,10 @@ func TestNoCoordinatorGetsFiguresAgainstTheOwner(t *testing.T) {
 		"policy": func(c *Config) { c.Policy.Epsilon = 3 },
 	} {
 		withLiveFigure(t, change, func(t *testing.T, n *Node) {
-			n.hear(t.Context(), n.request(nil), &choirv1.PollReply{Figures: true})
-			c := n.request(nil).Condition
+			n.handlePollReply(t.Context(), n.pollRequest(nil), &choirv1.PollReply{Figures: true})
+			c := n.pollRequest(nil).Condition
 			if c.Withheld == "" || len(c.Tables)+len(c.Models) > 0 || c.DiskFreePercent > 0 ||
-				!n.withholds() {
+				!n.withholdsMetrics() {
 				t.Errorf("%s: %v", name, c)
 			}
 		})
@@ -111,7 +111,7 @@ func TestCanaryCountsNeedPermission(t *testing.T) {
 		"cap or required masks": {&choirv1.PollReply{}, func(*Node) {}, 0},
 		"protected release": {&choirv1.PollReply{Figures: true, ProtectedModels: []string{"toy"}},
 			func(*Node) {}, 0},
-		"expired permission": {allowed, func(*Node) { time.Sleep(permissionLasts + time.Second) }, 0},
+		"expired permission": {allowed, func(*Node) { time.Sleep(permissionTTL + time.Second) }, 0},
 		"report: false":      {allowed, func(n *Node) { n.cfg.Report = new(false) }, 0},
 		"policy":             {allowed, func(n *Node) { n.trainer.Policy.Updates = "masked" }, 0},
 		"private round":      {allowed, func(n *Node) { afterPrivateJob(n.trainer) }, 0},
@@ -125,7 +125,7 @@ func TestCanaryCountsNeedPermission(t *testing.T) {
 		withLiveFigure(t, func(*Config) {}, func(t *testing.T, n *Node) {
 			reply := proto.CloneOf(c.reply)
 			reply.Canaries = []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}
-			n.hear(t.Context(), n.request(nil), reply)
+			n.handlePollReply(t.Context(), n.pollRequest(nil), reply)
 			c.change(n)
 			n.server.Handler().ServeHTTP(httptest.NewRecorder(),
 				httptest.NewRequest("POST", "/v2/models/toy/infer", strings.NewReader(nodetest.Request)))
@@ -133,7 +133,7 @@ func TestCanaryCountsNeedPermission(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			sent := n.request(nil).Serving
+			sent := n.pollRequest(nil).Serving
 			if len(sent) != 1 || sent[0].Requests != c.want || status.Serving[0].Requests != c.want {
 				t.Errorf("%s: sends %v and shows %v, want %d requests", name, sent, status.Serving, c.want)
 			}
@@ -161,9 +161,9 @@ func TestKeepingAnOlderReleaseNeedsPermission(t *testing.T) {
 					Cause:  &choirv1.Reason{Code: string(reasons.DoesWorse)}}},
 		} {
 			if c.reply != nil {
-				n.hear(t.Context(), n.request(nil), c.reply)
+				n.handlePollReply(t.Context(), n.pollRequest(nil), c.reply)
 			}
-			req := n.request(nil)
+			req := n.pollRequest(nil)
 			if got := req.Report.Models[0]; !proto.Equal(got, c.want) {
 				t.Errorf("after the reply %v: %v, want %v", c.reply, got, c.want)
 			}
@@ -178,7 +178,7 @@ func TestStatusNamesPlainUpdatesOfAProtectedNode(t *testing.T) {
 	withLiveFigure(t, func(*Config) {}, func(t *testing.T, n *Node) {
 		afterPrivateJob(n.trainer)
 		day := time.Date(2030, 1, 7, 0, 0, 0, 0, time.UTC)
-		got := strings.Join(n.told([]Sent{
+		got := strings.Join(n.disclosures([]Sent{
 			{Job: "open", Policy: "plain", Mechanism: "none", Time: day},
 			{Job: "private", Policy: "plain", Mechanism: "gaussian"},
 			{Job: "switched", Policy: "plain", Mechanism: "none"},

@@ -207,7 +207,7 @@ func (c Config) budget() (examples.Budget, error) {
 		return b, setting.Errorf("Memory", " is %q, %w", c.Memory, err)
 	case c.RoundRows < 0 || c.RoundRows > 1<<30:
 		return b, setting.Errorf("RoundRows", " is %d, want 1 to %d, or 0 for %d", c.RoundRows, 1<<30,
-			examples.UsualRows)
+			examples.DefaultMaxRows)
 	}
 	return b, nil
 }

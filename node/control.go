@@ -78,8 +78,8 @@ func (n *Node) controlHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status",
 		jsonHandler(func(*http.Request) (any, error) { return n.runningStatus() }))
-	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.takeFeedback))
-	mux.HandleFunc("POST /v1/leave", jsonHandler(n.takeLeave))
+	mux.HandleFunc("POST /v1/feedback", jsonHandler(n.handleFeedback))
+	mux.HandleFunc("POST /v1/leave", jsonHandler(n.handleLeave))
 	n.serveData(mux)
 	n.serveRetention(mux)
 	n.serveBudget(mux)
@@ -113,17 +113,17 @@ func jsonHandler(f func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := f(r)
 		if err != nil {
-			said := inference.NewErrorReply(err)
-			said.BadRow = errors.As(err, new(*validate.BadRow))
-			inference.Reply(w, http.StatusUnprocessableEntity, said)
+			errReply := inference.NewErrorReply(err)
+			errReply.BadRow = errors.As(err, new(*validate.BadRow))
+			inference.Reply(w, http.StatusUnprocessableEntity, errReply)
 			return
 		}
 		inference.Reply(w, http.StatusOK, v)
 	}
 }
 
-// takeFeedback handles POST /v1/feedback.
-func (n *Node) takeFeedback(r *http.Request) (any, error) {
+// handleFeedback handles POST /v1/feedback.
+func (n *Node) handleFeedback(r *http.Request) (any, error) {
 	if n.server == nil {
 		return nil, errors.New("this node serves no predictions")
 	}

@@ -55,23 +55,23 @@ func (o Order) source() store.Source {
 // an older node would ignore the name.
 func (n *Node) serveData(mux *http.ServeMux) {
 	for _, at := range []string{" /v1/data/", " /v1/table/"} {
-		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.giveSchema))
-		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(n.giveSchemaToShare))
-		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(n.giveDeclaredSchema))
-		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.takeSchema))
-		mux.HandleFunc("POST"+at+"dialect", jsonHandler(n.takeDialect))
-		mux.HandleFunc("GET"+at+"list", jsonHandler(n.listImports))
-		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.deleteImport))
-		mux.HandleFunc("POST"+at+"import", jsonHandler(n.takeImport))
-		mux.HandleFunc("POST"+at+"refusal", jsonHandler(n.takeRefusal))
-		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.dryRun))
-		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(n.takeImport))
-		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(n.dryRun))
-		mux.HandleFunc("POST"+at+"backup", n.giveBackup)
-		mux.HandleFunc("POST"+at+"backup-sound", n.giveBackup)
-		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.repairTables))
-		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.takeBackup))
-		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.dropTable))
+		mux.HandleFunc("GET"+at+"schema", jsonHandler(n.handleGetSchema))
+		mux.HandleFunc("GET"+at+"schema-to-share", jsonHandler(n.handleGetSchemaToShare))
+		mux.HandleFunc("GET"+at+"declared-schema", jsonHandler(n.handleGetDeclaredSchema))
+		mux.HandleFunc("POST"+at+"schema", jsonHandler(n.handleSetSchema))
+		mux.HandleFunc("POST"+at+"dialect", jsonHandler(n.handleSetDialect))
+		mux.HandleFunc("GET"+at+"list", jsonHandler(n.handleListImports))
+		mux.HandleFunc("POST"+at+"delete", jsonHandler(n.handleDeleteImport))
+		mux.HandleFunc("POST"+at+"import", jsonHandler(n.handleImport))
+		mux.HandleFunc("POST"+at+"refusal", jsonHandler(n.handleRefusal))
+		mux.HandleFunc("POST"+at+"dry-run", jsonHandler(n.handleDryRun))
+		mux.HandleFunc("POST"+at+"import-filtered", jsonHandler(n.handleImport))
+		mux.HandleFunc("POST"+at+"dry-run-filtered", jsonHandler(n.handleDryRun))
+		mux.HandleFunc("POST"+at+"backup", n.handleBackup)
+		mux.HandleFunc("POST"+at+"backup-sound", n.handleBackup)
+		mux.HandleFunc("POST"+at+"repair", jsonHandler(n.handleRepair))
+		mux.HandleFunc("POST"+at+"restore", jsonHandler(n.handleRestore))
+		mux.HandleFunc("POST"+at+"drop", jsonHandler(n.handleDropTable))
 	}
 	mux.HandleFunc("GET /v1/data/tables",
 		jsonHandler(func(*http.Request) (any, error) { return n.tables.List(), nil }))
@@ -80,7 +80,7 @@ func (n *Node) serveData(mux *http.ServeMux) {
 // tableOf returns the name of a request's table; empty for the only one.
 func tableOf(r *http.Request) string { return r.URL.Query().Get("table") }
 
-func (n *Node) giveSchema(r *http.Request) (any, error) {
+func (n *Node) handleGetSchema(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if errors.Is(err, store.ErrNoSchema) {
 		return nil, nil
@@ -90,7 +90,7 @@ func (n *Node) giveSchema(r *http.Request) (any, error) {
 	return table.Schema(), nil
 }
 
-func (n *Node) giveSchemaToShare(r *http.Request) (any, error) {
+func (n *Node) handleGetSchemaToShare(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (n *Node) giveSchemaToShare(r *http.Request) (any, error) {
 	return table.SchemaToShare()
 }
 
-func (n *Node) giveDeclaredSchema(r *http.Request) (any, error) {
+func (n *Node) handleGetDeclaredSchema(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func readSchema(r io.Reader) (*schemas.Schema, error) {
 	return schemas.ParseSchema(b)
 }
 
-func (n *Node) takeSchema(r *http.Request) (any, error) {
+func (n *Node) handleSetSchema(r *http.Request) (any, error) {
 	schema, err := readSchema(r.Body)
 	if err == nil {
 		_, err = n.tables.SetSchema(tableOf(r), schema)
@@ -122,7 +122,7 @@ func (n *Node) takeSchema(r *http.Request) (any, error) {
 	return struct{}{}, err
 }
 
-func (n *Node) takeDialect(r *http.Request) (any, error) {
+func (n *Node) handleSetDialect(r *http.Request) (any, error) {
 	var dialect dialects.Dialect
 	if err := json.NewDecoder(io.LimitReader(r.Body, inference.MaxBody)).Decode(&dialect); err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (n *Node) takeDialect(r *http.Request) (any, error) {
 	return struct{}{}, table.SetDialect(r.Context(), dialect)
 }
 
-func (n *Node) listImports(r *http.Request) (any, error) {
+func (n *Node) handleListImports(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if errors.Is(err, store.ErrNoSchema) {
 		return []store.Import{}, nil
@@ -144,7 +144,7 @@ func (n *Node) listImports(r *http.Request) (any, error) {
 	return table.List(), nil
 }
 
-func (n *Node) deleteImport(r *http.Request) (any, error) {
+func (n *Node) handleDeleteImport(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (n *Node) deleteImport(r *http.Request) (any, error) {
 	return n.server.DeleteImportOf(table, id)
 }
 
-func (n *Node) dropTable(r *http.Request) (any, error) {
+func (n *Node) handleDropTable(r *http.Request) (any, error) {
 	if r.URL.Query().Has("empty") {
 		return n.tables.DropEmpty(r.Context(), tableOf(r))
 	}
@@ -166,7 +166,7 @@ func (n *Node) dropTable(r *http.Request) (any, error) {
 	return n.server.DropTable(tableOf(r))
 }
 
-func (n *Node) repairTables(r *http.Request) (any, error) {
+func (n *Node) handleRepair(r *http.Request) (any, error) {
 	dryRun := r.URL.Query().Has("dry-run")
 	all, err := n.tables.Repair(r.Context(), tableOf(r), dryRun)
 	for _, one := range all {
@@ -177,9 +177,9 @@ func (n *Node) repairTables(r *http.Request) (any, error) {
 	return all, err
 }
 
-// ordered decodes the first line of the body and returns the rest, the file. Callers must call
+// decodeOrder decodes the first line of the body and returns the rest, the file. Callers must call
 // drain even if they refuse the file: the client reads no reply before it has sent everything.
-func ordered(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
+func decodeOrder(r *http.Request, what any) (file *bufio.Reader, drain func(), err error) {
 	file = bufio.NewReaderSize(r.Body, 64<<10)
 	line, err := file.ReadSlice('\n')
 	if err == nil {
@@ -191,9 +191,9 @@ func ordered(r *http.Request, what any) (file *bufio.Reader, drain func(), err e
 	return file, func() { _, _ = io.Copy(io.Discard, file) }, err
 }
 
-func (n *Node) takeImport(r *http.Request) (any, error) {
+func (n *Node) handleImport(r *http.Request) (any, error) {
 	var o Order
-	file, drain, err := ordered(r, &o)
+	file, drain, err := decodeOrder(r, &o)
 	defer drain()
 	if err != nil {
 		return nil, err
@@ -213,9 +213,9 @@ func (n *Node) takeImport(r *http.Request) (any, error) {
 	return table.Import(r.Context(), file, o.source())
 }
 
-func (n *Node) dryRun(r *http.Request) (any, error) {
+func (n *Node) handleDryRun(r *http.Request) (any, error) {
 	var o Order
-	file, drain, err := ordered(r, &o)
+	file, drain, err := decodeOrder(r, &o)
 	defer drain()
 	if err != nil {
 		return nil, err
@@ -238,40 +238,40 @@ func (n *Node) dryRun(r *http.Request) (any, error) {
 	return n.tables.DryRun(r.Context(), tableOf(r), schema, file, labels, o.source())
 }
 
-// maxLabels is the maximum size of a label file. It is kept in memory, because images and labels
+// maxLabelFileBytes is the maximum size of a label file. It is kept in memory, because images and labels
 // are read together.
-const maxLabels = 64 << 20
+const maxLabelFileBytes = 64 << 20
 
 func readLabels(r io.Reader) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, maxLabels+1))
-	if err == nil && len(b) > maxLabels {
-		err = fmt.Errorf("the label file is longer than %d bytes", maxLabels)
+	b, err := io.ReadAll(io.LimitReader(r, maxLabelFileBytes+1))
+	if err == nil && len(b) > maxLabelFileBytes {
+		err = fmt.Errorf("the label file is longer than %d bytes", maxLabelFileBytes)
 	}
 	return b, err
 }
 
-// lacksHeader precedes a backup without damaged blocks. Each of its values is a store.Loss in JSON.
-const lacksHeader = "Choir-Lacks"
+// lossesHeader precedes a backup without damaged blocks. Each of its values is a store.Loss in JSON.
+const lossesHeader = "Choir-Lacks"
 
-func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
+func (n *Node) handleBackup(w http.ResponseWriter, r *http.Request) {
 	var lock seal.Lock
-	_, _, err := ordered(r, &lock)
+	_, _, err := decodeOrder(r, &lock)
 	if err != nil {
 		inference.ReplyError(w, http.StatusUnprocessableEntity, err)
 		return
 	}
 	defer n.eraser.Delay()()
-	out := &begun{w: w}
+	out := &trackingWriter{w: w}
 	if strings.HasSuffix(r.URL.Path, "-sound") {
 		err = n.tables.BackupSound(r.Context(), tableOf(r), out, lock, func(l store.Loss) {
 			loss, _ := json.Marshal(l) // strings and numbers always encode
-			w.Header().Add(lacksHeader, string(loss))
+			w.Header().Add(lossesHeader, string(loss))
 		})
 	} else {
 		err = n.tables.Backup(r.Context(), tableOf(r), out, lock)
 	}
 	if err != nil {
-		if out.yes {
+		if out.wrote {
 			n.deps.Log.Error("backup ended early", "error", err)
 			panic(http.ErrAbortHandler) // breaks the stream, so that the client notices
 		}
@@ -279,23 +279,23 @@ func (n *Node) giveBackup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// begun is a writer that knows whether anything was written.
-type begun struct {
-	w   io.Writer
-	yes bool
+// trackingWriter is a writer that knows whether anything was written.
+type trackingWriter struct {
+	w     io.Writer
+	wrote bool
 }
 
-func (b *begun) Write(p []byte) (int, error) {
-	b.yes = true
+func (b *trackingWriter) Write(p []byte) (int, error) {
+	b.wrote = true
 	return b.w.Write(p)
 }
 
-func (n *Node) takeBackup(r *http.Request) (any, error) {
+func (n *Node) handleRestore(r *http.Request) (any, error) {
 	var o struct {
 		Unlock seal.Unlock
 		Size   int64
 	}
-	file, drain, err := ordered(r, &o)
+	file, drain, err := decodeOrder(r, &o)
 	defer drain()
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func TestOwnerSeesWhatLeft(t *testing.T) {
 			return err
 		}
 		pending <- n.outbox.Journal.All()[0]
-		return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+		return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c1",
 			fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 	}
 	n = p.node(dir, func(c *Config, d *Deps) {

@@ -90,15 +90,15 @@ func (c *Controller) send(
 		return resp, nil
 	}
 	defer resp.Body.Close()
-	var said inference.ErrorReply
-	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&said); err != nil ||
-		said.Error == "" {
+	var errReply inference.ErrorReply
+	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&errReply); err != nil ||
+		errReply.Error == "" {
 		if resp.StatusCode == http.StatusNotFound {
 			return nil, fmt.Errorf("the node in %s answered %s: %w", c.dir, resp.Status, errOlderNode)
 		}
 		return nil, fmt.Errorf("the node in %s answered %s", c.dir, resp.Status)
 	}
-	return nil, said.Err()
+	return nil, errReply.Err()
 }
 
 // Status returns the node's status.

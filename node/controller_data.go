@@ -19,8 +19,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// order returns the body of a request.
-func order(what any, file io.Reader) (io.Reader, error) {
+// encodeOrder returns the body of a request.
+func encodeOrder(what any, file io.Reader) (io.Reader, error) {
 	b, err := json.Marshal(what)
 	if err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (c *Controller) transfer(
 	if o.CSV.Filter != nil { // on the usual path an older node would import all rows
 		command += "-filtered"
 	}
-	body, err := order(o, file)
+	body, err := encodeOrder(o, file)
 	if err != nil {
 		return out, err
 	}
@@ -184,14 +184,14 @@ func (c *Controller) BackupSound(
 		return nil, err
 	}
 	var lacks []store.Loss
-	err = json.Unmarshal([]byte("["+strings.Join(header.Values(lacksHeader), ",")+"]"), &lacks)
+	err = json.Unmarshal([]byte("["+strings.Join(header.Values(lossesHeader), ",")+"]"), &lacks)
 	return lacks, err
 }
 
 func (c *Controller) backup(
 	ctx context.Context, command string, w io.Writer, lock seal.Lock,
 ) (http.Header, error) {
-	body, err := order(lock, http.NoBody)
+	body, err := encodeOrder(lock, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +238,7 @@ func (c *Controller) Repair(ctx context.Context, dryRun bool) (all []store.Repai
 func (c *Controller) Restore(
 	ctx context.Context, file io.Reader, unlock seal.Unlock, size int64,
 ) ([]store.Import, error) {
-	body, err := order(struct {
+	body, err := encodeOrder(struct {
 		Unlock seal.Unlock
 		Size   int64
 	}{unlock, size}, file)

@@ -66,9 +66,9 @@ func (n *Node) damageToReleases() *refusal.Error {
 	return cmp.Or(n.id.LostTrust(), n.witness.Loss())
 }
 
-// distrust returns the damage that keeps the node from acting on a record of the log, or nil.
+// damageToTrust returns the damage that keeps the node from acting on a record of the log, or nil.
 // Orders need only trusted coordinators: a node without its heads must still obey a recall.
-func (n *Node) distrust(r audit.Record) *refusal.Error {
+func (n *Node) damageToTrust(r audit.Record) *refusal.Error {
 	if _, isOrder := r.(*audit.Order); isOrder {
 		return n.id.LostTrust()
 	}

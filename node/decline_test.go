@@ -86,7 +86,7 @@ func TestDeclineIsTold(t *testing.T) {
 			t.Errorf("the owner reads %+v, %v", status.Declined, err)
 		}
 		n.worker.Decline(ctx, training.NewTask(few), errors.New("it stops"))
-		if len(n.request(nil).Declined) > 0 {
+		if len(n.pollRequest(nil).Declined) > 0 {
 			t.Error("a node that stops declines")
 		}
 	})

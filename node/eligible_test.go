@@ -142,7 +142,7 @@ func TestJobsTakeTurns(t *testing.T) {
 			time.Sleep(time.Second)
 			receipt := fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update))
 			receipt.Job = h.Key.Job
-			return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1", receipt)))
+			return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c1", receipt)))
 		}
 		n := p.node(t.TempDir(), nil, "c1")
 		if err := n.Store().SetSchema(nodetest.Schema(t)); err != nil {

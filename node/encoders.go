@@ -10,19 +10,19 @@ import (
 	"choir.example/node/internal/examples"
 )
 
-// memoryPerLane is the memory of a node for each text that its predictions encode at once.
-const memoryPerLane = 128 << 20
+// memoryPerEncoderLane is the memory of a node for each text that its predictions encode at once.
+const memoryPerEncoderLane = 128 << 20
 
 // openEncoders finds the encoders in the node's directory.
 func (n *Node) openEncoders(pool *examples.Pool) {
-	lanes := min(int(pool.Budget().Memory/memoryPerLane), runtime.GOMAXPROCS(0))
+	lanes := min(int(pool.Budget().Memory/memoryPerEncoderLane), runtime.GOMAXPROCS(0))
 	n.encoders = encodercache.Open(n.cfg.Dir, n.box, encodercache.Deps{Copy: n.client.Copy,
 		Reserve: pool.ReserveEncoder, Lanes: lanes, Now: n.deps.Now, Log: n.deps.Log})
 	pool.Backlog = embedding.New(n.tables, n.encoders, n.deps.Log)
 }
 
-// keepEncoders fetches and drops encoders until ctx ends or the returned function is called.
-func (n *Node) keepEncoders(ctx context.Context) (stop func()) {
+// startEncoderCache fetches and drops encoders until ctx ends or the returned function is called.
+func (n *Node) startEncoderCache(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() { n.encoders.Run(ctx) })

@@ -95,9 +95,9 @@ func TestWaitingNodeIsAliveButNotReady(t *testing.T) {
 		case <-time.After(time.Millisecond): // until the port is open
 		}
 	}
-	if said := get("/readyz"); !strings.HasPrefix(said, "503") ||
-		!strings.Contains(said, "waits for a coordinator to enrol it: off") {
-		t.Errorf("/readyz says %s", said)
+	if errReply := get("/readyz"); !strings.HasPrefix(errReply, "503") ||
+		!strings.Contains(errReply, "waits for a coordinator to enrol it: off") {
+		t.Errorf("/readyz says %s", errReply)
 	}
 	stop()
 	if err := <-done; err == nil || get("/healthz") != "" {

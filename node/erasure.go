@@ -10,9 +10,9 @@ import (
 	"choir.example/node/store"
 )
 
-// keepRows expires rows and carries out ordered erasures, now and until the returned function is
+// startRetention expires rows and carries out ordered erasures, now and until the returned function is
 // called.
-func (n *Node) keepRows(ctx context.Context) (stop func()) {
+func (n *Node) startRetention(ctx context.Context) (stop func()) {
 	stopExpiry, stopErasures := n.eraser.Start(ctx), n.erasures.Start(ctx)
 	return func() {
 		stopErasures()
@@ -45,10 +45,10 @@ func (n *Node) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
 		return nil, err
 	}
 	// It asks even without rows, or the call would tell a coordinator that the node has the owner.
-	if all, err := n.client.AskLearnt(ctx); err != nil {
+	if all, err := n.client.GetLearnt(ctx); err != nil {
 		o.ReleasesUnknown = err.Error()
 	} else {
-		erasure.NameModels(o, all, n.outbox.Journal.LastSent)
+		erasure.AddAffectedModels(o, all, n.outbox.Journal.LastSent)
 	}
 	return o, nil
 }
@@ -76,8 +76,8 @@ func (n *Node) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error)
 	return n.eraser.Sweep(ctx, store.Sweep{Confirm: confirm})
 }
 
-// forgetRequest is the body of the requests below. An id is never part of a URL.
-type forgetRequest struct {
+// erasureRequest is the body of the requests below. An id is never part of a URL.
+type erasureRequest struct {
 	Owner   string   `json:"owner,omitempty"`
 	Earlier bool     `json:"earlier,omitempty"`
 	Confirm bool     `json:"confirm,omitempty"`
@@ -86,36 +86,36 @@ type forgetRequest struct {
 
 // serveRetention adds the handlers that show, erase and expire rows.
 func (n *Node) serveRetention(mux *http.ServeMux) {
-	handle := func(name string, f func(context.Context, forgetRequest) (any, error)) {
+	handle := func(name string, f func(context.Context, erasureRequest) (any, error)) {
 		mux.HandleFunc("POST /v1/data/"+name, jsonHandler(func(r *http.Request) (any, error) {
-			var q forgetRequest
-			if _, _, err := ordered(r, &q); err != nil {
+			var q erasureRequest
+			if _, _, err := decodeOrder(r, &q); err != nil {
 				return nil, err
 			}
 			return f(r.Context(), q)
 		}))
 	}
 	handle("show",
-		func(ctx context.Context, q forgetRequest) (any, error) { return n.ShowOwner(ctx, q.Owner) })
+		func(ctx context.Context, q erasureRequest) (any, error) { return n.ShowOwner(ctx, q.Owner) })
 	handle("erase",
-		func(ctx context.Context, q forgetRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
-	handle("ownerless", func(ctx context.Context, q forgetRequest) (any, error) {
+		func(ctx context.Context, q erasureRequest) (any, error) { return n.EraseOwner(ctx, q.Owner) })
+	handle("ownerless", func(ctx context.Context, q erasureRequest) (any, error) {
 		return n.EraseOwnerless(ctx, q.Confirm)
 	})
-	handle("lift", func(ctx context.Context, q forgetRequest) (any, error) {
+	handle("lift", func(ctx context.Context, q erasureRequest) (any, error) {
 		return n.LiftTombstone(ctx, q.Owner, q.Earlier)
 	})
 	handle("erasures",
-		func(ctx context.Context, _ forgetRequest) (any, error) { return n.Erasures(ctx) })
-	handle("cancel", func(ctx context.Context, q forgetRequest) (any, error) {
+		func(ctx context.Context, _ erasureRequest) (any, error) { return n.Erasures(ctx) })
+	handle("cancel", func(ctx context.Context, q erasureRequest) (any, error) {
 		return n.CancelErasures(ctx, q.Orders)
 	})
 	handle("expire",
-		func(ctx context.Context, q forgetRequest) (any, error) { return n.Expire(ctx, q.Confirm) })
+		func(ctx context.Context, q erasureRequest) (any, error) { return n.Expire(ctx, q.Confirm) })
 }
 
-func askToForget[T any](
-	ctx context.Context, c *Controller, name string, q forgetRequest,
+func callErasure[T any](
+	ctx context.Context, c *Controller, name string, q erasureRequest,
 ) (out T, err error) {
 	body, err := json.Marshal(q)
 	if err == nil {
@@ -126,37 +126,37 @@ func askToForget[T any](
 
 // ShowOwner is Node.ShowOwner for a running node.
 func (c *Controller) ShowOwner(ctx context.Context, id string) (*store.Owned, error) {
-	return askToForget[*store.Owned](ctx, c, "show", forgetRequest{Owner: id})
+	return callErasure[*store.Owned](ctx, c, "show", erasureRequest{Owner: id})
 }
 
 // EraseOwner is Node.EraseOwner for a running node.
 func (c *Controller) EraseOwner(ctx context.Context, id string) (*store.Owned, error) {
-	return askToForget[*store.Owned](ctx, c, "erase", forgetRequest{Owner: id})
+	return callErasure[*store.Owned](ctx, c, "erase", erasureRequest{Owner: id})
 }
 
 // EraseOwnerless is Node.EraseOwnerless for a running node.
 func (c *Controller) EraseOwnerless(ctx context.Context, confirm bool) (*store.Owned, error) {
-	return askToForget[*store.Owned](ctx, c, "ownerless", forgetRequest{Confirm: confirm})
+	return callErasure[*store.Owned](ctx, c, "ownerless", erasureRequest{Confirm: confirm})
 }
 
 // LiftTombstone is Node.LiftTombstone for a running node.
 func (c *Controller) LiftTombstone(
 	ctx context.Context, id string, earlier bool,
 ) (*store.Tombstone, error) {
-	return askToForget[*store.Tombstone](ctx, c, "lift", forgetRequest{Owner: id, Earlier: earlier})
+	return callErasure[*store.Tombstone](ctx, c, "lift", erasureRequest{Owner: id, Earlier: earlier})
 }
 
 // Expire is Node.Expire for a running node.
 func (c *Controller) Expire(ctx context.Context, confirm bool) ([]store.Expiry, error) {
-	return askToForget[[]store.Expiry](ctx, c, "expire", forgetRequest{Confirm: confirm})
+	return callErasure[[]store.Expiry](ctx, c, "expire", erasureRequest{Confirm: confirm})
 }
 
 // Erasures is Node.Erasures for a running node.
 func (c *Controller) Erasures(ctx context.Context) ([]Erasure, error) {
-	return askToForget[[]Erasure](ctx, c, "erasures", forgetRequest{})
+	return callErasure[[]Erasure](ctx, c, "erasures", erasureRequest{})
 }
 
 // CancelErasures is Node.CancelErasures for a running node.
 func (c *Controller) CancelErasures(ctx context.Context, orders []uint64) ([]Erasure, error) {
-	return askToForget[[]Erasure](ctx, c, "cancel", forgetRequest{Orders: orders})
+	return callErasure[[]Erasure](ctx, c, "cancel", erasureRequest{Orders: orders})
 }

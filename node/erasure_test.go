@@ -67,9 +67,9 @@ func TestALyingCoordinatorErasesNothing(t *testing.T) {
 			o.Sign(p.Certify(role, o.By))
 			liar.order.Store(&choirv1.ProvenOrder{Proof: s.Prove(o, signers...).Encode(), Secret: secret})
 
-			defer n.keepRows(t.Context())()
+			defer n.startRetention(t.Context())()
 			defer n.followOrders(t.Context())()
-			n.orders.Hear(&choirv1.OrderNews{Count: 1, Last: 1})
+			n.orders.Notify(&choirv1.OrderNews{Count: 1, Last: 1})
 			for _, wait := range []time.Duration{time.Second, 20 * time.Minute} {
 				time.Sleep(wait)
 				synctest.Wait()

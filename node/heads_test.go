@@ -65,11 +65,11 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 		n.metrics.observe(n)
 		release := func(version uint64) bool {
 			f.log = f.log.Append(audit.Encode(f.Add(t, nodetest.Model(t, "toy", 1), version)))
-			return n.releases.Take(t.Context(), fedtest.Ref("toy", version))
+			return n.releases.Apply(t.Context(), fedtest.Ref("toy", version))
 		}
 		first := release(1)
 		early := f.log
-		if !first || !release(2) || n.schedule.Rests() != "" {
+		if !first || !release(2) || n.schedule.PauseReason() != "" {
 			t.Fatalf("one history: %s", p.Log)
 		}
 
@@ -87,7 +87,7 @@ func TestNodeRefusesTheOtherHistoryAndGoesOnServing(t *testing.T) {
 		if err != nil || !strings.Contains(status.Fork, "choir node head") || status.HeadRecords != 2 {
 			t.Errorf("status: %+v, %v", status, err)
 		}
-		if !n.request(nil).Resting ||
+		if !n.pollRequest(nil).Resting ||
 			n.worker.Do(t.Context(), p.StatisticsTask(f.Coordinators["c1"], "c1"), nil) ||
 			p.Log.Count("task not done", "choir node head") != 1 {
 			t.Error("the node trains")

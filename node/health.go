@@ -74,7 +74,7 @@ func (n *Node) ready() error {
 	if err := n.client.CheckReachable(); err != nil {
 		return err
 	}
-	if why := n.releaseTrouble(); why != nil {
+	if why := n.releaseError(); why != nil {
 		return fmt.Errorf("the node cannot take releases: %w", why)
 	}
 	return nil

@@ -8,14 +8,14 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// mostTableConditions bounds a poll.
-const mostTableConditions = 16
+// maxTableConditions bounds a poll.
+const maxTableConditions = 16
 
 // tableConditions says when each table took rows and refused a file. It reads only memory. Tables
 // that cannot be opened are left out; they are reported as damage.
 func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	tables, _ := n.tables.All()
-	for _, table := range tables[:min(len(tables), mostTableConditions)] {
+	for _, table := range tables[:min(len(tables), maxTableConditions)] {
 		r := table.ImportLog()
 		all = append(all, &choirv1.TableCondition{
 			Table:         table.Schema().Name,
@@ -30,8 +30,8 @@ func (n *Node) tableConditions() (all []*choirv1.TableCondition) {
 	return all
 }
 
-// takeRefusal records a file that a command refused before it could send it.
-func (n *Node) takeRefusal(r *http.Request) (any, error) {
+// handleRefusal records a file that a command refused before it could send it.
+func (n *Node) handleRefusal(r *http.Request) (any, error) {
 	table, err := n.tables.Find(tableOf(r))
 	if err != nil {
 		return nil, err

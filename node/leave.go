@@ -20,7 +20,7 @@ type Left = erasure.Note
 // Leave withdraws the node for good, whether it runs or not. Run then returns, and the node does
 // not start again. Close it and call FinishLeaving. After an error, Leave may be repeated.
 func (n *Node) Leave(ctx context.Context, how Leaving) error {
-	if err := n.budget.succession.MayKeep(); how.KeepRows && err != nil {
+	if err := n.budget.succession.CheckKeep(); how.KeepRows && err != nil {
 		return err
 	}
 	quit := n.quit.Load()
@@ -60,10 +60,10 @@ func FinishLeaving(ctx context.Context, dir string) (*Left, error) {
 	return erasure.FinishLeaving(ctx, dir)
 }
 
-// takeLeave handles POST /v1/leave.
-func (n *Node) takeLeave(r *http.Request) (any, error) {
+// handleLeave handles POST /v1/leave.
+func (n *Node) handleLeave(r *http.Request) (any, error) {
 	var how Leaving
-	if _, _, err := ordered(r, &how); err != nil {
+	if _, _, err := decodeOrder(r, &how); err != nil {
 		return nil, err
 	}
 	return struct{}{}, n.Leave(r.Context(), how)
@@ -71,7 +71,7 @@ func (n *Node) takeLeave(r *http.Request) (any, error) {
 
 // Leave is Node.Leave for a running node.
 func (c *Controller) Leave(ctx context.Context, how Leaving) error {
-	body, err := order(how, http.NoBody)
+	body, err := encodeOrder(how, http.NoBody)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func TestEagerNodeLeavesASilentCoordinator(t *testing.T) {
 		// Half a minute later it looks whether the first is back, without waiting for work there.
 		before, heard := len(two.All()), len(one.All())
 		halt.Stopped.Store(false)
-		time.Sleep(transport.FailureMemory + n.cfg.Poll + 2*time.Second)
+		time.Sleep(transport.FailureCooldown + n.cfg.Poll + 2*time.Second)
 		if later := one.All()[heard:]; len(later) == 0 || later[0].WaitMs != 0 {
 			t.Errorf("it does not look at once whether the one that failed is back: %v", later)
 		}

@@ -8,13 +8,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// liveMetrics collects the newest live quality of the models in use.
-type liveMetrics struct{ watch *livemetrics.Monitor }
+// liveMetricsCollector collects the newest live quality of the models in use.
+type liveMetricsCollector struct{ watch *livemetrics.Monitor }
 
 // Describe names no metrics in advance, which Prometheus allows.
-func (liveMetrics) Describe(chan<- *prometheus.Desc) {}
+func (liveMetricsCollector) Describe(chan<- *prometheus.Desc) {}
 
-func (m liveMetrics) Collect(out chan<- prometheus.Metric) {
+func (m liveMetricsCollector) Collect(out chan<- prometheus.Metric) {
 	set := func(name, help string, value *float64, labels prometheus.Labels) {
 		if value == nil {
 			return

@@ -286,7 +286,7 @@ func TestGuardUsedRoundAfterARestore(t *testing.T) {
 		next.end()
 
 		record := m.files("masks/*.used")[0]
-		fedtest.Lose(t, m.cfg.Dir, filepath.Join("masks", filepath.Base(record)))
+		fedtest.Corrupt(t, m.cfg.Dir, filepath.Join("masks", filepath.Base(record)))
 		c.restart(m)
 		task := c.task(6, 2, 1)
 		c.offer(task, m)
@@ -385,7 +385,7 @@ func TestGuardLostPayloadIsADropOut(t *testing.T) {
 			m.stop()
 		}
 		c.service.OnUpload = c.upload
-		fedtest.Flip(t, damaged.files("spool/*")[0])
+		fedtest.FlipBit(t, damaged.files("spool/*")[0])
 		c.forget(stepKeys)
 		grouped := proto.CloneOf(a.Task)
 		grouped.Grouped = true
@@ -416,7 +416,7 @@ func TestRestartWithoutAReceiptDeclines(t *testing.T) {
 		}
 		a, m := c.open(c.task(1, 1, 1), stepInput, all...), all[0]
 		m.stop()
-		fedtest.Flip(t, m.files("spool/*")[0])
+		fedtest.FlipBit(t, m.files("spool/*")[0])
 		c.change(func() { m.declines = nil })
 		c.restart(m)
 		time.Sleep(time.Second)
@@ -491,8 +491,8 @@ func TestGuardErasedRowsDropTheUpdate(t *testing.T) {
 			fedtest.Must(m.Store().Delete(imported.ID))
 		}
 		c.settle()
-		if d := c.declined(m, a.Task); d.GetReason() != defaultReason || m.sessions.Held("") != 0 {
-			t.Errorf("declined %v, holds %d bytes", d, m.sessions.Held(""))
+		if d := c.declined(m, a.Task); d.GetReason() != defaultReason || m.sessions.HeldBytes("") != 0 {
+			t.Errorf("declined %v, holds %d bytes", d, m.sessions.HeldBytes(""))
 		}
 		a.step(stepInput)
 		if a.survivors = a.all(stepInput).Senders(); a.survivors != 0b1110 {
@@ -673,7 +673,7 @@ func TestPollHidesRowsOfMaskedNodes(t *testing.T) {
 				fedtest.WithSettings(func(s *fedavg.Settings) { s.Privacy.Updates = fedavg.UpdatesMasked })(task)
 				n.worker.Decline(t.Context(), training.NewTask(task),
 					fmt.Errorf("%w", map[int]error{0: os.ErrInvalid, 200: model.ErrDiverged}[rows]))
-				polls = append(polls, n.request(nil))
+				polls = append(polls, n.pollRequest(nil))
 			})
 		}
 		if !proto.Equal(polls[0], polls[1]) {

@@ -229,7 +229,7 @@ func (c *puppet) upload(stream choirv1.Nodes_UploadServer) error {
 	payload := fedtest.Must(seal.DecryptUpdate(envelope, c.epoch)).Payload
 	at := slotOf(c.caller(stream.Context()).name, h.Key, stepInput)
 	c.change(func() { c.messages[at] = payload })
-	return stream.Send(fedtest.AnswerWith(fedtest.Must(c.outcome(&choirv1.OutcomeRequest{Update: h.Update}))))
+	return stream.Send(fedtest.OutcomeReply(fedtest.Must(c.outcome(&choirv1.OutcomeRequest{Update: h.Update}))))
 }
 
 func (c *puppet) outcome(r *choirv1.OutcomeRequest) (*choirv1.Outcome, error) {

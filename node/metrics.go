@@ -86,22 +86,22 @@ func (m *metrics) observe(n *Node) {
 		})
 	for _, part := range store.Parts() {
 		gauge("choir_node_rows", "Rows in the store, by part.", prometheus.Labels{"part": string(part)},
-			func() float64 { return float64(rowsOf(n.tables.List())[part]) })
+			func() float64 { return float64(countRows(n.tables.List())[part]) })
 	}
-	m.registry.MustRegister(liveMetrics{n.live})
-	m.registry.MustRegister(tableRows{n.tables, prometheus.NewDesc("choir_node_table_rows",
+	m.registry.MustRegister(liveMetricsCollector{n.live})
+	m.registry.MustRegister(rowCountCollector{n.tables, prometheus.NewDesc("choir_node_table_rows",
 		"Rows in the store, by table and part.", []string{"table", "part"}, nil)})
 }
 
-// tableRows collects the numbers of rows of the tables that exist at the moment.
-type tableRows struct {
+// rowCountCollector collects the numbers of rows of the tables that exist at the moment.
+type rowCountCollector struct {
 	tables *store.Tables
 	desc   *prometheus.Desc
 }
 
-func (t tableRows) Describe(out chan<- *prometheus.Desc) { out <- t.desc }
+func (t rowCountCollector) Describe(out chan<- *prometheus.Desc) { out <- t.desc }
 
-func (t tableRows) Collect(out chan<- prometheus.Metric) {
+func (t rowCountCollector) Collect(out chan<- prometheus.Metric) {
 	for _, table := range t.tables.List() {
 		for part, rows := range table.Rows {
 			m, err := prometheus.NewConstMetric(t.desc, prometheus.GaugeValue, float64(rows), table.Name,
@@ -113,13 +113,13 @@ func (t tableRows) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// startScraped serves metrics to collectors on other machines until the returned function is
+// startMetricsServer serves metrics to collectors on other machines until the returned function is
 // called.
-func (n *Node) startScraped() (stop func()) {
+func (n *Node) startMetricsServer() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if err := n.scraped.Serve(ctx); err != nil {
+		if err := n.metricsServer.Serve(ctx); err != nil {
 			n.deps.Log.Error("metrics are not served any more", "error", err)
 		}
 	})

@@ -66,7 +66,7 @@ type Node struct {
 	schedule *schedule.Schedule
 	trainer  *training.Trainer
 	cache    *blobs.Cache
-	encoders *encodercache.Keeper
+	encoders *encodercache.Cache
 	outbox   *outbox.Outbox
 	sessions *masking.Sessions
 	worker   *worker.Worker
@@ -76,12 +76,12 @@ type Node struct {
 	evaluator  *acceptance.Evaluator
 	releases   *releases.Follower
 	adapter    *personalize.Adapter
-	permission atomic.Pointer[permission]
+	permission atomic.Pointer[reportPermission]
 	live       *livemetrics.Monitor
 
-	metrics *metrics
-	health  *health        // nil without Health
-	scraped *scrape.Server // nil without Metrics
+	metrics       *metrics
+	health        *health        // nil without Health
+	metricsServer *scrape.Server // nil without Metrics
 
 	quit atomic.Pointer[context.CancelFunc] // ends Run; nil unless the node runs
 }
@@ -105,9 +105,9 @@ func New(cfg Config, deps Deps) (_ *Node, err error) {
 	}
 	n := &Node{cfg: cfg, deps: deps, box: box.Sub("identity"), metrics: newMetrics()}
 	if deps.Lab != nil {
-		n.env = simulated(deps.Lab, cfg.Name)
+		n.env = simulatedEnvironment(deps.Lab, cfg.Name)
 	} else {
-		n.env = deployed(func() time.Time { return n.deps.Now() }) // open replaces deps.Now
+		n.env = deployedEnvironment(func() time.Time { return n.deps.Now() }) // open replaces deps.Now
 	}
 	if n.id, err = identity.Load(cfg.Dir, n.box); err != nil {
 		return nil, err
@@ -172,5 +172,5 @@ func (n *Node) Close() error {
 	if n.health != nil {
 		errs = append(errs, inference.CloseListener(n.health.listener))
 	}
-	return errors.Join(append(errs, n.scraped.Close())...)
+	return errors.Join(append(errs, n.metricsServer.Close())...)
 }

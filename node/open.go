@@ -73,7 +73,7 @@ func (n *Node) openClient() error {
 	if err := n.id.OpenClock(n.cfg.Dir, n.box, n.deps.Now); err != nil {
 		return err
 	}
-	if n.id.Clock.IsDoubted() {
+	if n.id.Clock.IsSuspect() {
 		n.deps.Log.Warn("this machine's clock must be wrong; using a later time", "clock", n.deps.Now(),
 			"taken", n.id.Clock.Now())
 	}
@@ -92,8 +92,8 @@ func (n *Node) openClient() error {
 // openWitness reads the heads of the audit log that the node has seen.
 func (n *Node) openWitness() error {
 	n.witness = &witness.Witness{Log: n.deps.Log, Now: n.deps.Now, Roots: n.id.Roots.Lineage,
-		Roster: n.id.Roster.Latest, Ask: n.client.ProveHead, IsRevoked: n.client.IsRevoked,
-		Distrust: n.distrust}
+		Roster: n.id.Roster.Latest, ProveHead: n.client.ProveHead, IsRevoked: n.client.IsRevoked,
+		Distrust: n.damageToTrust}
 	return n.witness.Open(n.cfg.Dir)
 }
 
@@ -101,7 +101,7 @@ func (n *Node) openWitness() error {
 func (n *Node) openOrders() error {
 	n.orders = &orders.Follower{Node: n.id.Name, Key: n.id.Key, Log: n.deps.Log, Now: n.deps.Now,
 		Roots: n.id.Roots.Lineage, Roster: n.id.Roster.Latest, Sync: n.client.SyncOrders,
-		Committed: n.witness.Verify, Obey: map[string]orders.Handler{}}
+		Committed: n.witness.Verify, Handlers: map[string]orders.Handler{}}
 
 	return n.orders.Open(n.cfg.Dir, n.box)
 }
@@ -118,19 +118,19 @@ func (n *Node) openTrainer(dataKey *seal.Box, limits examples.Budget) (err error
 	n.trainer = w
 	n.openEncoders(w.Examples)
 	w.Encoders = n.encoders
-	w.Columns = columncheck.Open(n.cfg.Dir, n.box, n.tables, n.withholds, n.deps.Log)
+	w.Columns = columncheck.Open(n.cfg.Dir, n.box, n.tables, n.withholdsMetrics, n.deps.Log)
 	if w.Ledger, err = budget.OpenLedger(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
 	w.Ledger.HoldIfLost(n.id.Name, n.id.Public(), dp.DayOf(n.deps.Now()),
 		outbox.HasSentNoised(n.cfg.Dir))
 	if !n.env.durable {
-		if err := w.Ledger.KeepNoSpare(); err != nil {
+		if err := w.Ledger.DisableMirror(); err != nil {
 			return err
 		}
 	}
 	n.budget = newBudget(n.id, w.Ledger, w.Policy, n.tables, n.deps.Now)
-	n.budget.ask = n.askSuccession
+	n.budget.sendClaim = n.sendClaim
 	w.StrategyState, err = training.OpenStrategyState(filepath.Join(n.cfg.Dir, "carry"),
 		dataKey.Sub("carry"))
 	if err != nil {
@@ -156,7 +156,7 @@ func (n *Node) openOutbox(dataKey *seal.Box) (err error) {
 		return err
 	}
 	n.trainer.Ledger.SentPlain = n.outbox.Journal.PlainJobs
-	n.trainer.Ledger.Answered = n.outbox.Journal.QueryNames
+	n.trainer.Ledger.AnsweredQueries = n.outbox.Journal.QueryNames
 	return nil
 }
 
@@ -168,8 +168,8 @@ func (n *Node) openServer(limits examples.Budget) (err error) {
 	n.server, err = inference.New(n.cfg.server(), inference.Deps{Log: n.deps.Log, Now: n.deps.Now,
 		Rand: n.deps.Rand, Tables: n.tables, Metrics: n.metrics.predictions,
 		Replies: n.deps.Replies, Listener: n.deps.Listener, NeedKeys: n.cfg.rules().NeedsKeys(),
-		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RememberedBytes(),
-		RequestBytes: limits.RequestBytes(), Personal: n.adjustment, Encode: n.encoders.Put})
+		HistoryRows: limits.HistoryRows(), RememberedBytes: limits.RecentPredictionBytes(),
+		RequestBytes: limits.RequestBytes(), Personal: n.personalAdjuster, Encode: n.encoders.EncodeRows})
 	if err != nil {
 		return err
 	}
@@ -195,10 +195,10 @@ func (n *Node) openReleases() {
 		releases.Deps{
 			Server: n.server, Client: n.client, Witness: n.witness, Recalls: n.orders.Recalls,
 			Cache: n.cache, Trainer: n.trainer, Evaluator: n.evaluator,
-			Rests: func() bool { return n.schedule.Rests() != "" }, MayReport: n.mayReportRelease,
+			Paused: func() bool { return n.schedule.PauseReason() != "" }, MayReport: n.mayReportRelease,
 			Log: n.deps.Log, Refusals: n.metrics.refusedReleases, Released: n.deps.Observe.Released,
 		})
-	n.orders.Obey[audit.OrderRecall] = n.releases.ObeyRecall
+	n.orders.Handlers[audit.OrderRecall] = n.releases.HandleRecall
 }
 
 // connectWorker joins the parts through which a task passes.
@@ -207,12 +207,12 @@ func (n *Node) connectWorker() {
 		Now: n.deps.Now, Fork: n.witness.Fork, Damage: n.damageToTraining}
 	progress := &worker.Progress{}
 	fetcher := &blobs.Fetcher{Cache: n.cache, Client: n.client, Releases: n.releases,
-		Progress: progress, Fits: n.trainer.CheckFile, Log: n.deps.Log, KeepAll: n.env.keepAllBlobs}
+		Progress: progress, CheckSize: n.trainer.CheckFile, Log: n.deps.Log, KeepAll: n.env.keepAllBlobs}
 	n.worker = &worker.Worker{
 		Trainer: n.trainer, Fetcher: fetcher, Outbox: n.outbox, Schedule: n.schedule,
 		Progress: progress, Metrics: n.metrics.tasks, Log: n.deps.Log, Now: n.deps.Now,
-		ReportUnfit: n.env.reportUnfit,
-		LastLines:   worker.LastLines{Share: n.deps.Trainer.ShareErrors, Allowed: n.mayTellOfRows},
+		ReportUnfit:  n.env.reportUnfit,
+		ErrorSharing: worker.ErrorSharing{Share: n.deps.Trainer.ShareErrors, Allowed: n.mayReportDataMetrics},
 		Observe: worker.Observer{Holding: n.deps.Observe.Holding, Masked: n.deps.Observe.Masked,
 			Done: func(job *training.Spec) { n.evaluator.RememberJob(job.JobSpec, job.Declared) }},
 	}
@@ -231,23 +231,23 @@ func (n *Node) connectAdapter() {
 			Protects: n.cfg.rules().Protects()},
 		personalize.Deps{Server: n.server, Evaluator: n.evaluator, Schedule: n.schedule,
 			Now: n.deps.Now, Log: n.deps.Log})
-	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Tidy
+	n.evaluator.Personal, n.releases.Changed = n.adapter.Of, n.adapter.Prune
 }
 
 // openErasure sets the tables' clocks, and joins the parts of the node that hold something of the
 // rows. machine is the machine's own clock.
 func (n *Node) openErasure(machine func() time.Time) error {
 	n.eraser = &erasure.Eraser{Tables: n.tables, Server: n.server, Log: n.deps.Log, Now: n.deps.Now,
-		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.Held("") > 0 },
+		Busy:      func() bool { return n.trainer.IsBusy() || n.sessions.HeldBytes("") > 0 },
 		DropState: n.trainer.StrategyState.DropAll, DropPersonal: n.adapter.Suspend,
 		TrainerData: n.trainer.Programs.MayReadOwnData()}
 	n.erasures = &erasure.Queue{Config: n.cfg.Erasures, Rows: n.eraser, Log: n.deps.Log,
 		Confirm: n.orders.Confirm}
-	n.orders.Obey[audit.OrderErase] = n.erasures.Take
+	n.orders.Handlers[audit.OrderErase] = n.erasures.Enqueue
 	if err := n.erasures.Open(n.cfg.Dir, n.box); err != nil {
 		return err
 	}
-	n.orders.Retake(n.erasures.Has)
+	n.orders.Refetch(n.erasures.Has)
 	n.erasures.Incomplete.Store(n.orders.Behind() != nil)
 	n.orders.CaughtUp = n.erasures.Complete
 	return n.tables.SetKeep(store.Keep{All: n.cfg.Keep, Tables: n.deps.KeepTables, Now: n.deps.Now,
@@ -264,6 +264,6 @@ func (n *Node) openMonitoring() (err error) {
 			return err
 		}
 	}
-	n.scraped, err = scrape.Listen(n.cfg.Metrics, n.metrics.registry, seal.ReadPrivate)
+	n.metricsServer, err = scrape.Listen(n.cfg.Metrics, n.metrics.registry, seal.ReadPrivate)
 	return err
 }

@@ -100,7 +100,7 @@ func (s *recallScene) hearFor(d time.Duration) {
 	defer s.n.releases.Start(s.T.Context())()
 	defer s.n.followOrders(s.T.Context())()
 	for range d / (30 * time.Second) {
-		s.n.orders.Hear(oneOrder)
+		s.n.orders.Notify(oneOrder)
 		time.Sleep(30 * time.Second)
 	}
 }
@@ -203,14 +203,14 @@ func TestRecallPassesALiarAndLasts(t *testing.T) {
 		n.releases.FinishRecalls()
 		n.releases.LoadSaved()
 		s.Releases["toy"] = again
-		if !n.releases.Take(t.Context(), fedtest.Ref("toy", 2)) {
+		if !n.releases.Apply(t.Context(), fedtest.Ref("toy", 2)) {
 			t.Errorf("release 2 is not refused for good: %s", s.Log)
 		}
 		if _, err := os.Stat(releaseFile(n)); err == nil || len(n.server.InUse()) > 0 {
 			t.Errorf("serves %v; its file: %v", n.server.InUse(), err)
 		}
 		s.Releases["toy"] = next
-		n.releases.Take(t.Context(), fedtest.Ref("toy", 3))
+		n.releases.Apply(t.Context(), fedtest.Ref("toy", 3))
 		serves(t, n, nodetest.Model(t, "toy", 2), 3)
 	})
 }
@@ -228,12 +228,12 @@ func TestRecallInterruptsADownload(t *testing.T) {
 			return stream.Context().Err()
 		}
 		s.Serve("slow", s.Coordinators["c1"], s.Root, slow)
-		s.n.client.TakeAdvice([]*choirv1.UploadAddress{{Address: "slow"}})
+		s.n.client.PreferAdvised([]*choirv1.UploadAddress{{Address: "slow"}})
 		defer s.n.releases.Start(t.Context())()
 		defer s.n.followOrders(t.Context())()
-		s.n.releases.Hear(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}})
+		s.n.releases.HandlePollReply(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", 2)}})
 		synctest.Wait()
-		s.n.orders.Hear(oneOrder)
+		s.n.orders.Notify(oneOrder)
 		synctest.Wait()
 		if _, confirmed := slow.Orders.(*orderDesk).seen(); len(confirmed) != 1 ||
 			len(s.n.server.InUse()) > 0 {

@@ -17,31 +17,31 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// request returns a poll request with the node's state.
-func (n *Node) request(finished []*choirv1.RoundKey) *choirv1.PollRequest {
-	req := n.requestDuringTask(finished)
+// pollRequest returns a poll request with the node's state.
+func (n *Node) pollRequest(finished []*choirv1.RoundKey) *choirv1.PollRequest {
+	req := n.pollRequestDuringTask(finished)
 	n.worker.AddToPoll(req)
-	req.Keeps = n.keeps()
+	req.Keeps = n.jobsWithState()
 	return req
 }
 
-// keeps returns the jobs of which the node keeps something.
-func (n *Node) keeps() []string {
+// jobsWithState returns the jobs of which the node keeps something.
+func (n *Node) jobsWithState() []string {
 	jobs := slices.Concat(n.cache.Jobs(), n.trainer.Columns.Running(), n.encoders.Jobs())
 	slices.Sort(jobs)
 	return slices.Compact(jobs)
 }
 
-// requestDuringTask returns a request without the state that a task changes.
-func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
+// pollRequestDuringTask returns a request without the state that a task changes.
+func (n *Node) pollRequestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequest {
 	req := &choirv1.PollRequest{
 		Finished: finished, WaitMs: uint64(n.cfg.Poll.Milliseconds()), Versions: n.releases.Versions(),
-		Resting: n.schedule.Rests() != "", Protocol: protocol.Current,
+		Resting: n.schedule.PauseReason() != "", Protocol: protocol.Current,
 		Serving: n.releases.CanarySums(), Report: n.report(), Condition: n.condition(),
-		Declined: n.sessions.Declines(), LastOrder: n.orders.LastHeard(),
+		Declined: n.sessions.Declines(), LastOrder: n.orders.LastAnnounced(),
 	}
 	req.Roster = n.member.KnownRoster()
-	if len(req.Versions) > 0 && !n.permission.Load().holds() { // the full report needs a reply first
+	if len(req.Versions) > 0 && !n.permission.Load().isValid() { // the full report needs a reply first
 		req.WaitMs = uint64(minPoll.Milliseconds())
 	}
 	if len(finished) > 0 {
@@ -52,11 +52,11 @@ func (n *Node) requestDuringTask(finished []*choirv1.RoundKey) *choirv1.PollRequ
 
 // poll asks for work until there is an answer, the request is no longer true, or ctx ends. In the
 // last two cases it returns nil.
-func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *answeredPoll {
+func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *pollResult {
 	current, cancel := n.beforePoll(ctx)
 	defer cancel()
-	req := n.request(finished)
-	if n.sessions.Upload() != nil { // it came before the poll could be ended
+	req := n.pollRequest(finished)
+	if n.sessions.NextUpload() != nil { // it came before the poll could be ended
 		return nil
 	}
 	current, stop := n.worker.UntilDataChange(current, req.Unfit)
@@ -65,14 +65,14 @@ func (n *Node) poll(ctx context.Context, finished []*choirv1.RoundKey) *answered
 	if err != nil {
 		return nil
 	}
-	n.worker.PollAnswered()
-	n.hear(ctx, req, reply)
-	return &answeredPoll{req, reply}
+	n.worker.AckPoll()
+	n.handlePollReply(ctx, req, reply)
+	return &pollResult{req, reply}
 }
 
-// forgetEnded removes the kept blobs of jobs that have ended. While the node has a release to take
+// dropEndedJobs removes the kept blobs of jobs that have ended. While the node has a release to take
 // it waits, because that is usually one of the candidates.
-func (n *Node) forgetEnded(req *choirv1.PollRequest, reply *choirv1.PollReply) {
+func (n *Node) dropEndedJobs(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 	if n.releases.HasQueued() {
 		return
 	}
@@ -91,18 +91,18 @@ func (n *Node) forgetEnded(req *choirv1.PollRequest, reply *choirv1.PollReply) {
 func (n *Node) beforePoll(ctx context.Context) (context.Context, context.CancelFunc) {
 	n.member.RenewIfDue(ctx)
 	n.member.WarnOfRootExpiry()
-	due := max(n.member.RenewalDue().Sub(n.deps.Now()), n.client.Patience(time.Second))
+	due := max(n.member.RenewalDue().Sub(n.deps.Now()), n.client.Timeout(time.Second))
 	ctx, cancel := context.WithTimeout(ctx, due)
-	n.releases.OnNews(cancel)
-	n.sessions.OnNews(cancel)
+	n.releases.OnChange(cancel)
+	n.sessions.OnPending(cancel)
 	release := context.AfterFunc(n.schedule.Unchanged(), cancel)
 	return ctx, func() { release(); cancel() }
 }
 
-// hear takes what a reply says apart from tasks.
-func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply) {
-	n.sessions.Heard(req.Declined)
-	n.hearPermission(req, reply)
+// handlePollReply takes what a reply says apart from tasks.
+func (n *Node) handlePollReply(ctx context.Context, req *choirv1.PollRequest, reply *choirv1.PollReply) {
+	n.sessions.AckDeclines(req.Declined)
+	n.updatePermission(req, reply)
 	for _, e := range reply.Ended {
 		outcome := OutcomeUncounted
 		if e.Closed {
@@ -112,41 +112,41 @@ func (n *Node) hear(ctx context.Context, req *choirv1.PollRequest, reply *choirv
 	}
 	n.member.UpdateRoster(ctx, reply)
 	n.officers.Update(reply.Officers)
-	n.trainer.AllowFigures(reply.Figures)
-	n.orders.Hear(reply.Orders)
-	n.witness.Hear(reply.Head)
-	n.client.TakeAdvice(reply.Addresses)
-	n.releases.Hear(req.Versions, reply)
+	n.trainer.AllowMetrics(reply.Figures)
+	n.orders.Notify(reply.Orders)
+	n.witness.Notify(reply.Head)
+	n.client.PreferAdvised(reply.Addresses)
+	n.releases.HandlePollReply(req.Versions, reply)
 	known := func(r *choirv1.ReleaseRef) bool { return r.Version <= req.Versions[r.Model] }
 	if slices.ContainsFunc(reply.Releases, known) { // a faulty coordinator would repeat it at once
 		reply.ComeBackMs = max(reply.ComeBackMs, uint64(n.cfg.Poll.Milliseconds()))
 	}
 }
 
-// rest waits after a poll without finished work, unless something must be sent: a round may wait
+// waitIdle waits after a poll without finished work, unless something must be sent: a round may wait
 // for a decline, a masked update or the node's new mode.
-func (n *Node) rest(ctx, sameMode context.Context, reply *choirv1.PollReply) {
+func (n *Node) waitIdle(ctx, sameMode context.Context, reply *choirv1.PollReply) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(sameMode, cancel)()
-	n.sessions.OnNews(cancel)
-	if !n.worker.HasNews() {
-		_ = pause.For(ctx, idle(reply)) // the caller checks its own context
+	n.sessions.OnPending(cancel)
+	if !n.worker.HasPending() {
+		_ = pause.For(ctx, idleDelay(reply)) // the caller checks its own context
 	}
 }
 
-// idle returns how long to wait after a poll without finished work: as long as the coordinator
-// asked, but at least transport.FirstBackoff, so that the node does not spin.
-func idle(reply *choirv1.PollReply) time.Duration {
-	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, transport.FirstBackoff)
+// idleDelay returns how long to wait after a poll without finished work: as long as the coordinator
+// asked, but at least transport.MinBackoff, so that the node does not spin.
+func idleDelay(reply *choirv1.PollReply) time.Duration {
+	return max(time.Duration(min(reply.ComeBackMs, 30_000))*time.Millisecond, transport.MinBackoff)
 }
 
 // report returns what operators see of the node.
 func (n *Node) report() *choirv1.NodeReport {
 	r := &choirv1.NodeReport{Version: n.deps.Version, Predicts: n.server != nil,
 		Models: n.modelReports(), Damage: n.publicDamage(),
-		Mended: len(sealedfile.Repairs(n.cfg.Dir)) > 0, OddColumns: n.oddColumns()}
-	if why := n.releaseTrouble(); why != nil {
+		Mended: len(sealedfile.Repairs(n.cfg.Dir)) > 0, OddColumns: n.outlierColumns()}
+	if why := n.releaseError(); why != nil {
 		r.Trouble, r.TroubleCause = reasonpb.Encode(why.Public)
 	}
 	if n.witness.Fork() != "" {
@@ -158,7 +158,7 @@ func (n *Node) report() *choirv1.NodeReport {
 	return r
 }
 
-// releaseTrouble explains why the node cannot take releases, nil if it can.
-func (n *Node) releaseTrouble() *refusal.Error {
-	return cmp.Or(n.damageToReleases(), n.member.Trouble(), n.releases.Trouble())
+// releaseError explains why the node cannot take releases, nil if it can.
+func (n *Node) releaseError() *refusal.Error {
+	return cmp.Or(n.damageToReleases(), n.member.Err(), n.releases.Err())
 }

@@ -32,9 +32,9 @@ func TestAnEndedJobIsNotFollowedForEver(t *testing.T) {
 		}
 		watch.Follow(t.Context(), job, nil)
 		want(8, 1)
-		req := n.request(nil)
-		n.forgetEnded(req, &choirv1.PollReply{Forget: req.Keeps})
-		if keeps := n.request(nil).Keeps; len(keeps) > 0 {
+		req := n.pollRequest(nil)
+		n.dropEndedJobs(req, &choirv1.PollReply{Forget: req.Keeps})
+		if keeps := n.pollRequest(nil).Keeps; len(keeps) > 0 {
 			t.Errorf("it asks again about %v", keeps)
 		}
 		want(6, 1)

@@ -63,18 +63,18 @@ func TestReadyWhileCoordinatorsAnswer(t *testing.T) {
 		time.Sleep(n.cfg.Poll + time.Second)
 		wants("all are away", "no coordinator answers: ")
 		down.Store(false)
-		time.Sleep(2 * transport.LastBackoff)
+		time.Sleep(2 * transport.MaxInitialBackoff)
 		wants("one is back", "")
 		down.Store(true)
 		revoked.Store(true)
-		time.Sleep(n.cfg.Poll + transport.MembershipAgain)
+		time.Sleep(n.cfg.Poll + transport.MembershipRetry)
 		wants("revoked", "under another name, with an empty directory and a new token")
 		if !errors.Is(n.ready(), seal.ErrRevoked) ||
 			p.Log.Count("level=ERROR", "can no longer take part") != 1 {
 			t.Errorf("said: %v", p.Log.Count("level=ERROR"))
 		}
 		before := calls.Load()
-		time.Sleep(10 * transport.ExcludedAgain)
+		time.Sleep(10 * transport.ExcludedPollInterval)
 		if made := calls.Load() - before; made > 22 || p.Log.Count("level=ERROR") != 1 {
 			t.Errorf("a revoked node called %d times in ten minutes", made)
 		}

@@ -82,14 +82,14 @@ func (s *shop) start() *Node {
 func (s *shop) release(t *testing.T, n *Node, m *model.Model, version uint64) {
 	t.Helper()
 	s.Add(t, m, version)
-	if !n.releases.Take(t.Context(), fedtest.Ref("toy", version)) {
+	if !n.releases.Apply(t.Context(), fedtest.Ref("toy", version)) {
 		t.Errorf("release %d is fetched again: %s", version, s.p.Log)
 	}
 }
 
 // offer lets a node hear of a release and try it. It needs virtual time.
 func (s *shop) offer(t *testing.T, n *Node, version uint64) {
-	n.releases.Hear(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
+	n.releases.HandlePollReply(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
 		version)},
 		Canaries: s.canaries})
 	defer n.releases.Start(t.Context())()
@@ -116,7 +116,7 @@ func TestNotReadyWithoutReleases(t *testing.T) {
 		}
 		nodetest.WantError(t, n.ready(), "cannot take releases: release 2 of toy")
 		serves(t, n, good, 1)
-		n.hear(t.Context(), n.request(nil), &choirv1.PollReply{})
+		n.handlePollReply(t.Context(), n.pollRequest(nil), &choirv1.PollReply{})
 		if n.ready() != nil {
 			t.Error(n.ready())
 		}
@@ -124,7 +124,7 @@ func TestNotReadyWithoutReleases(t *testing.T) {
 }
 
 func afterPrivateJob(w *training.Trainer) {
-	err := w.Ledger.Change(func(p *budget.Portable) error {
+	err := w.Ledger.Change(func(p *budget.Snapshot) error {
 		p.Jobs = map[string]budget.JobAccount{"old": {Model: "other"}}
 		return nil
 	})
@@ -147,7 +147,7 @@ func TestPollHidesRowsAfterAnyPrivateJob(t *testing.T) {
 			afterPrivateJob(n.trainer)
 			s.canaries = []*choirv1.ReleaseRef{{Model: "toy", Version: 2}}
 			s.offer(t, n, 2)
-			polls = append(polls, n.request(nil))
+			polls = append(polls, n.pollRequest(nil))
 		})
 	}
 	if !proto.Equal(polls[0], polls[1]) {

@@ -33,7 +33,7 @@ func (n *Node) shorten(t *testing.T, p *testFederation, life time.Duration) {
 	chain, err := p.Issuer("c1").CertifyNode(n.id.Name, fedtest.Public(n.id.Key), time.Now(), life)
 	if err == nil {
 		n.id.Chain = chain
-		n.client.Certify(chain)
+		n.client.SetCertificate(chain)
 		err = n.id.Save(n.cfg.Dir, n.box)
 	}
 	if err != nil {

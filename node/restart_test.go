@@ -50,7 +50,7 @@ func TestSameBytesAfterARestart(t *testing.T) {
 			digests = append(digests, [32]byte(h.Update))
 			select {
 			case <-answered:
-				return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+				return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c1",
 					fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 			default:
 				return status.Error(codes.Unavailable, "the leader is gone")

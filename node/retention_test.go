@@ -26,7 +26,7 @@ func TestRunningNodeExpiresRowsByItsOwnClock(t *testing.T) {
 			d.Now = func() time.Time { return time.Now().Add(time.Duration(jump.Load())) }
 		}, "c1")
 		table := fedtest.Customers(t, n.tables, 239, 200, 10, 5, 1)
-		defer n.keepRows(context.Background())()
+		defer n.startRetention(context.Background())()
 		after := func(wait time.Duration, visible, hidden int) {
 			t.Helper()
 			time.Sleep(wait)
@@ -46,7 +46,7 @@ func TestRunningNodeExpiresRowsByItsOwnClock(t *testing.T) {
 		after(time.Minute, 3, 1)
 		jump.Store(0)
 		after(time.Minute, 4, 0)
-		if err := n.id.Clock.Borrow(time.Now().Add(50 * time.Hour)); err != nil {
+		if err := n.id.Clock.Sync(time.Now().Add(50 * time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		after(3*time.Hour, 3, 1)

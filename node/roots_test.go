@@ -81,9 +81,9 @@ func TestNodeLearnsTheRoots(t *testing.T) {
 	if err := again.handshake(t, p, "c1"); err != nil {
 		t.Errorf("a coordinator of the newest root: %v", err)
 	}
-	fedtest.Lose(t, dir, "roots")
+	fedtest.Corrupt(t, dir, "roots")
 	_ = again.Close()
-	nodetest.WantError(t, p.node(dir, nil, "c1").releaseTrouble(), "roots is damaged", "new token")
+	nodetest.WantError(t, p.node(dir, nil, "c1").releaseError(), "roots is damaged", "new token")
 }
 
 // A node does not learn a foreign root, whatever certificates come with it.

@@ -41,7 +41,7 @@ func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := newTestFederation(t, "test")
-			old, now := p.Crew(), p.Crew()
+			old, now := p.CoordinatorCreds(), p.CoordinatorCreds()
 			for name := range strings.FieldsSeq(x.known) {
 				now[name] = old[name]
 			}
@@ -63,8 +63,8 @@ func TestNodeThatRefusesARosterIsQuiet(t *testing.T) {
 			}
 			got := line.Traffic()
 			t.Logf("%s: %+v", name, got)
-			if got.Up+got.Down > 3e6 || n.member.Trouble() == nil {
-				t.Errorf("%s: want at most 3 MB and a reason; it has %v", name, n.member.Trouble())
+			if got.Up+got.Down > 3e6 || n.member.Err() == nil {
+				t.Errorf("%s: want at most 3 MB and a reason; it has %v", name, n.member.Err())
 			}
 		})
 	}

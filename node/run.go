@@ -29,13 +29,13 @@ func (n *Node) Run(ctx context.Context) error {
 	n.quit.Store(&quit)
 	defer n.quit.Store(nil)
 	defer context.AfterFunc(ctx, n.trainer.Programs.StopStarting)()
-	defer n.env.keepRows(n, ctx)()
-	n.releases.MendVersions()
+	defer n.env.startRetention(n, ctx)()
+	n.releases.RepairVersions()
 	n.releases.FinishRecalls()
 	if !n.orders.LacksRecalls() { // otherwise it takes the releases anew once it has them
 		n.releases.LoadSaved()
 	}
-	defer n.keepEncoders(ctx)()
+	defer n.startEncoderCache(ctx)()
 	n.adapter.Load()
 	n.logDamage()
 	stop, err := n.serveAll()
@@ -52,30 +52,30 @@ func (n *Node) Run(ctx context.Context) error {
 	n.client.OnPollFailure = transport.PollFailure{Recover: n.member.RenewIfDue,
 		IsStranded: n.member.IsStranded, Revoked: n.orders.Inquire}
 	n.member.RenewIfDue(ctx)
-	defer n.settleClaims(ctx)()
+	defer n.startClaims(ctx)()
 	stopSessions := n.sessions.Start(ctx)
-	finished, err := n.takeTasks(ctx)
+	finished, err := n.runTasks(ctx)
 	stopSessions()
 	if err != nil {
 		return fmt.Errorf("run node %s: %w", n.id.Name, err)
 	}
-	n.env.sayGoodbye(n, ctx, finished)
+	n.env.announceShutdown(n, ctx, finished)
 	return nil
 }
 
-// takeTasks polls and works until ctx ends. It returns the last finished attempt of each job.
-func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ error) {
+// runTasks polls and works until ctx ends. It returns the last finished attempt of each job.
+func (n *Node) runTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ error) {
 	if err := n.worker.Start(ctx); err != nil {
 		return nil, err
 	}
 	// coordinators that replay their log offer old rounds again
 	finished = n.outbox.Journal.Finished(n.id.Root.NotBefore)
 	queries := n.outbox.Journal.Queries()
-	var next *answeredPoll // made during the last task
+	var next *pollResult // made during the last task
 	for ctx.Err() == nil {
 		p := next
-		next, finished = nil, queries.Forget(finished, n.deps.Now())
-		if t := n.sessions.Upload(); t != nil {
+		next, finished = nil, queries.Expire(finished, n.deps.Now())
+		if t := n.sessions.NextUpload(); t != nil {
 			n.work(ctx, t, finished)
 			n.sessions.Uploaded(t)
 			continue
@@ -88,14 +88,14 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 			continue
 		}
 		reply := p.reply
-		n.forgetEnded(p.req, reply)
+		n.dropEndedJobs(p.req, reply)
 		if err := n.worker.SettleStrategyState(reply.Ended); store.IsDiskFull(err) {
 			// coordinators report the end of the attempt again
 			n.deps.Log.Warn("state of a strategy not saved", "error", err)
 		} else if err != nil {
 			return nil, err
 		}
-		n.worker.SettleDoubts(reply.Task)
+		n.worker.DeclineUnconfirmed(reply.Task)
 		busy := false
 		if reply.Task != nil {
 			finished = outbox.Finish(finished, reply.Task.Key)
@@ -107,7 +107,7 @@ func (n *Node) takeTasks(ctx context.Context) (finished []*choirv1.RoundKey, _ e
 			release()
 		}
 		if !busy {
-			n.rest(ctx, sameMode, reply)
+			n.waitIdle(ctx, sameMode, reply)
 		}
 	}
 	return finished, nil
@@ -133,8 +133,8 @@ func (n *Node) serveAll() (stop func(), err error) {
 	if n.health != nil {
 		stops = append(stops, n.health.start(n.deps.Log))
 	}
-	if n.scraped != nil {
-		stops = append(stops, n.startScraped())
+	if n.metricsServer != nil {
+		stops = append(stops, n.startMetricsServer())
 	}
 	return func() {
 		for _, stop := range stops {
@@ -143,10 +143,10 @@ func (n *Node) serveAll() (stop func(), err error) {
 	}, nil
 }
 
-// sayGoodbye tells a coordinator that the node stops, so that no round waits for it, unless it has
+// announceShutdown tells a coordinator that the node stops, so that no round waits for it, unless it has
 // a slow transfer to resume.
-func (n *Node) sayGoodbye(ctx context.Context, finished []*choirv1.RoundKey) {
-	req := n.request(finished)
+func (n *Node) announceShutdown(ctx context.Context, finished []*choirv1.RoundKey) {
+	req := n.pollRequest(finished)
 	req.WaitMs, req.Leaving, req.Working = 0, true, n.worker.Interrupted()
 	req.Resting = true // for older coordinators, which do not know Leaving
 	n.client.Goodbye(context.WithoutCancel(ctx), req)
@@ -173,7 +173,7 @@ func (n *Node) startBackground(ctx context.Context) (stop func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() { n.scrub(ctx) })
 	wg.Go(func() { n.trainer.Examples.Backlog.Run(ctx, n.schedule) })
-	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.Rests() != "" }) })
+	wg.Go(func() { n.trainer.Columns.Run(ctx, func() bool { return n.schedule.PauseReason() != "" }) })
 	if n.server != nil {
 		wg.Go(func() { n.adapter.Run(ctx) })
 		wg.Go(func() { n.live.Run(ctx) })

@@ -56,7 +56,7 @@ func TestRunSurvivesBadReplies(t *testing.T) {
 				return err
 			}
 			sent++
-			return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+			return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c1",
 				fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 		}
 		n := p.node(dir, nil, "c1")
@@ -92,10 +92,10 @@ func TestReleasesArePassedWithoutAServer(t *testing.T) {
 	t.Parallel()
 	n := newTestFederation(t, "test").node(t.TempDir(), nil, "c1")
 	for _, version := range []uint64{1, 2} {
-		n.hear(t.Context(), n.request(nil),
+		n.handlePollReply(t.Context(), n.pollRequest(nil),
 			&choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy", version)}})
-		if n.request(nil).Versions["toy"] != version {
-			t.Errorf("release %d: the next poll says %v", version, n.request(nil).Versions)
+		if n.pollRequest(nil).Versions["toy"] != version {
+			t.Errorf("release %d: the next poll says %v", version, n.pollRequest(nil).Versions)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	scrubEvery = 24 * time.Hour // how often the whole store is read
+	scrubInterval = 24 * time.Hour // how often the whole store is read
 	// how often to check whether a scrub is due, because the clock may change
-	scrubLook = 10 * time.Minute
+	scrubCheckInterval = 10 * time.Minute
 )
 
 // scrub reads all tables after the start and then once a day, to find damage before a round
@@ -19,7 +19,7 @@ const (
 func (n *Node) scrub(ctx context.Context) {
 	var last time.Time
 	for ctx.Err() == nil {
-		if now := n.deps.Now(); now.Sub(last) >= scrubEvery || now.Before(last) {
+		if now := n.deps.Now(); now.Sub(last) >= scrubInterval || now.Before(last) {
 			last = now
 			all, _ := n.tables.All() // Damage names those that are not open
 			for _, table := range all {
@@ -31,6 +31,6 @@ func (n *Node) scrub(ctx context.Context) {
 				n.deps.Log.Error("damage in the store", slog.String("reason", why))
 			}
 		}
-		_ = pause.For(ctx, scrubLook) // ctx ends the loop
+		_ = pause.For(ctx, scrubCheckInterval) // ctx ends the loop
 	}
 }

@@ -25,8 +25,8 @@ func (n *Node) servedSchemas() (all []*schemas.Schema) {
 	return all
 }
 
-// adjustment returns what makes the outputs of a release in use personal, or nil.
-func (n *Node) adjustment(release *model.Model) func([]schemas.Row, []float32) {
+// personalAdjuster returns what makes the outputs of a release in use personal, or nil.
+func (n *Node) personalAdjuster(release *model.Model) func([]schemas.Row, []float32) {
 	if own := n.adapter.Of(release); own != nil {
 		return own.Adjust
 	}

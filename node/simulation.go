@@ -65,10 +65,10 @@ type environment struct {
 	enterStep func(round uint64, step string) error
 
 	// work is Node.work.
-	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *answeredPoll)
-	// keepRows and startBackground look after the node's rows until stop is called.
-	keepRows, startBackground func(n *Node, ctx context.Context) (stop func())
-	sayGoodbye                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
+	work func(*Node, context.Context, *choirv1.Task, []*choirv1.RoundKey) (bool, *pollResult)
+	// startRetention and startBackground look after the node's rows until stop is called.
+	startRetention, startBackground func(n *Node, ctx context.Context) (stop func())
+	announceShutdown                func(n *Node, ctx context.Context, finished []*choirv1.RoundKey)
 
 	// settings of other parts
 	durable         bool // the spool is on disk, and the journal and the masks' records are synced
@@ -80,47 +80,47 @@ type environment struct {
 	reportUnfit     bool // polls name the jobs that the node's data do not suit
 }
 
-// deployed returns the environment of a node on its own machine.
-func deployed(now func() time.Time) environment {
+// deployedEnvironment returns the environment of a node on its own machine.
+func deployedEnvironment(now func() time.Time) environment {
 	return environment{
-		epochClock:      now,
-		enterStep:       neverLeave,
-		work:            (*Node).workWhilePolling,
-		keepRows:        (*Node).keepRows,
-		startBackground: (*Node).startBackground,
-		sayGoodbye:      (*Node).sayGoodbye,
+		epochClock:       now,
+		enterStep:        neverDropOut,
+		work:             (*Node).workWhilePolling,
+		startRetention:   (*Node).startRetention,
+		startBackground:  (*Node).startBackground,
+		announceShutdown: (*Node).announceShutdown,
 
 		durable: true, keepTransfers: true, keepAllBlobs: true, probeSilence: true, reportUnfit: true,
 		reportCondition: true, shortenTasks: true,
 	}
 }
 
-func neverLeave(uint64, string) error { return nil }
+func neverDropOut(uint64, string) error { return nil }
 
-var errLeaves = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
+var errDropOut = &masking.Refusal{Err: errors.New("in the experiment it drops out")}
 
-// simulated returns the environment of a node in a simulation. Such nodes are many, share one
+// simulatedEnvironment returns the environment of a node in a simulation. Such nodes are many, share one
 // process and have no rows. The simulation decides who takes part and rounds wait for all of them,
 // so they neither poll during a task nor say goodbye.
-func simulated(s Simulation, node string) environment {
+func simulatedEnvironment(s Simulation, node string) environment {
 	noRows := func(*Node, context.Context) func() { return func() {} }
 	e := environment{
 		host:      &simulatedHost{simulation: s, node: node},
 		tensors:   func(job string, round uint64) (int, string) { return s.Part(node, job, round) },
-		enterStep: neverLeave,
+		enterStep: neverDropOut,
 		work: func(
 			n *Node, ctx context.Context, t *choirv1.Task, _ []*choirv1.RoundKey,
-		) (bool, *answeredPoll) {
+		) (bool, *pollResult) {
 			return n.worker.Do(ctx, t, nil), nil
 		},
-		keepRows:        noRows,
-		startBackground: noRows,
-		sayGoodbye:      func(*Node, context.Context, []*choirv1.RoundKey) {},
+		startRetention:   noRows,
+		startBackground:  noRows,
+		announceShutdown: func(*Node, context.Context, []*choirv1.RoundKey) {},
 	}
-	if d, ok := s.(withDropOuts); ok {
+	if d, ok := s.(dropOutSimulation); ok {
 		e.enterStep = func(round uint64, step string) error {
 			if d.Leaves(node, round, step) {
-				return errLeaves
+				return errDropOut
 			}
 			return nil
 		}
@@ -128,8 +128,8 @@ func simulated(s Simulation, node string) environment {
 	return e
 }
 
-// withDropOuts is a Simulation whose nodes drop out of masked rounds midway.
-type withDropOuts interface {
+// dropOutSimulation is a Simulation whose nodes drop out of masked rounds midway.
+type dropOutSimulation interface {
 	Leaves(node string, round uint64, step string) bool
 }
 

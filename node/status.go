@@ -123,17 +123,17 @@ func (n *Node) Status() (*Status, error) {
 		CertificateExpires: n.client.Leaf().NotAfter,
 		Damaged:            n.damage(), Trainer: n.trainerStatus(),
 		Spent:   n.budget.spent(),
-		Resting: n.schedule.Rests(), Sent: n.outbox.Journal.All(),
+		Resting: n.schedule.PauseReason(), Sent: n.outbox.Journal.All(),
 		Worth: n.localEvaluations(), Personal: n.adapter.Statuses(),
 	}
-	s.SharedErrors = n.worker.LastLines.Sent()
-	s.Live, s.Told = n.live.Reports(), n.told(s.Sent)
+	s.SharedErrors = n.worker.ErrorSharing.Sent()
+	s.Live, s.Told = n.live.Reports(), n.disclosures(s.Sent)
 	if only, err := n.tables.Find(""); err == nil {
 		s.Schema = only.Schema().Name
 	}
 	s.Expiry, s.Erasing = n.eraser.Expiries(), n.tables.Erasing()
 	s.Tables, s.OnlyModels = n.tables.List(), n.cfg.models()
-	s.Rows, s.HeadRecords, s.Fork = rowsOf(s.Tables), n.witness.Records(), n.witness.Fork()
+	s.Rows, s.HeadRecords, s.Fork = countRows(s.Tables), n.witness.Records(), n.witness.Fork()
 	s.Erasures, s.Hours = n.erasures.Pending(false), n.schedule.DescribeHours()
 	limits := n.trainer.Examples.Budget()
 	s.Memory, s.TooLarge = limits.Memory, n.releases.Shortages()
@@ -145,7 +145,7 @@ func (n *Node) Status() (*Status, error) {
 	}
 	tables, _ := n.tables.All() // Damaged names the others
 	for _, table := range tables {
-		s.Cuts = append(s.Cuts, limits.Cuts(table, historyRows)...)
+		s.Cuts = append(s.Cuts, limits.DescribeLimits(table, historyRows)...)
 	}
 	s.Texts = embedding.Statuses(tables)
 	s.Fit = n.trainer.Columns.Findings(context.Background())
@@ -155,14 +155,14 @@ func (n *Node) Status() (*Status, error) {
 		s.Models, s.Serving = n.server.InUse(), n.releases.Servings()
 	}
 	s.Mended = sealedfile.Repairs(n.cfg.Dir)
-	s.Jobs = jobParts(s.Sent)
+	s.Jobs = jobContributions(s.Sent)
 	s.Masks, s.Masking = n.cfg.rules().MaskPolicy(n.id.Public()), n.sessions.Rounds()
 	s.Doing, s.Declined = n.worker.Progress.Status()
 	return s, err
 }
 
-// rowsOf adds up the rows of tables.
-func rowsOf(tables []store.Table) map[store.Part]int {
+// countRows adds up the rows of tables.
+func countRows(tables []store.Table) map[store.Part]int {
 	rows := map[store.Part]int{}
 	for _, part := range store.Parts() {
 		rows[part] = 0
@@ -173,8 +173,8 @@ func rowsOf(tables []store.Table) map[store.Part]int {
 	return rows
 }
 
-// jobParts sums up sent updates by job, sorted by name.
-func jobParts(sent []Sent) []JobPart {
+// jobContributions sums up sent updates by job, sorted by name.
+func jobContributions(sent []Sent) []JobPart {
 	var out []JobPart
 	for _, s := range sent {
 		i := slices.IndexFunc(out, func(p JobPart) bool { return p.Job == s.Job })

@@ -30,14 +30,14 @@ func TestModelsLimitReleases(t *testing.T) {
 		s.Fetched = 0
 		n.releases.LoadSaved()
 		fedtest.Must(n.client.Poll(t.Context(), &choirv1.PollRequest{}))
-		n.releases.Hear(nil, &choirv1.PollReply{Rollback: true,
+		n.releases.HandlePollReply(nil, &choirv1.PollReply{Rollback: true,
 			Releases: []*choirv1.ReleaseRef{fedtest.Ref("wanted", 1), fedtest.Ref("toy", 2)}})
 		defer n.releases.Start(t.Context())()
 		time.Sleep(time.Hour)
 		if used := n.server.InUse(); len(used) != 1 || used[0].Name != "wanted" || s.Fetched != 1 {
 			t.Errorf("it serves %v after %d downloads", used, s.Fetched)
 		}
-		req := n.request(nil)
+		req := n.pollRequest(nil)
 		if r := req.Report; req.Versions["toy"] != 2 || r.Trouble != "" || len(r.Models) != 1 ||
 			!slices.Equal(r.OnlyModels, []string{"wanted", "later"}) || n.ready() != nil {
 			t.Errorf("it polls with %v; ready: %v", req, n.ready())

@@ -18,17 +18,17 @@ import (
 // admit refuses requests from callers without access, and answers a browser's preflight request. It
 // reports whether there is a request left to handle.
 func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
-	if !s.open && !IsLoopbackHost(r.Host) {
-		s.fail(w, r, failed(failedHost,
+	if !s.remote && !IsLoopbackHost(r.Host) {
+		s.fail(w, r, newRequestError(failedHost,
 			fmt.Errorf("host %q is refused; use localhost or a loopback address", r.Host)))
 		return false
 	}
-	if !s.admitPage(w, r) {
+	if !s.admitOrigin(w, r) {
 		return false
 	}
-	if (s.open || s.requireToken) && !isProbe(r.URL.Path) && !s.token.opens(r) {
+	if (s.remote || s.requireToken) && !isProbe(r.URL.Path) && !s.token.authorizes(r) {
 		// a probe learns no more than a connection tells
-		s.fail(w, r, failed(failedToken, errToken))
+		s.fail(w, r, newRequestError(failedToken, errToken))
 		return false
 	}
 	return true
@@ -37,15 +37,15 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) bool {
 // isProbe reports whether a path is a health check of an orchestrator.
 func isProbe(path string) bool { return path == "/v2/health/live" || path == "/v2/health/ready" }
 
-// admitPage admits callers that are not web pages, and pages of configured origins.
-func (s *Server) admitPage(w http.ResponseWriter, r *http.Request) bool {
+// admitOrigin admits callers that are not web pages, and pages of configured origins.
+func (s *Server) admitOrigin(w http.ResponseWriter, r *http.Request) bool {
 	origins := r.Header["Origin"]
 	if len(origins) == 0 {
 		// Browsers that send no origin say whether the page belongs to another site. Reading does no
 		// harm.
 		if site := r.Header.Get("Sec-Fetch-Site"); (site == "cross-site" || site == "same-site") &&
 			r.Method != http.MethodGet && r.Method != http.MethodHead {
-			s.fail(w, r, failed(failedOrigin,
+			s.fail(w, r, newRequestError(failedOrigin,
 				errors.New("web pages of other sites are not allowed; add them to origins in the node's configuration")))
 			return false
 		}
@@ -54,7 +54,7 @@ func (s *Server) admitPage(w http.ResponseWriter, r *http.Request) bool {
 	h := w.Header()
 	h.Add("Vary", "Origin")
 	if len(origins) != 1 || !slices.Contains(s.origins, origins[0]) {
-		s.fail(w, r, failed(failedOrigin,
+		s.fail(w, r, newRequestError(failedOrigin,
 			fmt.Errorf("origin %.100q is not allowed; add it to origins in the node's configuration",
 				strings.Join(origins, ", "))))
 		return false

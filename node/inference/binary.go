@@ -31,8 +31,8 @@ func splitBody(body []byte, header string) (text, tensors []byte, err error) {
 	return body[:n], body[n:], nil
 }
 
-// takeBinary reads the binary data of the tensors that have some. Numbers are in scratch memory.
-func takeBinary(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
+// readBinaryTensors reads the binary data of the tensors that have some. Numbers are in scratch memory.
+func readBinaryTensors(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, error) {
 	packed := make([]schemas.Values, len(tensors))
 	for i := range tensors {
 		t := &tensors[i]
@@ -63,8 +63,8 @@ func takeBinary(tensors []Tensor, b []byte, space *scratch) ([]schemas.Values, e
 	return packed, nil
 }
 
-// widths is the size of a value in bytes, by datatype. BYTES has no fixed size.
-var widths = map[string]int{
+// datatypeSizes is the size of a value in bytes, by datatype. BYTES has no fixed size.
+var datatypeSizes = map[string]int{
 	"BOOL": 1, "INT8": 1, "UINT8": 1, "INT16": 2, "UINT16": 2, "FP16": 2, "INT32": 4, "UINT32": 4,
 	"FP32": 4, "INT64": 8, "UINT64": 8, "FP64": 8,
 }
@@ -75,7 +75,7 @@ func unpack(datatype string, b []byte, space *scratch) (v schemas.Values, err er
 		v.Texts, err = unpackTexts(string(b))
 		return v, err
 	}
-	width := widths[datatype]
+	width := datatypeSizes[datatype]
 	if width == 0 {
 		return v, fmt.Errorf("datatype %.20q, want FP64, INT64 or another number, BYTES or BOOL",
 			datatype)

@@ -15,39 +15,39 @@ import (
 // MaxBody is the maximum size of a request's body in bytes, both as received and decompressed.
 const MaxBody = 8 << 20
 
-// bodies are buffers for request bodies. Large ones are left to the garbage collector.
-var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+// bodyPool are buffers for request bodies. Large ones are left to the garbage collector.
+var bodyPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
 
-const pooledBody = 1 << 20 // 4,096 rows of about thirty columns as binary tensors
+const maxPooledBody = 1 << 20 // 4,096 rows of about thirty columns as binary tensors
 
 // readBody reads a request's body and calls use, which must not keep it. It ignores the content
 // type: clients send none or a meaningless one, and web pages are recognised by their origin.
 func (s *Server) readBody(
 	w http.ResponseWriter, r *http.Request, use func(body []byte) error,
 ) error {
-	body := bodies.Get().(*bytes.Buffer)
+	body := bodyPool.Get().(*bytes.Buffer)
 	body.Reset()
 	defer func() {
-		if body.Cap() <= pooledBody {
-			bodies.Put(body)
+		if body.Cap() <= maxPooledBody {
+			bodyPool.Put(body)
 		}
 	}()
-	plain, err := decoded(http.MaxBytesReader(w, r.Body, MaxBody), r.Header["Content-Encoding"])
+	plain, err := decompress(http.MaxBytesReader(w, r.Body, MaxBody), r.Header["Content-Encoding"])
 	if err != nil {
 		return err
 	}
 	_, err = body.ReadFrom(io.LimitReader(plain, smallBody))
 	if body.Len() == smallBody {
-		defer s.bodies.take(expectedCost(r))()
+		defer s.bodies.acquire(expectedCost(r))()
 		body.Grow(int(min(max(r.ContentLength-smallBody, 0), 1<<20)) + bytes.MinRead)
-		_, err = body.ReadFrom(io.LimitReader(plain, s.bodies.largestBody()))
+		_, err = body.ReadFrom(io.LimitReader(plain, s.bodies.maxBodyBytes()))
 	}
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)) || body.Len() > MaxBody:
-		return failed(failedSize,
+		return newRequestError(failedSize,
 			fmt.Errorf("body: more than %d bytes; send fewer rows or smaller images", MaxBody))
 	case err != nil:
-		return failed(failedBody, fmt.Errorf("body: %w", err))
+		return newRequestError(failedBody, fmt.Errorf("body: %w", err))
 	}
 	if err := s.bodies.checkBody(body.Bytes(), r); err != nil {
 		return err
@@ -55,8 +55,8 @@ func (s *Server) readBody(
 	return use(body.Bytes())
 }
 
-// decoded returns the decompressed body. It yields at most one byte more than MaxBody.
-func decoded(body io.Reader, encodings []string) (io.Reader, error) {
+// decompress returns the decompressed body. It yields at most one byte more than MaxBody.
+func decompress(body io.Reader, encodings []string) (io.Reader, error) {
 	if len(encodings) == 0 {
 		return body, nil
 	}
@@ -70,14 +70,14 @@ func decoded(body io.Reader, encodings []string) (io.Reader, error) {
 	case "deflate": // in HTTP this is zlib's format
 		plain, err = zlib.NewReader(body)
 	default:
-		return nil, failed(failedEncoding,
+		return nil, newRequestError(failedEncoding,
 			fmt.Errorf("Content-Encoding %.40q is not supported; send gzip, deflate or none", encoding))
 	}
 	if errors.As(err, new(*http.MaxBytesError)) {
-		return nil, failed(failedSize, err)
+		return nil, newRequestError(failedSize, err)
 	}
 	if err != nil {
-		return nil, failed(failedBody,
+		return nil, newRequestError(failedBody,
 			fmt.Errorf("body: it does not match its Content-Encoding: %w", err))
 	}
 	return io.LimitReader(plain, MaxBody+1), nil

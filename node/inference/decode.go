@@ -21,16 +21,16 @@ func decodeStrict(body []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return inBody(err, body, into)
+		return explainDecodeError(err, body, into)
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return errors.New("body: text after the JSON object")
 	}
-	return keepDigits(body, into)
+	return preserveIntegers(body, into)
 }
 
-// inBody explains a decoding error in terms of the body, not of the program.
-func inBody(err error, body []byte, into any) error {
+// explainDecodeError explains a decoding error in terms of the body, not of the program.
+func explainDecodeError(err error, body []byte, into any) error {
 	if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
 		return fmt.Errorf("body: %w, byte %d", err, syntax.Offset)
 	}
@@ -39,7 +39,7 @@ func inBody(err error, body []byte, into any) error {
 		if kind.Field != "" {
 			where = "body: " + kind.Field
 		}
-		return fmt.Errorf("%s: %s at byte %d, want %s", where, kind.Value, kind.Offset, wanted(kind.Type))
+		return fmt.Errorf("%s: %s at byte %d, want %s", where, kind.Value, kind.Offset, jsonTypeName(kind.Type))
 	}
 	switch {
 	case errors.Is(err, io.EOF):
@@ -84,8 +84,8 @@ func unknownField(where string, value any, t reflect.Type) (in, field string) {
 	return in, field
 }
 
-// wanted names the JSON type for a field.
-func wanted(t reflect.Type) string {
+// jsonTypeName names the JSON type for a field.
+func jsonTypeName(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Struct, reflect.Map:
 		return "an object"
@@ -106,22 +106,22 @@ func wanted(t reflect.Type) string {
 // time that encoding/json needs. It knows only part of JSON, so encoding/json decodes all others,
 // and the wrong ones.
 func decodeInfer(text, tensors []byte, use func(req *inferRequest) error) error {
-	q := fastParsers.Get().(*fastParser)
-	defer fastParsers.Put(q)
+	q := fastParserPool.Get().(*fastParser)
+	defer fastParserPool.Put(q)
 	defer q.clear()
 	if len(tensors) == 0 && q.infer(string(text)) {
 		return use(&q.req)
 	}
 	var req inferRequest
 	if err := decodeStrict(text, &req); err != nil {
-		return failed(failedBody, err)
+		return newRequestError(failedBody, err)
 	}
 	if len(tensors) > 0 {
-		space := scratches.Get().(*scratch)
+		space := scratchPool.Get().(*scratch)
 		defer space.free()
 		var err error
-		if req.packed, err = takeBinary(req.Inputs, tensors, space); err != nil {
-			return failed(failedInputs, err)
+		if req.packed, err = readBinaryTensors(req.Inputs, tensors, space); err != nil {
+			return newRequestError(failedInputs, err)
 		}
 	}
 	return use(&req)
@@ -138,14 +138,14 @@ type fastParser struct {
 	values []any
 }
 
-var fastParsers = sync.Pool{New: func() any { return new(fastParser) }}
+var fastParserPool = sync.Pool{New: func() any { return new(fastParser) }}
 
-// pooledValues is the maximum number of values in a parser that is kept.
-const pooledValues = 4096
+// maxPooledValues is the maximum number of values in a parser that is kept.
+const maxPooledValues = 4096
 
 // clear forgets the request.
 func (q *fastParser) clear() {
-	if cap(q.values)+cap(q.inputs) > pooledValues {
+	if cap(q.values)+cap(q.inputs) > maxPooledValues {
 		q.inputs, q.values, q.shapes = nil, nil, nil
 	}
 	clear(q.inputs)
@@ -174,7 +174,7 @@ func (q *fastParser) infer(text string) bool {
 		}
 		return ok
 	})
-	q.space()
+	q.skipSpace()
 	return ok && q.text == ""
 }
 
@@ -211,7 +211,7 @@ func (q *fastParser) tensor() (t Tensor, ok bool) {
 	return t, ok
 }
 
-func (q *fastParser) space() {
+func (q *fastParser) skipSpace() {
 	i := 0
 	for i < len(q.text) &&
 		(q.text[i] == ' ' || q.text[i] == '\t' || q.text[i] == '\r' || q.text[i] == '\n') {
@@ -220,9 +220,9 @@ func (q *fastParser) space() {
 	q.text = q.text[i:]
 }
 
-// take consumes a byte, and white space before it.
-func (q *fastParser) take(c byte) bool {
-	q.space()
+// consume consumes a byte, and white space before it.
+func (q *fastParser) consume(c byte) bool {
+	q.skipSpace()
 	if q.text == "" || q.text[0] != c {
 		return false
 	}
@@ -232,21 +232,21 @@ func (q *fastParser) take(c byte) bool {
 
 // object parses an object that is not empty. field parses the value of a key.
 func (q *fastParser) object(field func(key string) bool) bool {
-	return q.take('{') && q.list('}', func() bool {
+	return q.consume('{') && q.list('}', func() bool {
 		key, ok := q.str()
-		return ok && q.take(':') && field(key)
+		return ok && q.consume(':') && field(key)
 	})
 }
 
 // array parses an array that is not empty.
-func (q *fastParser) array(element func() bool) bool { return q.take('[') && q.list(']', element) }
+func (q *fastParser) array(element func() bool) bool { return q.consume('[') && q.list(']', element) }
 
 func (q *fastParser) list(end byte, element func() bool) bool {
 	for element() {
-		if q.take(end) {
+		if q.consume(end) {
 			return true
 		}
-		if !q.take(',') {
+		if !q.consume(',') {
 			return false
 		}
 	}
@@ -255,7 +255,7 @@ func (q *fastParser) list(end byte, element func() bool) bool {
 
 // str parses a string of printable ASCII without escapes.
 func (q *fastParser) str() (string, bool) {
-	if !q.take('"') {
+	if !q.consume('"') {
 		return "", false
 	}
 	for i := range len(q.text) {
@@ -273,7 +273,7 @@ func (q *fastParser) str() (string, bool) {
 
 // number parses a number without an exponent.
 func (q *fastParser) number() (float64, bool) {
-	q.space()
+	q.skipSpace()
 	i := 0
 	digits := func() (n int) {
 		for i < len(q.text) && q.text[i] >= '0' && q.text[i] <= '9' {
@@ -301,7 +301,7 @@ func (q *fastParser) number() (float64, bool) {
 
 // value parses a string, number, boolean or null.
 func (q *fastParser) value() (any, bool) {
-	q.space()
+	q.skipSpace()
 	switch {
 	case strings.HasPrefix(q.text, "true"):
 		q.text = q.text[len("true"):]

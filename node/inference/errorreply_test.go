@@ -19,11 +19,11 @@ func TestErrorsCrossTheSocket(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var said ErrorReply
-		if err := json.Unmarshal(b, &said); err != nil {
+		var errReply ErrorReply
+		if err := json.Unmarshal(b, &errReply); err != nil {
 			t.Fatal(err)
 		}
-		if err := said.Err(); !errors.Is(err, r.err) || err.Error() != "n1: "+r.err.Error() {
+		if err := errReply.Err(); !errors.Is(err, r.err) || err.Error() != "n1: "+r.err.Error() {
 			t.Errorf("%s: %v", b, err)
 		}
 	}

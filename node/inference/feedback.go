@@ -58,7 +58,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 	if err != nil || len(id) != 16 {
 		return nil, fmt.Errorf("prediction_id: %q, want the 32 hexadecimal digits from the reply to the prediction", f.PredictionID)
 	}
-	p, err := s.predicted(f, [16]byte(id), now)
+	p, err := s.findPrediction(f, [16]byte(id), now)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 			m.Schema.Name)
 	}
 	growth := growth.New(own)
-	sent, err := newAsSent(growth, p)
+	sent, err := newInputRestorer(growth, p)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (s *Server) addFeedback(f Feedback) (*FeedbackTaken, error) {
 		return nil, err
 	}
 	own = cmp.Or(taken.Schema, own)
-	s.judge(p, outcomes, taken, table.Suspended(own))
+	s.recordOutcomes(p, outcomes, taken, table.Suspended(own))
 	added := len(slices.Concat(taken.Added...))
 	answer := &FeedbackTaken{PredictionID: f.PredictionID, Model: m.Name, Examples: added,
 		Corrected: taken.Corrected, Expired: taken.Expired, Blocked: taken.Blocked}
@@ -116,7 +116,7 @@ func (s *Server) addOutcomes(
 	table *store.Store, own *schemas.Schema, growth *growth.Growth, outcomes []outcome, replace bool,
 	now time.Time,
 ) (store.Taken, error) {
-	defer s.feederOf(own).write()()
+	defer s.tableLockOf(own).lockForWrite()()
 	var all []store.Outcome
 	for _, o := range outcomes {
 		all = append(all, o.Outcome)
@@ -125,23 +125,23 @@ func (s *Server) addOutcomes(
 	taken, err := table.GrowByOutcomes(growth, all, replace, now)
 	if len(taken.After) > 0 {
 		for _, m := range models {
-			m.histories.stored(table, cmp.Or(taken.Schema, own), taken, before)
+			m.histories.applyStored(table, cmp.Or(taken.Schema, own), taken, before)
 		}
 	}
 	return taken, err
 }
 
-// judge counts how right a prediction was about new outcomes, if its release is still in use. It
+// recordOutcomes counts how right a prediction was about new outcomes, if its release is still in use. It
 // skips corrections, which would count twice, outcomes that are newer than the release, and hidden
 // rows.
-func (s *Server) judge(
+func (s *Server) recordOutcomes(
 	p *prediction, outcomes []outcome, taken store.Taken, hidden func(schemas.Row) bool,
 ) {
 	current := s.models()[p.model.Name]
 	if current == nil || current.outline != p.model {
 		return
 	}
-	var judged []schemas.Row
+	var labelledRows []schemas.Row
 	for i, o := range outcomes {
 		for n, added := range taken.Added[i] {
 			if hidden(added) {
@@ -149,17 +149,17 @@ func (s *Server) judge(
 			}
 			label := o.labels[taken.Given[i][n]]
 			if row, err := p.model.Schema.WithLabel(p.rows[o.row], label); err == nil {
-				judged = append(judged, row)
+				labelledRows = append(labelledRows, row)
 			}
 		}
 	}
-	if len(judged) > 0 {
-		s.servings.judged(current, judged)
+	if len(labelledRows) > 0 {
+		s.stats.recordOutcomes(current, labelledRows)
 	}
 }
 
-// predicted returns a prediction with its rows: the remembered ones, or those in the feedback.
-func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction, error) {
+// findPrediction returns a prediction with its rows: the remembered ones, or those in the feedback.
+func (s *Server) findPrediction(f Feedback, id [16]byte, now time.Time) (*prediction, error) {
 	p := s.recent.find(id, now)
 	if p != nil && p.rows != nil && (f.Model == "" || f.Model == p.model.Name) {
 		return p, nil
@@ -174,7 +174,7 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	if !ok {
 		return nil, fmt.Errorf("model %q is not here: %w", f.Model, errNoModel)
 	}
-	all, odd := s.readAsTable(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
+	all, warnings := s.withTableFormat(m, inputs{tensors: f.Inputs}), &predictor.Warnings{}
 	in := s.forRelease(m, all)
 	done, err := s.reserve(m, in)
 	if err != nil {
@@ -182,16 +182,16 @@ func (s *Server) predicted(f Feedback, id [16]byte, now time.Time) (*prediction,
 	}
 	defer done()
 	space := new(scratch)
-	rows, err := m.rows(in, odd, space)
+	rows, err := m.rows(in, warnings, space)
 	if err != nil {
 		return nil, err
 	}
 	p = &prediction{model: m.outline, rows: rows, resent: true,
-		undated: undated(m.model.Schema, rows), zoneless: zoneless(m.model.Schema, in, space)}
-	if err := s.readWider(p, m, all, in, odd, space); err != nil {
+		undated: rowsWithoutTime(m.model.Schema, rows), zoneless: hasZonelessTime(m.model.Schema, in, space)}
+	if err := s.readExtended(p, m, all, in, warnings, space); err != nil {
 		return nil, err
 	}
-	_, err = m.histories.complete(rows, now, odd)
+	_, err = m.histories.complete(rows, now, warnings)
 	return p, err
 }
 
@@ -199,18 +199,18 @@ var errNoModel = errors.New("name a served model")
 
 // feedback handles POST /v2/models/NAME/feedback.
 func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
-	if !s.token.opens(r) {
-		s.fail(w, r, failed(failedToken, errToken))
+	if !s.token.authorizes(r) {
+		s.fail(w, r, newRequestError(failedToken, errToken))
 		return
 	}
 	err := s.readBody(w, r, func(body []byte) error {
 		var f Feedback
 		if err := decodeStrict(body, &f); err != nil {
-			return failed(failedBody, err)
+			return newRequestError(failedBody, err)
 		}
 		f.Model = m.model.Name
 		if taken, err := s.addFeedback(f); err != nil {
-			ReplyError(w, feedbackCode(err), err)
+			ReplyError(w, feedbackStatusCode(err), err)
 		} else {
 			Reply(w, http.StatusOK, taken)
 		}
@@ -221,8 +221,8 @@ func (s *Server) feedback(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 }
 
-// feedbackCode returns the HTTP code for an error of addFeedback.
-func feedbackCode(err error) int {
+// feedbackStatusCode returns the HTTP code for an error of addFeedback.
+func feedbackStatusCode(err error) int {
 	switch {
 	case errors.Is(err, ErrUnknownPrediction), errors.Is(err, errNoModel):
 		return http.StatusNotFound

@@ -28,7 +28,7 @@ type grpcServer struct {
 	*Server
 	listener net.Listener
 	grpc     *grpc.Server
-	open     bool // reachable from other machines
+	remote   bool // reachable from other machines
 }
 
 // listenGRPC opens the port.
@@ -37,8 +37,8 @@ func (s *Server) listenGRPC(address string) (*grpcServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &grpcServer{Server: s, open: !loopback}
-	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(s.bodies.largestMessage()),
+	g := &grpcServer{Server: s, remote: !loopback}
+	options := []grpc.ServerOption{grpc.MaxRecvMsgSize(s.bodies.maxMessageBytes()),
 		grpc.UnaryInterceptor(g.admit)}
 	if s.http.TLSConfig != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(s.http.TLSConfig.Clone())))
@@ -76,13 +76,13 @@ func (g *grpcServer) admit(
 ) (any, error) {
 	probe := call.FullMethod == inference.GRPCInferenceService_ServerLive_FullMethodName ||
 		call.FullMethod == inference.GRPCInferenceService_ServerReady_FullMethodName
-	if (g.open || g.requireToken) && !probe {
+	if (g.remote || g.requireToken) && !probe {
 		shown := metadata.ValueFromIncomingContext(ctx, "authorization")
-		if len(shown) != 1 || !g.token.isIn(shown[0]) {
+		if len(shown) != 1 || !g.token.matches(shown[0]) {
 			if call.FullMethod == inference.GRPCInferenceService_ModelInfer_FullMethodName {
 				g.deps.Metrics.failures.WithLabelValues(failedToken).Inc()
 			}
-			return nil, asStatus(failed(failedToken, errToken))
+			return nil, asStatus(newRequestError(failedToken, errToken))
 		}
 	}
 	return answer(ctx, req)
@@ -144,7 +144,7 @@ func (g *grpcServer) ModelMetadata(
 	out := &inference.ModelMetadataResponse{
 		Name: m.model.Name, Versions: []string{strconv.FormatUint(m.version, 10)}, Platform: platform,
 		Properties: g.properties(m), Inputs: tensorMetadata(m.inputs()),
-		Outputs: tensorMetadata(m.described()),
+		Outputs: tensorMetadata(m.outputMetadata()),
 	}
 	return out, nil
 }
@@ -186,14 +186,14 @@ func (g *grpcServer) ModelInfer(
 	answer, err := g.inferMessage(r)
 	if err != nil {
 		if m := g.models()[r.ModelName]; m != nil {
-			g.servings.failed(m)
+			g.stats.recordFailure(m)
 		}
 		g.deps.Metrics.failures.WithLabelValues(reasonOf(err)).Inc()
 		return nil, asStatus(err)
 	}
 	defer answer.done()
 	took := time.Since(start)
-	g.servings.answered(answer.release, took-answer.adjusting)
+	g.stats.recordLatency(answer.release, took-answer.personalTime)
 	g.deps.Metrics.predicted(answer.release.model.Name, answer.rows, took)
 	return answer.message(len(r.RawInputContents) > 0), nil
 }
@@ -203,19 +203,19 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 	if err != nil {
 		return nil, err
 	}
-	space := scratches.Get().(*scratch)
+	space := scratchPool.Get().(*scratch)
 	defer space.free()
 	req := &inferRequest{ID: r.Id, packed: make([]schemas.Values, len(r.Inputs))}
 	if len(r.Parameters) > 0 {
-		req.Parameters = plain(r.Parameters)
+		req.Parameters = jsonParameters(r.Parameters)
 	}
 	if n := len(r.RawInputContents); n > 0 && n != len(r.Inputs) {
-		return nil, failed(failedInputs,
+		return nil, newRequestError(failedInputs,
 			fmt.Errorf("raw_input_contents: %d for %d inputs; send them for all inputs or none", n,
 				len(r.Inputs)))
 	}
 	for i, in := range r.Inputs {
-		t := Tensor{Name: in.GetName(), Datatype: in.GetDatatype(), Parameters: plain(in.GetParameters())}
+		t := Tensor{Name: in.GetName(), Datatype: in.GetDatatype(), Parameters: jsonParameters(in.GetParameters())}
 		for _, n := range in.GetShape() {
 			t.Shape = append(t.Shape, int(n))
 		}
@@ -228,18 +228,18 @@ func (g *grpcServer) inferMessage(r *inference.ModelInferRequest) (*inferReply, 
 			req.packed[i], err = unpack(t.Datatype, r.RawInputContents[i], space)
 		}
 		if err != nil {
-			return nil, failed(failedInputs, fmt.Errorf("input %s: %w", t.Name, err))
+			return nil, newRequestError(failedInputs, fmt.Errorf("input %s: %w", t.Name, err))
 		}
 		req.Inputs = append(req.Inputs, t)
 	}
 	for _, o := range r.Outputs {
-		req.Outputs = append(req.Outputs, wantedOutput{o.GetName(), plain(o.GetParameters())})
+		req.Outputs = append(req.Outputs, requestedOutput{o.GetName(), jsonParameters(o.GetParameters())})
 	}
-	return g.answer(m, req)
+	return g.predict(m, req)
 }
 
-// plain converts parameters to their JSON form.
-func plain(parameters map[string]*inference.InferParameter) any {
+// jsonParameters converts parameters to their JSON form.
+func jsonParameters(parameters map[string]*inference.InferParameter) any {
 	out := map[string]any{}
 	for name, p := range parameters {
 		switch v := p.GetParameterChoice().(type) {

@@ -348,7 +348,7 @@ func TestGRPCBeyondLoopback(t *testing.T) {
 	cfg.HTTP, cfg.GRPC, cfg.Certificate, cfg.Key = "127.0.0.1:0", "127.0.0.1:0", cert, key
 	s, c := startGRPC(t, cfg, credentials.NewTLS(&tls.Config{RootCAs: pool}))
 	s.Swap(nodetest.Model(t, "toy", 1), 7, [32]byte{})
-	s.grpc.open = true // as on another address
+	s.grpc.remote = true // as on another address
 	var any map[string]any
 	for _, method := range []string{"ServerLive", "ServerReady"} {
 		if err := c.ask(t.Context(), t, method, `{}`, &any); err != nil {

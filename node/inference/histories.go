@@ -15,12 +15,12 @@ import (
 // histories completes requests to a recommender from the node's own rows, so that a caller need
 // only name the customer. It is nil for other models.
 type histories struct {
-	schema    *schemas.Schema
-	deps      *Deps      // has the table, which may come and go
-	feeding   *feeder    // of the table; taken before mu
-	most      func() int // the server's HistoryRows
-	fromStore lastTerms
-	lagging   atomic.Bool // requests may use holdings that are not fresh; see Forget
+	schema     *schemas.Schema
+	deps       *Deps      // has the table, which may come and go
+	lock       *tableLock // of the table; taken before mu
+	maxRows    func() int // the server's HistoryRows
+	fromStore  conversionCache
+	allowStale atomic.Bool // requests may use holdings that are not fresh; see Forget
 
 	mu       sync.Mutex        // guards the fields below
 	holdings *schemas.Holdings // nil until they are read
@@ -29,20 +29,20 @@ type histories struct {
 	limit    int               // what most returned then
 }
 
-// feeder is held while feedback or rows go to a table and to the histories of its models, and while
+// tableLock is held while feedback or rows go to a table and to the histories of its models, and while
 // histories are read.
-type feeder struct {
+type tableLock struct {
 	sync.Mutex
 	writing atomic.Bool
 }
 
-func (s *Server) feederOf(schema *schemas.Schema) *feeder {
-	f, _ := s.feeders.LoadOrStore(schema.Name, new(feeder))
-	return f.(*feeder)
+func (s *Server) tableLockOf(schema *schemas.Schema) *tableLock {
+	f, _ := s.tableLocks.LoadOrStore(schema.Name, new(tableLock))
+	return f.(*tableLock)
 }
 
-// write holds the feeder for a write, until done is called.
-func (f *feeder) write() (done func()) {
+// lockForWrite holds the feeder for a write, until done is called.
+func (f *tableLock) lockForWrite() (done func()) {
 	f.Lock()
 	f.writing.Store(true)
 	return func() {
@@ -64,8 +64,8 @@ func (s *Server) newHistories(m *model.Model) *histories {
 		}
 	}
 	s.recommenders.Store(int64(len(others) + 1))
-	h := &histories{schema: m.Schema, deps: &s.deps, feeding: s.feederOf(m.Schema),
-		most: s.HistoryRows}
+	h := &histories{schema: m.Schema, deps: &s.deps, lock: s.tableLockOf(m.Schema),
+		maxRows: s.HistoryRows}
 	for _, one := range append(others, h) {
 		_ = one.refresh() // requests try again, and report the error
 	}
@@ -85,20 +85,20 @@ func (h *histories) fresh() bool {
 	table, err := h.deps.table(h.schema)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err != nil || h.holdings == nil || h.table != table || h.limit != h.most() {
+	if err != nil || h.holdings == nil || h.table != table || h.limit != h.maxRows() {
 		return false
 	}
 	if table == nil {
 		return true
 	}
 	behind := table.Revision() - h.revision
-	return behind == 0 || behind == 1 && h.feeding.writing.Load()
+	return behind == 0 || behind == 1 && h.lock.writing.Load()
 }
 
 // refresh is read, unless requests may use the holdings as they are.
 func (h *histories) refresh() error {
 	h.mu.Lock()
-	usable := h.holdings != nil && h.lagging.Load()
+	usable := h.holdings != nil && h.allowStale.Load()
 	h.mu.Unlock()
 	if usable {
 		return nil
@@ -111,12 +111,12 @@ func (h *histories) read() error {
 	if h.fresh() {
 		return nil
 	}
-	h.feeding.Lock() // a row may be on its way from the store to the holdings
-	defer h.feeding.Unlock()
+	h.lock.Lock() // a row may be on its way from the store to the holdings
+	defer h.lock.Unlock()
 	if h.fresh() {
 		return nil
 	}
-	holdings, revision, limit := schemas.NewHoldings(h.schema, nil), uint64(0), h.most()
+	holdings, revision, limit := schemas.NewHoldings(h.schema, nil), uint64(0), h.maxRows()
 	table, err := h.deps.table(h.schema)
 	if table != nil {
 		revision = table.Revision()
@@ -133,7 +133,7 @@ func (h *histories) read() error {
 
 // complete fills in missing histories and times. It returns all items that each row's owner has.
 func (h *histories) complete(
-	rows []schemas.Row, now time.Time, odd *predictor.Warnings,
+	rows []schemas.Row, now time.Time, warnings *predictor.Warnings,
 ) (has [][]int32, err error) {
 	if h == nil {
 		return nil, nil
@@ -144,19 +144,19 @@ func (h *histories) complete(
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for i, row := range rows {
-		items, stranger := h.holdings.Complete(row, float64(now.Unix()))
+		items, unknownOwner := h.holdings.Complete(row, float64(now.Unix()))
 		has = append(has, items)
-		if stranger {
-			odd.Add(h.holdings.Owner, i, "this node has no rows of it that the model knows",
+		if unknownOwner {
+			warnings.Add(h.holdings.Owner, i, "this node has no rows of it that the model knows",
 				"answered without a history")
 		}
 	}
 	return has, nil
 }
 
-// stored follows feedback or rows that the store has just taken, which saves reading all rows
+// applyStored follows feedback or rows that the store has just taken, which saves reading all rows
 // again. own is the store's schema, and before its revision without them.
-func (h *histories) stored(table *store.Store, own *schemas.Schema, taken store.Taken, before uint64) {
+func (h *histories) applyStored(table *store.Store, own *schemas.Schema, taken store.Taken, before uint64) {
 	if h == nil || own.Name != h.schema.Name {
 		return
 	}

@@ -69,9 +69,9 @@ func TestHistoriesComeFromTheStore(t *testing.T) {
 			Parameters map[string]string
 		}
 		err := json.Unmarshal(w.Body.Bytes(), &got)
-		if said := got.Parameters["warnings"]; err != nil ||
+		if errReply := got.Parameters["warnings"]; err != nil ||
 			fmt.Sprint(got.data(t, "items", 1, 5)...) != want ||
-			!strings.Contains(said, warning) || warning == "" && said != "" {
+			!strings.Contains(errReply, warning) || warning == "" && errReply != "" {
 			t.Fatalf("%s %s: %s, want %s and warning %q", input, value, w.Body, want, warning)
 		}
 		return got.Parameters["prediction_id"]

@@ -17,16 +17,18 @@ import (
 // maxImages is the largest number of images in a request. It bounds the time of decoding them.
 const maxImages = 64
 
-// imageRoom is the memory for the images of all running requests.
-type imageRoom struct {
+// imageLimiter is the memory for the images of all running requests.
+type imageLimiter struct {
 	bytes int64
 	free  *semaphore.Weighted
 }
 
-func newImageRoom(bytes int64) imageRoom { return imageRoom{bytes, semaphore.NewWeighted(bytes)} }
+func newImageLimiter(bytes int64) imageLimiter {
+	return imageLimiter{bytes, semaphore.NewWeighted(bytes)}
+}
 
 // reserve waits for the memory that the images among the inputs need, as pixels, rows and features.
-func (r imageRoom) reserve(s *schemas.Schema, in inputs) (release func(), err error) {
+func (r imageLimiter) reserve(s *schemas.Schema, in inputs) (release func(), err error) {
 	name := s.ImageInput()
 	at := slices.IndexFunc(in.tensors, func(t Tensor) bool { return name != "" && t.Name == name })
 	if at < 0 {

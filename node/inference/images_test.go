@@ -47,7 +47,7 @@ func imageServer(t *testing.T, side int) (*Server, *model.Model) {
 	if err := s.deps.Store.SetSchema(schema); err != nil {
 		t.Fatal(err)
 	}
-	s.images = newImageRoom(8 << 20)
+	s.images = newImageLimiter(8 << 20)
 	_, id := nodetest.Encode(t, m)
 	s.Swap(m, 8, id)
 	return s, m
@@ -144,12 +144,12 @@ func TestBadImagesInRequests(t *testing.T) {
 
 func TestRememberedImagesAreBoundedInBytes(t *testing.T) {
 	_, m := imageServer(t, 224)
-	for room, most := range map[int64]int{0: recentImages, 2 << 20: 2 << 20} {
+	for room, most := range map[int64]int{0: maxRecentImageBytes, 2 << 20: 2 << 20} {
 		recent, rows := newRecentPredictions(), []schemas.Row{make(schemas.Row, m.Schema.Values())}
-		recent.room = room
+		recent.maxBytes = room
 		fit := most / (8 * len(rows[0]))
 		for i := range fit + 20 {
-			recent.remember(&prediction{id: [16]byte{byte(i), byte(i >> 8)}, model: m, rows: rows,
+			recent.add(&prediction{id: [16]byte{byte(i), byte(i >> 8)}, model: m, rows: rows,
 				count: 1, at: time.Unix(1, 0)})
 		}
 		if n := len(recent.blocks); n < fit-1 || n > fit+1 {

@@ -19,10 +19,10 @@ import (
 type inferRequest struct {
 	ID string `json:"id,omitempty"`
 	// some clients repeat the name from the path
-	ModelName    string         `json:"model_name,omitempty"`
-	ModelVersion string         `json:"model_version,omitempty"`
-	Inputs       []Tensor       `json:"inputs"`
-	Outputs      []wantedOutput `json:"outputs,omitempty"` // none: all
+	ModelName    string            `json:"model_name,omitempty"`
+	ModelVersion string            `json:"model_version,omitempty"`
+	Inputs       []Tensor          `json:"inputs"`
+	Outputs      []requestedOutput `json:"outputs,omitempty"` // none: all
 	// binary_data_output: send outputs as binary data; k, exclude and candidates: how many items a
 	// recommender offers, and which; answer: shared passes over a personal model
 	Parameters any `json:"parameters,omitempty"`
@@ -30,23 +30,23 @@ type inferRequest struct {
 	packed []schemas.Values // binary data of the inputs; nil if there is none
 }
 
-// wantedOutput is an output that the request asks for.
-type wantedOutput struct {
+// requestedOutput is an output that the request asks for.
+type requestedOutput struct {
 	Name       string `json:"name"`
 	Parameters any    `json:"parameters,omitempty"` // binary_data: send it as binary data
 }
 
 // inferReply is the reply to a prediction request.
 type inferReply struct {
-	release    *release
-	id         string // from the request, may be empty
-	prediction [16]byte
-	warnings   string        // may be empty
-	personal   bool          // whether a personal model has answered
-	adjusting  time.Duration // how long that took; no figure that leaves the node has it
-	rows       int
-	outputs    []output
-	done       func() // gives its memory to the next request, once it is encoded
+	release      *release
+	id           string // from the request, may be empty
+	prediction   [16]byte
+	warnings     string        // may be empty
+	personal     bool          // whether a personal model has answered
+	personalTime time.Duration // how long that took; no figure that leaves the node has it
+	rows         int
+	outputs      []output
+	done         func() // gives its memory to the next request, once it is encoded
 }
 
 // parameters calls each for every parameter of the reply.
@@ -116,15 +116,15 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 	err := s.readBody(w, r, func(body []byte) error {
 		text, tensors, err := splitBody(body, r.Header.Get(binaryHeader))
 		if err != nil {
-			return failed(failedBody, err)
+			return newRequestError(failedBody, err)
 		}
 		return decodeInfer(text, tensors, func(req *inferRequest) (err error) {
-			answer, err = s.answer(m, req)
+			answer, err = s.predict(m, req)
 			return err
 		})
 	})
 	if err != nil {
-		s.servings.failed(m)
+		s.stats.recordFailure(m)
 		s.fail(w, r, err)
 		return
 	}
@@ -136,29 +136,29 @@ func (s *Server) infer(w http.ResponseWriter, r *http.Request, m *release) {
 		respond(w, http.StatusOK, body)
 	}
 	took := time.Since(start)
-	s.servings.answered(m, took-answer.adjusting)
+	s.stats.recordLatency(m, took-answer.personalTime)
 	s.deps.Metrics.predicted(m.model.Name, answer.rows, took)
 }
 
-// answer predicts each row of a request and remembers the prediction for feedback. It keeps nothing
+// predict predicts each row of a request and remembers the prediction for feedback. It keeps nothing
 // of the request but its strings. The caller calls the reply's done.
-func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error) {
+func (s *Server) predict(m *release, req *inferRequest) (_ *inferReply, err error) {
 	if req.ModelName != "" && req.ModelName != m.model.Name {
-		return nil, failed(failedModel,
+		return nil, newRequestError(failedModel,
 			fmt.Errorf("model_name is %.100q, but the request is for model %q", req.ModelName, m.model.Name))
 	}
 	if err := m.checkVersion(req.ModelVersion); err != nil {
 		return nil, err
 	}
 	answer, p := &inferReply{release: m, id: req.ID}, prediction{model: m.outline, at: s.deps.Now()}
-	chosen, err := req.choose(m.known)
+	chosen, err := req.selectOutputs(m.outputSpecs)
 	if err != nil {
-		return nil, failed(failedOutputs, err)
+		return nil, newRequestError(failedOutputs, err)
 	}
-	var odd predictor.Warnings
-	space := scratches.Get().(*scratch)
+	var warnings predictor.Warnings
+	space := scratchPool.Get().(*scratch)
 	defer space.free()
-	all := s.readAsTable(m, inputs{tensors: req.Inputs, packed: req.packed})
+	all := s.withTableFormat(m, inputs{tensors: req.Inputs, packed: req.packed})
 	in := s.forRelease(m, all)
 	if answer.done, err = s.reserve(m, in); err != nil {
 		return nil, err
@@ -168,32 +168,32 @@ func (s *Server) answer(m *release, req *inferRequest) (_ *inferReply, err error
 			answer.done()
 		}
 	}()
-	x, rows, n, err := m.features(in, p.at, &odd, space)
+	x, rows, n, err := m.features(in, p.at, &warnings, space)
 	if err != nil {
 		return nil, err
 	}
 	p.rows, p.count = rows, n
-	p.zoneless = rows != nil && zoneless(m.model.Schema, in, space)
-	if err := s.readWider(&p, m, all, in, &odd, space); err != nil { // it must not fail a prediction
-		odd.Note(err.Error() + "; feedback will have no key and no owner")
+	p.zoneless = rows != nil && hasZonelessTime(m.model.Schema, in, space)
+	if err := s.readExtended(&p, m, all, in, &warnings, space); err != nil { // it must not fail a prediction
+		warnings.Note(err.Error() + "; feedback will have no key and no owner")
 	}
-	if _, err := io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.mark[:]):]); err != nil {
+	if _, err := io.ReadFull(s.deps.Rand, p.id[copy(p.id[:], m.idPrefix[:]):]); err != nil {
 		return nil, err
 	}
 	answer.prediction, answer.rows = p.id, n
 	q := req.question()
-	q.Features, q.Owned = x, space.has
-	if q.Adjust, err = s.adjustment(answer, req, space.read); err != nil {
-		return nil, failed(failedOutputs, err)
+	q.Features, q.Owned = x, space.ownedItems
+	if q.Adjust, err = s.personalAdjuster(answer, req, space.read); err != nil {
+		return nil, newRequestError(failedOutputs, err)
 	}
-	if answer.outputs, err = m.outputs(q, chosen, &odd, space); err != nil {
+	if answer.outputs, err = m.outputs(q, chosen, &warnings, space); err != nil {
 		return nil, err
 	}
-	req.warnOfParameters(&odd)
-	answer.warnings = odd.String()
-	s.recent.remember(&p)
+	req.warnUnknownParameters(&warnings)
+	answer.warnings = warnings.String()
+	s.recent.add(&p)
 	if rows != nil {
-		m.odd.add(p.at, n, &odd)
+		m.unseen.add(p.at, n, &warnings)
 	}
 	return answer, nil
 }
@@ -204,7 +204,7 @@ func (m *release) checkVersion(version string) error {
 	if version == "" || version == strconv.FormatUint(m.version, 10) {
 		return nil
 	}
-	return failed(failedModel,
+	return newRequestError(failedModel,
 		fmt.Errorf("model %q has no version %.40q here, it has %d", m.model.Name, version, m.version))
 }
 
@@ -212,7 +212,7 @@ func (m *release) checkVersion(version string) error {
 type inputs struct {
 	tensors []Tensor
 	packed  []schemas.Values // one for each tensor, or nil
-	reading *tableReading    // nil for the schema's own
+	format  *inputFormat     // nil for the schema's own
 }
 
 // values returns the data of a tensor.
@@ -229,44 +229,44 @@ func (in *inputs) values(i int, into *schemas.Values) (err error) {
 // features converts inputs to the features of n rows. Inputs are tensors named after columns, or
 // one tensor "features", for which rows is nil. Both results are in scratch memory.
 func (r *release) features(
-	in inputs, now time.Time, odd *predictor.Warnings, space *scratch,
+	in inputs, now time.Time, warnings *predictor.Warnings, space *scratch,
 ) (x []float32, rows []schemas.Row, n int, err error) {
 	m := r.model
-	space.has, space.read = nil, nil
-	if isMatrix(m, in.tensors) {
-		x, n, err = matrix(m, in, space)
-		return x, nil, n, failed(failedInputs, err)
+	space.ownedItems, space.read = nil, nil
+	if isFeatureMatrix(m, in.tensors) {
+		x, n, err = readFeatureMatrix(m, in, space)
+		return x, nil, n, newRequestError(failedInputs, err)
 	}
-	if rows, err = r.rows(in, odd, space); err != nil {
-		return nil, nil, 0, failed(failedInputs, err)
+	if rows, err = r.rows(in, warnings, space); err != nil {
+		return nil, nil, 0, newRequestError(failedInputs, err)
 	}
-	if space.has, err = r.histories.complete(rows, now, odd); err != nil {
-		return nil, nil, 0, failed(failedInputs, err)
+	if space.ownedItems, err = r.histories.complete(rows, now, warnings); err != nil {
+		return nil, nil, 0, newRequestError(failedInputs, err)
 	}
 	var cut int
 	if space.read, cut, err = r.encoded(rows); err != nil {
 		return nil, nil, 0, err
 	}
 	if cut > 0 {
-		odd.Note(cutWarning(cut))
+		warnings.Note(truncationWarning(cut))
 	}
-	space.x = sized(space.x, len(rows)*m.Network.Inputs())
+	space.x = resize(space.x, len(rows)*m.Network.Inputs())
 	m.Statistics.RowFeatures(space.read, space.x)
 	return space.x, rows, len(rows), nil
 }
 
 // rows converts inputs named after columns to rows in scratch memory. Values that the schema does
 // not know become warnings, or an error if the model wants that.
-func (r *release) rows(in inputs, odd *predictor.Warnings, space *scratch) ([]schemas.Row, error) {
-	return readRows(r.model.Schema, in, r.answers.Unseen(odd), space)
+func (r *release) rows(in inputs, warnings *predictor.Warnings, space *scratch) ([]schemas.Row, error) {
+	return readRows(r.model.Schema, in, r.predictor.Unseen(warnings), space)
 }
 
 // readRows is release.rows for any schema.
-func readRows(s *schemas.Schema, in inputs, tell schemas.Unseen, space *scratch) ([]schemas.Row, error) {
+func readRows(s *schemas.Schema, in inputs, onUnseen schemas.Unseen, space *scratch) ([]schemas.Row, error) {
 	if len(in.tensors) == 0 {
 		return nil, errors.New("inputs: none given")
 	}
-	space.columns = sized(space.columns, len(in.tensors))
+	space.columns = resize(space.columns, len(in.tensors))
 	columns, n := space.columns, 0
 	for i := range in.tensors {
 		t := &in.tensors[i]
@@ -283,18 +283,18 @@ func readRows(s *schemas.Schema, in inputs, tell schemas.Unseen, space *scratch)
 		if err := t.check(v.Len(), n, 1); err != nil {
 			return nil, err
 		}
-		if err := t.checkDigits(s, v); err != nil {
+		if err := t.checkPrecision(s, v); err != nil {
 			return nil, err
 		}
 		if err := t.checkValues(v.Mixed); err != nil {
 			return nil, err
 		}
 	}
-	return in.reading.apply(s).ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
+	return in.format.apply(s).ReadInputs(n, func(yield func(string, *schemas.Values) bool) {
 		for i := range columns {
 			if !yield(in.tensors[i].Name, &columns[i]) {
 				return
 			}
 		}
-	}, tell, &space.rows)
+	}, onUnseen, &space.rows)
 }

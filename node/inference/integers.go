@@ -11,15 +11,15 @@ import (
 	"choir.example/internal/predict/predictor"
 )
 
-// keepDigits decodes the data of a request or of feedback again if integers may have been rounded.
-func keepDigits(body []byte, decoded any) (err error) {
+// preserveIntegers decodes the data of a request or of feedback again if integers may have been rounded.
+func preserveIntegers(body []byte, decoded any) (err error) {
 	var inputs []Tensor
 	outcome := new(any)
 	switch v := decoded.(type) {
 	case *inferRequest:
 		inputs = v.Inputs
 		if v.Parameters != nil {
-			err = keepDigitsOfItems(body, v.Parameters)
+			err = preserveItemIntegers(body, v.Parameters)
 		}
 	case *Feedback:
 		inputs, outcome = v.Inputs, &v.Outcome
@@ -50,8 +50,8 @@ func keepDigits(body []byte, decoded any) (err error) {
 	return err
 }
 
-// keepDigitsOfItems is keepDigits for the lists of items among a request's parameters.
-func keepDigitsOfItems(body []byte, parameters any) (err error) {
+// preserveItemIntegers is preserveIntegers for the lists of items among a request's parameters.
+func preserveItemIntegers(body []byte, parameters any) (err error) {
 	for _, name := range []string{predictor.Exclude, predictor.Candidates} {
 		if !jsonvalue.Rounded(parameter(parameters, name)) {
 			continue
@@ -87,8 +87,8 @@ func integerContents[T int64 | uint64](all []T) schemas.Values {
 	return integers(make([]float64, len(all)), func(i int) T { return all[i] })
 }
 
-// checkDigits refuses ids and categories that are too large for a tensor of short floats.
-func (t *Tensor) checkDigits(s *schemas.Schema, v *schemas.Values) error {
+// checkPrecision refuses ids and categories that are too large for a tensor of short floats.
+func (t *Tensor) checkPrecision(s *schemas.Schema, v *schemas.Values) error {
 	var limit float64
 	switch t.Datatype {
 	case "FP32":

@@ -42,7 +42,7 @@ func TestFeedbackStoresTextsAsItsTableSays(t *testing.T) {
 func TestRememberedTextsAreBounded(t *testing.T) {
 	hashed, kept := texttest.Schema(t, texttest.Hashes), texttest.Schema(t, `"encoder":"other"`)
 	m := texttest.Model(t, hashed)
-	if (knownModel{model: m}).hasWideRows() || !(knownModel{model: m, wider: kept}).hasWideRows() {
+	if (modelRef{model: m}).hasWideRows() || !(modelRef{model: m, extended: kept}).hasWideRows() {
 		t.Error("kept texts, and only they, must bound the memory of predictions")
 	}
 }

@@ -12,7 +12,7 @@ import (
 var errNoKey = errors.New("the node's privacy policy takes rows and feedback only with a key, " +
 	"because each copy of a row would cost epsilon again")
 
-const noKeyCure = "add a column such as {name: id, key: true} with choir data schema FILE, and " +
+const noKeyHint = "add a column such as {name: id, key: true} with choir data schema FILE, and " +
 	"send it with each row and prediction; if no row ever comes twice, set policy.keyless: allow"
 
 // checkKeyed refuses a table without a key, if rows need one.
@@ -30,7 +30,7 @@ func (d *Deps) checkKeys(own *schemas.Schema, outcomes []outcome) error {
 		return nil
 	}
 	if err := d.checkKeyed(own); err != nil {
-		return fmt.Errorf("%w; %s", err, noKeyCure)
+		return fmt.Errorf("%w; %s", err, noKeyHint)
 	}
 	keys := schemas.NewKeys(own)
 	for _, o := range outcomes {

@@ -34,7 +34,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			Buckets: []float64{.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .1, 1},
 		}),
 	}
-	for _, reason := range failures {
+	for _, reason := range failureReasons {
 		m.failures.WithLabelValues(reason)
 	}
 	registry.MustRegister(m.predictions, m.alerts, m.failures, m.latency)

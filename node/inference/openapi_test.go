@@ -172,7 +172,7 @@ var spoils = map[string]func(s *Server, c *call){
 	},
 	"unseen":       func(_ *Server, c *call) { c.body = strings.Replace(c.body, "red", "violet", 1) },
 	"no release":   func(s *Server, _ *call) { s.current.Store(&map[string]*release{}) },
-	"no token":     func(s *Server, c *call) { s.open = true; c.header.Del("Authorization") },
+	"no token":     func(s *Server, c *call) { s.remote = true; c.header.Del("Authorization") },
 	"a page":       func(_ *Server, c *call) { c.header.Set("Origin", "https://evil.example") },
 	"another host": func(_ *Server, c *call) { c.host = "evil.example" },
 	"no model":     func(_ *Server, c *call) { c.path = strings.Replace(c.path, "/toy", "/tay", 1) },

@@ -21,7 +21,7 @@ type outcome struct {
 
 // outcomes gives a prediction's rows their labels. The rows are in the store's schema, which only
 // those with an outcome may grow.
-func (f *Feedback) outcomes(sent *asSent, rows []schemas.Row) ([]outcome, error) {
+func (f *Feedback) outcomes(sent *inputRestorer, rows []schemas.Row) ([]outcome, error) {
 	own := sent.growth.Schema()
 	first, number := 0, max(f.Row, 1) // of the first row with an outcome: index, and place from 1
 	switch alone := sent.p.resent && len(rows) == 1; {
@@ -75,7 +75,7 @@ func (f *Feedback) byRow(n int, baskets bool) ([]any, error) {
 }
 
 // label makes the rows of an outcome from a label or a basket.
-func (o *outcome) label(sent *asSent, row schemas.Row, v any) error {
+func (o *outcome) label(sent *inputRestorer, row schemas.Row, v any) error {
 	items, several := v.([]any)
 	switch {
 	case !several:

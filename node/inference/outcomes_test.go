@@ -100,7 +100,7 @@ func TestBasketAsFeedback(t *testing.T) {
 	if s.models()["toy"].histories.holdings != holdings {
 		t.Error("a basket or its correction made the server read all rows again")
 	}
-	if n := s.servings.byModel["toy"].recent.Examples; n != 6 {
+	if n := s.stats.byModel["toy"].recent.Examples; n != 6 {
 		t.Errorf("a canary counts %d outcomes, want the 6 first ones", n)
 	}
 }

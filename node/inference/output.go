@@ -29,27 +29,27 @@ func shape(t *task.Tensor, n int) []int {
 	return []int{n, t.Width}
 }
 
-// choice is an output that a reply should have.
-type choice struct {
+// outputChoice is an output that a reply should have.
+type outputChoice struct {
 	name   string
 	packed bool
 }
 
-// choose returns the outputs that a request wants. It refuses unknown ones.
-func (r *inferRequest) choose(known []task.Tensor) (all []choice, err error) {
+// selectOutputs returns the outputs that a request wants. It refuses unknown ones.
+func (r *inferRequest) selectOutputs(known []task.Tensor) (all []outputChoice, err error) {
 	packed, _ := parameter(r.Parameters, "binary_data_output").(bool)
 	if len(r.Outputs) == 0 {
 		for _, t := range known {
-			all = append(all, choice{t.Name, packed})
+			all = append(all, outputChoice{t.Name, packed})
 		}
 		return all, nil
 	}
 	for _, o := range r.Outputs {
 		if !slices.ContainsFunc(known, func(t task.Tensor) bool { return t.Name == o.Name }) &&
 			o.Name != predictor.Reasons {
-			return nil, fmt.Errorf("output %.100q: the model has %s", o.Name, named(known))
+			return nil, fmt.Errorf("output %.100q: the model has %s", o.Name, listOutputNames(known))
 		}
-		if slices.ContainsFunc(all, func(c choice) bool { return c.name == o.Name }) {
+		if slices.ContainsFunc(all, func(c outputChoice) bool { return c.name == o.Name }) {
 			return nil, fmt.Errorf("output %s is requested twice", o.Name)
 		}
 		for _, name := range []string{"classification", "shared_memory_region"} {
@@ -57,8 +57,8 @@ func (r *inferRequest) choose(known []task.Tensor) (all []choice, err error) {
 				return nil, fmt.Errorf("output %s: parameter %s is not supported", o.Name, name)
 			}
 		}
-		c := choice{o.Name, packed}
-		if own, said := parameter(o.Parameters, "binary_data").(bool); said {
+		c := outputChoice{o.Name, packed}
+		if own, errReply := parameter(o.Parameters, "binary_data").(bool); errReply {
 			c.packed = own
 		}
 		all = append(all, c)
@@ -66,8 +66,8 @@ func (r *inferRequest) choose(known []task.Tensor) (all []choice, err error) {
 	return all, nil
 }
 
-// named lists the outputs that a request may name.
-func named(known []task.Tensor) string {
+// listOutputNames lists the outputs that a request may name.
+func listOutputNames(known []task.Tensor) string {
 	var names []string
 	for _, t := range known {
 		names = append(names, t.Name)
@@ -77,13 +77,13 @@ func named(known []task.Tensor) string {
 
 // outputs answers a question with the chosen outputs. Only requests that name reasons get them.
 func (m *release) outputs(
-	q predictor.Question, chosen []choice, odd *predictor.Warnings, space *scratch,
+	q predictor.Question, chosen []outputChoice, warnings *predictor.Warnings, space *scratch,
 ) ([]output, error) {
 	q.Reasons = slices.ContainsFunc(chosen,
-		func(c choice) bool { return c.name == predictor.Reasons })
-	answer, err := m.answers.Answer(q, odd, &space.logits)
+		func(c outputChoice) bool { return c.name == predictor.Reasons })
+	answer, err := m.predictor.Answer(q, warnings, &space.logits)
 	if errors.Is(err, predictor.ErrQuestion) {
-		return nil, failed(failedOutputs, err)
+		return nil, newRequestError(failedOutputs, err)
 	} else if err != nil {
 		return nil, err
 	}

@@ -20,9 +20,9 @@ func (r *inferRequest) question() predictor.Question {
 		Candidates: parameter(r.Parameters, predictor.Candidates)}
 }
 
-// warnOfParameters notes parameters that have no effect. They are no error, because the protocol
+// warnUnknownParameters notes parameters that have no effect. They are no error, because the protocol
 // lets clients and proxies add their own, and earlier versions took any.
-func (r *inferRequest) warnOfParameters(w *predictor.Warnings) {
+func (r *inferRequest) warnUnknownParameters(w *predictor.Warnings) {
 	object, ok := r.Parameters.(map[string]any)
 	if list, isList := r.Parameters.([]any); !ok && r.Parameters != nil && (!isList || len(list) > 0) {
 		w.Note("parameters: not an object; ignored")
@@ -41,8 +41,8 @@ func (r *inferRequest) warnOfParameters(w *predictor.Warnings) {
 	if len(unknown) > 1 {
 		line += fmt.Sprintf(" (%d such parameters)", len(unknown))
 	}
-	if meant := nearest.Word(name, knownParameters); meant != "" {
-		line += "; did you mean " + meant + "?"
+	if suggestion := nearest.Word(name, knownParameters); suggestion != "" {
+		line += "; did you mean " + suggestion + "?"
 	}
 	w.Note(line)
 }

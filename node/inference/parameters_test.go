@@ -61,8 +61,8 @@ func TestItemsInRequests(t *testing.T) {
 				items = append(items, item.(string))
 			}
 		}
-		if said := got.Parameters.Warnings; strings.Join(items, ",") != c.items ||
-			!strings.Contains(said, c.warning) || c.warning == "" && said != "" ||
+		if errReply := got.Parameters.Warnings; strings.Join(items, ",") != c.items ||
+			!strings.Contains(errReply, c.warning) || c.warning == "" && errReply != "" ||
 			len(items) > 1 && math.Abs(sum-1) > 1e-9 {
 			t.Errorf("%+v: %s", c, w.Body)
 		}

@@ -17,9 +17,9 @@ const (
 	personalAnswer  = "personal"
 )
 
-// adjustment returns what makes the answer to a request personal, or nil. rows is nil if the
+// personalAdjuster returns what makes the answer to a request personal, or nil. rows is nil if the
 // request has features, which a personal model cannot read.
-func (s *Server) adjustment(
+func (s *Server) personalAdjuster(
 	reply *inferReply, req *inferRequest, rows []schemas.Row,
 ) (func(outputs []float32), error) {
 	switch asked := parameter(req.Parameters, answerParameter); asked {
@@ -40,7 +40,7 @@ func (s *Server) adjustment(
 	return func(outputs []float32) {
 		start := time.Now()
 		adjust(rows, outputs)
-		reply.adjusting = time.Since(start)
+		reply.personalTime = time.Since(start)
 	}, nil
 }
 

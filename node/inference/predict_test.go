@@ -164,10 +164,10 @@ func fromNode(
 		request.Parameters = map[string]int{"k": o.Items}
 	}
 	if o.Reasons {
-		for _, out := range s.models()[name].known {
-			request.Outputs = append(request.Outputs, wantedOutput{Name: out.Name})
+		for _, out := range s.models()[name].outputSpecs {
+			request.Outputs = append(request.Outputs, requestedOutput{Name: out.Name})
 		}
-		request.Outputs = append(request.Outputs, wantedOutput{Name: "reasons"})
+		request.Outputs = append(request.Outputs, requestedOutput{Name: "reasons"})
 	}
 	body, err := json.Marshal(request)
 	if err != nil {

@@ -35,8 +35,8 @@ func (s *Server) Unskip(name string) {
 	delete(s.skipped, name)
 }
 
-// whyMissing says why the server has no release of a model.
-func (s *Server) whyMissing(name string) error {
+// missingModelError says why the server has no release of a model.
+func (s *Server) missingModelError(name string) error {
 	if version, ok := s.recalled.Load(name); ok {
 		return fmt.Errorf("there is no model %q: release %d was recalled, and this node has no other; "+
 			"ask the federation's operator for a new release", name, version)

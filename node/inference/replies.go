@@ -12,8 +12,8 @@ import (
 // answers that name none.
 type Replies map[string]string
 
-// warnOfReplies logs texts for labels that no served model names, such as misspelt ones.
-func (s *Server) warnOfReplies() {
+// warnUnusedReplies logs texts for labels that no served model names, such as misspelt ones.
+func (s *Server) warnUnusedReplies() {
 	var known []string
 	for _, m := range s.models() {
 		if label := m.model.Schema.LabelColumn(); label.Kind == schemas.Category {

@@ -25,7 +25,7 @@ var openAPI []byte
 // route is a path of the server, in the syntax of http.ServeMux.
 type route struct {
 	method, path string
-	answer       http.HandlerFunc
+	handler      http.HandlerFunc
 }
 
 // routes returns all paths of the prediction server.
@@ -37,8 +37,8 @@ func (s *Server) routes() []route {
 				Reply(w, http.StatusOK, map[string]bool{"live": true})
 			}},
 		{"GET", "/v2/health/ready", s.ready},
-		{"GET", "/v2", about},
-		{"GET", "/v2/{$}", about},
+		{"GET", "/v2", serverMetadata},
+		{"GET", "/v2/{$}", serverMetadata},
 		{"GET", "/v2/openapi.json",
 			func(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, openAPI) }},
 		{"GET", "/v2/models", s.list},
@@ -46,7 +46,7 @@ func (s *Server) routes() []route {
 		{"POST", "/v2/models/{name}/feedback", s.withModel(s.feedback)},
 		{"GET", "/v2/models/{name}/scores", s.withModel(s.describeScoring)},
 		{"POST", "/v2/models/{name}/scores", s.withModel(s.score)},
-		{"POST", "/v2/tables/{table}/rows", s.takeRows},
+		{"POST", "/v2/tables/{table}/rows", s.handleRows},
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
 		all = append(all,
@@ -61,7 +61,7 @@ func (s *Server) routes() []route {
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.routes() {
-		mux.HandleFunc(r.method+" "+r.path, r.answer)
+		mux.HandleFunc(r.method+" "+r.path, r.handler)
 	}
 	mux.HandleFunc("/", notFound(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -92,7 +92,7 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 // extensions are the server's extensions of the protocol, in Triton's terms.
 var extensions = []string{"binary_tensor_data"}
 
-func about(w http.ResponseWriter, _ *http.Request) {
+func serverMetadata(w http.ResponseWriter, _ *http.Request) {
 	Reply(w, http.StatusOK,
 		map[string]any{"name": "choir", "version": programVersion(), "extensions": extensions})
 }
@@ -119,7 +119,7 @@ func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 func (s *Server) find(name, version string) (*release, error) {
 	m, ok := s.models()[name]
 	if !ok {
-		return nil, failed(failedModel, s.whyMissing(name))
+		return nil, newRequestError(failedModel, s.missingModelError(name))
 	}
 	return m, m.checkVersion(version)
 }
@@ -147,8 +147,8 @@ func (s *Server) list(w http.ResponseWriter, _ *http.Request) {
 	Reply(w, http.StatusOK, map[string][]string{"models": names})
 }
 
-// indexed is a model in the repository index.
-type indexed struct {
+// indexEntry is a model in the repository index.
+type indexEntry struct {
 	Name    string `json:"name"`
 	Version string `json:"version"`
 	State   string `json:"state"`
@@ -161,9 +161,9 @@ const modelIsReady = "READY"
 // index handles POST /v2/repository/index. All models are ready, so it can ignore a request for
 // ready ones only.
 func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
-	out := []indexed{}
+	out := []indexEntry{}
 	for _, m := range s.InUse() {
-		out = append(out, indexed{Name: m.Name, Version: strconv.FormatUint(m.Version, 10),
+		out = append(out, indexEntry{Name: m.Name, Version: strconv.FormatUint(m.Version, 10),
 			State: modelIsReady})
 	}
 	Reply(w, http.StatusOK, out)
@@ -217,7 +217,7 @@ func (s *Server) properties(m *release) map[string]string {
 		names, _ = json.Marshal(labels)
 		p["labels"] = string(names)
 	}
-	if further := s.furtherInputs(m); further != nil {
+	if further := s.extraInputs(m); further != nil {
 		names, _ = json.Marshal(further)
 		p["identity"] = string(names)
 	}
@@ -238,9 +238,9 @@ func (s *Server) properties(m *release) map[string]string {
 	return p
 }
 
-// described returns the model's outputs without data.
-func (m *release) described() (outputs []Tensor) {
-	for _, t := range m.known {
+// outputMetadata returns the model's outputs without data.
+func (m *release) outputMetadata() (outputs []Tensor) {
+	for _, t := range m.outputSpecs {
 		outputs = append(outputs, Tensor{Name: t.Name, Datatype: t.Datatype(), Shape: shape(&t, -1)})
 	}
 	return outputs
@@ -251,7 +251,7 @@ func (s *Server) metadata(w http.ResponseWriter, _ *http.Request, m *release) {
 		"name": m.model.Name, "versions": []string{strconv.FormatUint(m.version, 10)},
 		"platform":   platform,
 		"inputs":     m.inputs(),
-		"outputs":    m.described(),
+		"outputs":    m.outputMetadata(),
 		"parameters": map[string]string{"digest": m.digest, "variant": m.model.Variant},
 		"properties": s.properties(m),
 	})

@@ -147,7 +147,7 @@ func (f *feed) post(batch []byte) {
 		return
 	}
 	defer reply.Body.Close()
-	if said, _ := io.ReadAll(reply.Body); !bytes.Contains(said, []byte(`"added":100,`)) {
-		f.b.Errorf("%s %s", reply.Status, said)
+	if errReply, _ := io.ReadAll(reply.Body); !bytes.Contains(errReply, []byte(`"added":100,`)) {
+		f.b.Errorf("%s %s", reply.Status, errReply)
 	}
 }

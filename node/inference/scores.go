@@ -60,7 +60,7 @@ var errModelChanged = errors.New("the node now answers with another release or p
 
 // score handles POST /v2/models/NAME/scores.
 func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
-	answers, err := s.scoreInTurn(w, r, m)
+	answers, err := s.scoreExclusive(w, r, m)
 	switch {
 	case errors.Is(err, errModelChanged):
 		ReplyError(w, http.StatusConflict, err)
@@ -73,8 +73,8 @@ func (s *Server) score(w http.ResponseWriter, r *http.Request, m *release) {
 	}
 }
 
-// scoreInTurn waits for its turn before the body takes memory that predictions may wait for.
-func (s *Server) scoreInTurn(
+// scoreExclusive waits for its turn before the body takes memory that predictions may wait for.
+func (s *Server) scoreExclusive(
 	w http.ResponseWriter, r *http.Request, m *release,
 ) (answers scoring.Answers, err error) {
 	s.scoring.Lock()
@@ -89,9 +89,9 @@ func (s *Server) scoreInTurn(
 func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err error) {
 	q, values, err := scoring.DecodeQuestion(body)
 	if err != nil {
-		return a, failed(failedBody, fmt.Errorf("body: %w", err))
+		return a, newRequestError(failedBody, fmt.Errorf("body: %w", err))
 	}
-	scorer, id := scoring.Scorer{Model: m.model, Release: m.answers, Pause: s.Pauser()}, m.digest
+	scorer, id := scoring.Scorer{Model: m.model, Release: m.predictor, Pause: s.Pauser()}, m.digest
 	if q.Model != id {
 		scorer.Adjust, id = s.personalModel(m)
 	}
@@ -100,11 +100,11 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err err
 	}
 	rows, err := scoring.DecodeRows(values, m.model.Schema)
 	if err != nil {
-		return a, failed(failedInputs, err)
+		return a, newRequestError(failedInputs, err)
 	}
-	defer s.batches.take(m.cost.workspace + int64(scoring.StepRows(m.model))*m.cost.row)()
-	var strangers predictor.Warnings
-	owned, err := m.histories.complete(rows, s.deps.Now(), &strangers)
+	defer s.batches.acquire(m.cost.workspace + int64(scoring.StepRows(m.model))*m.cost.row)()
+	var warnings predictor.Warnings
+	owned, err := m.histories.complete(rows, s.deps.Now(), &warnings)
 	if err != nil {
 		return a, err
 	}
@@ -120,12 +120,12 @@ func (s *Server) scoreBatch(m *release, body []byte) (a scoring.Answers, err err
 	a, err = scorer.Score(q, rows, owned)
 	a.Cut = cut
 	if errors.Is(err, predictor.ErrQuestion) {
-		return a, failed(failedOutputs, err)
+		return a, newRequestError(failedOutputs, err)
 	} else if err != nil {
 		return a, err
 	}
 	byOwner := map[string]int{}
-	strangers.Count(byOwner)
+	warnings.Count(byOwner)
 	for _, n := range byOwner {
 		a.Strangers += n
 	}

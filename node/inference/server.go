@@ -41,14 +41,14 @@ type Server struct {
 	http            *http.Server
 	grpc            *grpcServer // nil if not configured
 	deps            Deps
-	open            bool     // reachable from other machines
+	remote          bool     // reachable from other machines
 	requireToken    bool     // on loopback, too
 	origins         []string // of allowed web pages
 	token           token
 	recent          *recentPredictions
-	images          imageRoom
-	bodies, batches requestRoom
-	servings        servings
+	images          imageLimiter
+	bodies, batches memoryLimiter
+	stats           servingStats
 	scoring         sync.Mutex                          // held while a batch of a file is answered
 	current         atomic.Pointer[map[string]*release] // by model name; a map is never changed
 	inFlight        atomic.Int64                        // running predictions
@@ -57,31 +57,31 @@ type Server struct {
 	mu      sync.Mutex // guards skipped and changes of current
 	skipped map[string]uint64
 
-	recalled sync.Map // by model name: the last recalled version
-	feeders  sync.Map // *feeder by the name of its table
+	recalled   sync.Map // by model name: the last recalled version
+	tableLocks sync.Map // *feeder by the name of its table
 }
 
 // release is a released model that the server uses.
 type release struct {
 	model *model.Model
 	// the model without its parameters, which remembered predictions must not keep in memory
-	outline   *model.Model
-	version   uint64
-	digest    string
-	mark      [audit.MarkSize]byte // begins the ids of its predictions
-	answers   *predictor.Release
-	cost      batchCost
-	replies   Replies
-	encode    func(*schemas.Schema, []schemas.Row) (int, error) // Deps.Encode
-	histories *histories
-	known     []task.Tensor      // its outputs, without data
-	alerts    prometheus.Counter // rows whose answer was an alert
-	odd       *oddValues         // of its model
-	wider     widerSchema        // for feedback
+	outline     *model.Model
+	version     uint64
+	digest      string
+	idPrefix    [audit.MarkSize]byte // begins the ids of its predictions
+	predictor   *predictor.Release
+	cost        batchCost
+	replies     Replies
+	encode      func(*schemas.Schema, []schemas.Row) (int, error) // Deps.Encode
+	histories   *histories
+	outputSpecs []task.Tensor      // its outputs, without data
+	alerts      prometheus.Counter // rows whose answer was an alert
+	unseen      *unseenCounter     // of its model
+	extended    extendedSchema     // for feedback
 
-	toStore, widerToStore lastTerms // for feedback
+	toStore, extendedToStore conversionCache // for feedback
 
-	reading atomic.Pointer[tableReading] // of its table, at the last request
+	format atomic.Pointer[inputFormat] // of its table, at the last request
 }
 
 // ModelInUse is a release that answers predictions.
@@ -100,8 +100,8 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{deps: deps, recent: newRecentPredictions(),
 		skipped: map[string]uint64{}}
-	s.recent.room, s.images = deps.RememberedBytes, newImageRoom(readers.Room{}.Bytes())
-	s.bodies, s.batches = newRequestRooms(deps.RequestBytes)
+	s.recent.maxBytes, s.images = deps.RememberedBytes, newImageLimiter(readers.Room{}.Bytes())
+	s.bodies, s.batches = newMemoryLimiters(deps.RequestBytes)
 	s.current.Store(&map[string]*release{})
 	if cfg.HTTP == "" {
 		s.token = "in-process" // no secret: only Handler reaches this server
@@ -111,7 +111,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.open, s.requireToken = !loopback, cfg.RequireToken
+	s.remote, s.requireToken = !loopback, cfg.RequireToken
 	if s.origins, err = parseOrigins(cfg.Origins); err != nil {
 		return nil, err
 	}
@@ -272,7 +272,7 @@ func (s *Server) Model(name string) (m *model.Model, version uint64) {
 // which saves a copy of the weights.
 func (s *Server) Predictor(m *model.Model) task.Predictor {
 	if r := s.models()[m.Name]; r != nil && r.model == m {
-		return r.answers.Predictor()
+		return r.predictor.Predictor()
 	}
 	return m.Predictor()
 }
@@ -300,26 +300,26 @@ func (s *Server) SelfTest(m *model.Model) error {
 // Swap makes a release the one in use for its model. The release must have passed SelfTest.
 func (s *Server) Swap(m *model.Model, version uint64, id [32]byte) {
 	release := &release{model: m, version: version, digest: hex.EncodeToString(id[:]),
-		replies: s.deps.Replies, encode: s.deps.Encode, mark: audit.Mark(m.Name, version)}
+		replies: s.deps.Replies, encode: s.deps.Encode, idPrefix: audit.Mark(m.Name, version)}
 	release.outline = &model.Model{Name: m.Name, Variant: m.Variant, Schema: m.Schema}
 	release.cost = costOf(m)
-	release.answers, _ = predictor.New(m) // SelfTest returns its error
-	release.known = s.deps.Replies.add(release.answers.Outputs())
+	release.predictor, _ = predictor.New(m) // SelfTest returns its error
+	release.outputSpecs = s.deps.Replies.add(release.predictor.Outputs())
 	// last, because rows that arrive before the release is in use make it read all again
 	release.histories = s.newHistories(m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	next := maps.Clone(s.models())
-	release.odd = new(oddValues)
+	release.unseen = new(unseenCounter)
 	if before := next[m.Name]; before != nil && before.model.Schema.Digest() == m.Schema.Digest() {
-		release.odd = before.odd
+		release.unseen = before.unseen
 	}
 	next[m.Name] = release
 	// start at 0, so that the first prediction is a change
 	s.deps.Metrics.predictions.WithLabelValues(m.Name)
 	release.alerts = s.deps.Metrics.alerts.WithLabelValues(m.Name)
 	s.current.Store(&next)
-	s.warnOfReplies()
+	s.warnUnusedReplies()
 }
 
 // Skip remembers that a version of a model is unusable, so that Versions includes it and nobody

@@ -564,7 +564,7 @@ func TestSwapUnderLoad(t *testing.T) {
 	seen := map[int]bool{}
 	for v := 1; v <= swaps; v++ {
 		seen[<-asked] = true
-		if s.SelfTest(nodetest.WildModel(t)) == nil {
+		if s.SelfTest(nodetest.OverflowingModel(t)) == nil {
 			t.Error("a release that answers no numbers passes its self-test")
 		}
 		if err := s.SelfTest(releases[v].m); err != nil {

@@ -143,8 +143,8 @@ func valueKind(datatype string) string {
 // name.
 const featuresInput = "features"
 
-// isMatrix reports whether the inputs are that tensor.
-func isMatrix(m *model.Model, inputs []Tensor) bool {
+// isFeatureMatrix reports whether the inputs are that tensor.
+func isFeatureMatrix(m *model.Model, inputs []Tensor) bool {
 	return len(inputs) > 0 && inputs[0].Name == featuresInput && !hasColumn(m.Schema, featuresInput)
 }
 
@@ -155,9 +155,9 @@ func hasColumn(s *schemas.Schema, name string) bool {
 // maxFeature bounds the values of the input "features". All ids are below it.
 const maxFeature = 1 << 24
 
-// matrix reads the input "features". Its values are standardised or one-hot encoded; ids are whole
+// readFeatureMatrix reads the input "features". Its values are standardised or one-hot encoded; ids are whole
 // numbers. The result is in scratch memory.
-func matrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
+func readFeatureMatrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	t, width := &in.tensors[0], m.Network.Inputs()
 	if len(in.tensors) > 1 {
 		return nil, 0, errors.New("input features: it cannot be combined with other inputs")
@@ -176,7 +176,7 @@ func matrix(m *model.Model, in inputs, space *scratch) ([]float32, int, error) {
 	if err := shaped.check(v.Len(), n, width); err != nil {
 		return nil, 0, err
 	}
-	space.x = sized(space.x, v.Len())
+	space.x = resize(space.x, v.Len())
 	x := space.x
 	for i := range x {
 		f, ok := 0.0, true

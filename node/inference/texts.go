@@ -33,14 +33,14 @@ func (r *release) putVectors(rows []schemas.Row) (cut int, err error) {
 	}
 	cut, err = r.encode(r.model.Schema, rows)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, failed(failedEncoder, fmt.Errorf("the encoder of model %s is damaged or missing, and "+
+		return 0, newRequestError(failedEncoder, fmt.Errorf("the encoder of model %s is damaged or missing, and "+
 			"the node fetches it again; ask again later", r.model.Name))
 	}
-	return cut, failed(failedOther, err)
+	return cut, newRequestError(failedOther, err)
 }
 
-// cutWarning says that texts were longer than the encoder's length.
-func cutWarning(texts int) string {
+// truncationWarning says that texts were longer than the encoder's length.
+func truncationWarning(texts int) string {
 	return fmt.Sprintf("the encoder reads only the beginning of %s",
 		format.Count(texts, "long text"))
 }

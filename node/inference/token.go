@@ -64,11 +64,11 @@ func newToken(path string, rand io.Reader) (token, error) {
 	return token(text), seal.WriteFile(path, []byte(text+"\n"))
 }
 
-// opens reports whether a request has the token.
-func (t token) opens(r *http.Request) bool { return t.isIn(r.Header.Get("Authorization")) }
+// authorizes reports whether a request has the token.
+func (t token) authorizes(r *http.Request) bool { return t.matches(r.Header.Get("Authorization")) }
 
-// isIn reports whether credentials contain the token. The scheme is not case-sensitive.
-func (t token) isIn(credentials string) bool {
+// matches reports whether credentials contain the token. The scheme is not case-sensitive.
+func (t token) matches(credentials string) bool {
 	scheme, shown, _ := strings.Cut(credentials, " ")
 	return strings.EqualFold(scheme, "Bearer") && t != "" &&
 		subtle.ConstantTimeCompare([]byte(strings.TrimLeft(shown, " ")), []byte(t)) == 1

@@ -123,10 +123,10 @@ func TestFailuresAreCounted(t *testing.T) {
 		}
 	}
 	ask(h, "POST", inferPath, nodetest.Request, func(r *http.Request) { r.Host = "evil.example" })
-	s.open = true // as on another address
+	s.remote = true // as on another address
 	ask(h, "POST", inferPath, nodetest.Request, nil)
-	if n := failuresOf(s); len(n) != len(failures) || n[failedHost] != "1" || n[failedToken] != "1" ||
+	if n := failuresOf(s); len(n) != len(failureReasons) || n[failedHost] != "1" || n[failedToken] != "1" ||
 		n[failedOther] != "0" {
-		t.Errorf("failures are %v, want a number for each of %v", n, failures)
+		t.Errorf("failures are %v, want a number for each of %v", n, failureReasons)
 	}
 }

@@ -115,7 +115,7 @@ func TestARequestWithAnAmbiguousDateNamesTheCure(t *testing.T) {
 	s.Swap(m, 1, digest)
 	reply := ask(s.handler(), "POST", inferPath,
 		`{"inputs":[{"name":"at","datatype":"BYTES","shape":[1],"data":["04.07.2026 00:30"]}]}`, nil)
-	if said := reply.Body.String(); !strings.Contains(said, "write the year first") {
-		t.Errorf("the answer is %s", said)
+	if errReply := reply.Body.String(); !strings.Contains(errReply, "write the year first") {
+		t.Errorf("the answer is %s", errReply)
 	}
 }

@@ -87,8 +87,8 @@ func TestRunEncodesEachTextOnce(t *testing.T) {
 		e.Gone.Store(true)
 		after(time.Minute, 106)
 		wantLines(t, table, "")
-		if embedding.Left(table, e.Schema) != 106 || log.Len() > 0 {
-			t.Errorf("%d rows lack vectors, want all; log: %s", embedding.Left(table, e.Schema), &log)
+		if embedding.Remaining(table, e.Schema) != 106 || log.Len() > 0 {
+			t.Errorf("%d rows lack vectors, want all; log: %s", embedding.Remaining(table, e.Schema), &log)
 		}
 	})
 }

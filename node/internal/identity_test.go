@@ -76,7 +76,7 @@ func TestRosterIsTakenFromAMajority(t *testing.T) {
 			"not signed by a majority of roster 5", 5},
 		{"one replaced", fedtest.RosterOf(7, some("c1", "c2", "c4"), "c1", "c2"), true, "", 7},
 	} {
-		taken, err := id.Roster.Take(c.roster, id, time.Now())
+		taken, err := id.Roster.Update(c.roster, id, time.Now())
 		if taken != c.taken || id.Roster.Version() != c.version {
 			t.Errorf("%s: taken is %v, version %d", c.name, taken, id.Roster.Version())
 		}
@@ -91,10 +91,10 @@ func TestRosterIsTakenFromAMajority(t *testing.T) {
 		t.Errorf("after a restart the roster is %d", again.Roster.Version())
 	}
 	last, _ := again.Roster.Latest()
-	fedtest.Lose(t, dir, "roster")
+	fedtest.Corrupt(t, dir, "roster")
 	lost := p.Enrolled(dir, "c1")
 	nodetest.WantError(t, lost.LostTrust(), "roster is damaged", "new token")
-	_, err := lost.Roster.Take(last.Encode(), lost, time.Now())
+	_, err := lost.Roster.Update(last.Encode(), lost, time.Now())
 	if err == nil || lost.Roster.Advance(last) == nil {
 		t.Error("a node that has lost its roster takes one that no token pins")
 	}
@@ -125,23 +125,23 @@ func TestClockBorrowsTime(t *testing.T) {
 		const day = 24 * time.Hour
 		p, dir := fedtest.New(t, "test"), t.TempDir()
 		c := p.Enrolled(dir).Clock
-		c.Compare(time.Now().Add(time.Minute).UnixMilli())
-		if c.IsDoubted() {
+		c.CheckSkew(time.Now().Add(time.Minute).UnixMilli())
+		if c.IsSuspect() {
 			t.Error("a minute of difference raises doubts")
 		}
-		c.Compare(time.Now().Add(day).UnixMilli())
-		if !c.IsDoubted() {
+		c.CheckSkew(time.Now().Add(day).UnixMilli())
+		if !c.IsSuspect() {
 			t.Error("a day of difference raises no doubts")
 		}
-		nodetest.WantError(t, c.Borrow(time.Now().Add(-day)), "which this node has verified")
-		if err := c.Borrow(time.Now().Add(day)); err != nil || c.IsDoubted() {
+		nodetest.WantError(t, c.Sync(time.Now().Add(-day)), "which this node has verified")
+		if err := c.Sync(time.Now().Add(day)); err != nil || c.IsSuspect() {
 			t.Fatalf("the doubts remain: %v", err)
 		}
 		restarted := p.Enrolled(dir).Clock
 		if off := time.Until(restarted.Now()); off != day {
 			t.Errorf("after a restart the clock is %v ahead, want a day", off)
 		}
-		if err := restarted.Borrow(time.Now()); err != nil || time.Until(restarted.Now()) != 0 {
+		if err := restarted.Sync(time.Now()); err != nil || time.Until(restarted.Now()) != 0 {
 			t.Errorf("the machine's clock does not count again: %v", err)
 		}
 	})

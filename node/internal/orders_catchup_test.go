@@ -56,7 +56,7 @@ func TestLostOrdersDoNotReviveAnsweredErasures(t *testing.T) {
 		c.give(seal.RoleOfficer, erasure("n1"), customer)
 		c.unanswered = []uint64{2}
 		var withSecret []uint64
-		f.Obey[audit.OrderErase] = func(_ context.Context, o *audit.Order, s []byte) (string, error) {
+		f.Handlers[audit.OrderErase] = func(_ context.Context, o *audit.Order, s []byte) (string, error) {
 			if s != nil {
 				withSecret = append(withSecret, o.Number)
 			}
@@ -72,7 +72,7 @@ func TestLostOrdersDoNotReviveAnsweredErasures(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			withSecret = nil
-			f.Hear(c.news())
+			f.Notify(c.news())
 			f.Run(ctx)
 			if !slices.Equal(withSecret, want) {
 				t.Errorf("it can carry out %v, want %v", withSecret, want)

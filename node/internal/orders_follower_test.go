@@ -119,12 +119,12 @@ func (c *centre) follow() *orders.Follower {
 		Log: slog.New(slog.DiscardHandler), Now: time.Now,
 		Roots:     func() seal.Lineage { return seal.LineageFrom(c.root.Certificate()) },
 		Committed: c.committed, Sync: c.sync,
-		Obey: map[string]orders.Handler{audit.OrderErase: c.obey, audit.OrderRecall: c.obey},
+		Handlers: map[string]orders.Handler{audit.OrderErase: c.obey, audit.OrderRecall: c.obey},
 	}
 	if err := f.Open(c.dir, c.box); err != nil {
 		c.t.Fatal(err)
 	}
-	f.Hear(c.news())
+	f.Notify(c.news())
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Hour)
 	defer cancel()
 	f.Run(ctx)

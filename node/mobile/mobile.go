@@ -116,8 +116,8 @@ func (n *Node) Close() error {
 	return errors.Join(n.err, inner.Close())
 }
 
-// use calls f if the node runs, and keeps it open meanwhile.
-func (n *Node) use(f func(*node.Node) error) error {
+// withNode calls f if the node runs, and keeps it open meanwhile.
+func (n *Node) withNode(f func(*node.Node) error) error {
 	if n == nil {
 		return ErrClosed
 	}
@@ -137,7 +137,7 @@ func (n *Node) use(f func(*node.Node) error) error {
 // SetSchema makes the table that a schema names, or lets its schema grow. The schema has the keys
 // of a schema file, as JSON. To set the same one again changes nothing.
 func (n *Node) SetSchema(schema string) error {
-	return n.use(func(inner *node.Node) error {
+	return n.withNode(func(inner *node.Node) error {
 		s := &schemas.Schema{}
 		if err := decode(schema, s); err != nil {
 			return fmt.Errorf("schema: %w", err)
@@ -153,15 +153,15 @@ func (n *Node) SetSchema(schema string) error {
 
 // Pause stops training, also one under way, until TrainNow or Resume. All else goes on. See
 // node.Node.Pause.
-func (n *Node) Pause() error { return n.tell((*node.Node).Pause) }
+func (n *Node) Pause() error { return n.apply((*node.Node).Pause) }
 
 // TrainNow says that the device is ready. The node tells the coordinators at once, and takes tasks
 // whatever its hours say, until Pause or Resume.
-func (n *Node) TrainNow() error { return n.tell((*node.Node).TrainNow) }
+func (n *Node) TrainNow() error { return n.apply((*node.Node).TrainNow) }
 
 // Resume ends Pause and TrainNow: the node trains within its hours.
-func (n *Node) Resume() error { return n.tell((*node.Node).Resume) }
+func (n *Node) Resume() error { return n.apply((*node.Node).Resume) }
 
-func (n *Node) tell(duty func(*node.Node)) error {
-	return n.use(func(inner *node.Node) error { duty(inner); return nil })
+func (n *Node) apply(action func(*node.Node)) error {
+	return n.withNode(func(inner *node.Node) error { action(inner); return nil })
 }

@@ -48,7 +48,7 @@ func (n *Node) Feedback(model, feedback string) (string, error) {
 
 // Status returns the JSON of choir node status.
 func (n *Node) Status() (string, error) {
-	return n.ask(http.MethodGet, "/v1/status", "", http.Header{})
+	return n.request(http.MethodGet, "/v1/status", "", http.Header{})
 }
 
 // post sends a body to a model or a table.
@@ -56,37 +56,37 @@ func (n *Node) post(kind, name, verb, body string, header http.Header) (string, 
 	if strings.Trim(name, "./") == "" { // it would not stay one part of the path
 		return "", fmt.Errorf("%s is %.40q, want the name of a %[1]s", kind, name)
 	}
-	return n.ask(http.MethodPost, "/v2/"+kind+"s/"+url.PathEscape(name)+"/"+verb, body, header)
+	return n.request(http.MethodPost, "/v2/"+kind+"s/"+url.PathEscape(name)+"/"+verb, body, header)
 }
 
-func (n *Node) ask(method, path, body string, header http.Header) (string, error) {
+func (n *Node) request(method, path, body string, header http.Header) (string, error) {
 	r, err := http.NewRequest(method, path, strings.NewReader(body))
 	if err != nil {
 		return "", err
 	}
 	r.Header = header
-	w := &reply{header: http.Header{}, code: http.StatusOK}
-	if err := n.use(func(*node.Node) error { n.handler.ServeHTTP(w, r); return nil }); err != nil {
+	w := &responseRecorder{header: http.Header{}, code: http.StatusOK}
+	if err := n.withNode(func(*node.Node) error { n.handler.ServeHTTP(w, r); return nil }); err != nil {
 		return "", err
 	}
 	return w.result()
 }
 
-// reply keeps what a handler writes.
-type reply struct {
+// responseRecorder keeps what a handler writes.
+type responseRecorder struct {
 	bytes.Buffer
 	header http.Header
 	code   int
 }
 
-func (w *reply) Header() http.Header  { return w.header }
-func (w *reply) WriteHeader(code int) { w.code = code }
+func (w *responseRecorder) Header() http.Header  { return w.header }
+func (w *responseRecorder) WriteHeader(code int) { w.code = code }
 
-func (w *reply) result() (string, error) {
+func (w *responseRecorder) result() (string, error) {
 	if w.code != http.StatusOK {
-		said := node.ErrorReply{Error: http.StatusText(w.code)}
-		_ = json.Unmarshal(w.Bytes(), &said) // without JSON the status speaks
-		return "", said.Err()
+		errReply := node.ErrorReply{Error: http.StatusText(w.code)}
+		_ = json.Unmarshal(w.Bytes(), &errReply) // without JSON the status speaks
+		return "", errReply.Err()
 	}
 	if w.header.Get("Content-Type") != "application/json" {
 		return "", errors.New("the answer would not be text; do not ask for binary_data")
@@ -102,7 +102,7 @@ func requestFor(row string) (string, error) {
 	}
 	inputs := []node.Tensor{}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		datatype, value := typed(values[name])
+		datatype, value := inferDatatype(values[name])
 		inputs = append(inputs,
 			node.Tensor{Name: name, Datatype: datatype, Shape: []int{1}, Data: []any{value}})
 	}
@@ -110,9 +110,9 @@ func requestFor(row string) (string, error) {
 	return string(request), err
 }
 
-// typed returns the datatype that keeps all of a JSON value. An array, which is a history, travels
+// inferDatatype returns the datatype that keeps all of a JSON value. An array, which is a history, travels
 // as its text.
-func typed(value json.RawMessage) (datatype string, _ any) {
+func inferDatatype(value json.RawMessage) (datatype string, _ any) {
 	text := string(value)
 	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return "INT64", value

@@ -46,15 +46,15 @@ func (d *Days) clone() *Days {
 	return &Days{d.Entry, d.Rounds.Clone(), d.Last} // Entry never changes in place
 }
 
-// mostRounds is more than any job has.
-const mostRounds = 1 << 21
+// maxRounds is more than any job has.
+const maxRounds = 1 << 21
 
 // newAccount opens the account of a private job. The terms must have passed Check.
 func newAccount(t *JobTerms) *Account {
 	p, _ := t.Mechanism() // the log refuses settings that cannot be read
 	a := &Account{Entry: dp.Price(t.EntryPrice), Round: dp.Price(t.RoundPrice),
 		Shared: mechanism.SharesNoise(p), Window: min(max(p.Window, 0), mechanism.MostWindow)}
-	a.Most = int64(sort.Search(mostRounds, func(n int) bool {
+	a.Most = int64(sort.Search(maxRounds, func(n int) bool {
 		return !a.Cost(int64(n) + 1).Within(dp.Price(t.Budget))
 	}))
 	return a
@@ -65,7 +65,7 @@ func (a *Account) Cost(rounds int64) dp.Price { return a.Entry.Add(a.Round.Times
 
 // Of returns what a node has paid in this job.
 func (a *Account) Of(node string) (paid dp.Account) {
-	switch s := a.standing(node); {
+	switch s := a.nodeAccount(node); {
 	case s.days != nil:
 		paid.Daily = []dp.Charge{{Price: a.Entry, Times: s.days.Entry}}
 		return paid.Add(dp.Account{Daily: []dp.Charge{{Price: a.Round, Times: s.days.Rounds}}})
@@ -98,16 +98,16 @@ func (a *Account) Epsilon(entry, round dp.Price, delta float64) float64 {
 	return epsilon
 }
 
-// standing is all that an account knows of one node.
-type standing struct {
+// nodeAccount is all that an account knows of one node.
+type nodeAccount struct {
 	Paid
 	entered bool
 	days    *Days
 }
 
-func (a *Account) standing(node string) standing {
+func (a *Account) nodeAccount(node string) nodeAccount {
 	p, entered := a.Paid[node]
-	return standing{p, entered, a.Days[node]}
+	return nodeAccount{p, entered, a.Days[node]}
 }
 
 // A bill is what a record charges one node: on each day of a window, the entry unless that day has
@@ -136,9 +136,9 @@ func (r *RoundOpened) priced() pricedRound {
 	return pricedRound{r.Round, r.Round == 0 || r.RoundKind == roundStatistics}
 }
 
-// attempt returns the bill for an attempt at a round. A node sends the same bytes in each attempt,
+// attemptBill returns the bill for an attempt at a round. A node sends the same bytes in each attempt,
 // unless the noise is shared or the window has moved.
-func (a *Account) attempt(s standing, round pricedRound, day dp.Day) bill {
+func (a *Account) attemptBill(s nodeAccount, round pricedRound, day dp.Day) bill {
 	b := bill{window: a.window(day), entry: !s.entered}
 	again := s.entered && round.number == s.Last
 	if a.Window > 0 {
@@ -158,13 +158,13 @@ func (a *Account) attempt(s standing, round pricedRound, day dp.Day) bill {
 // statistics a second time pays in rounds, and so stays within Cost(Most).
 func (a *Account) entryInRounds() (n int64) {
 	for i, round := range a.Round {
-		n = max(n, min(a.Entry[i]/max(round, 1), mostRounds)+1)
+		n = max(n, min(a.Entry[i]/max(round, 1), maxRounds)+1)
 	}
 	return n
 }
 
 // refuses reports whether a bill would take a row past the job's budget.
-func (a *Account) refuses(s standing, b bill, round uint64) bool {
+func (a *Account) refuses(s nodeAccount, b bill, round uint64) bool {
 	switch {
 	case a.Window == 0:
 		return s.Rounds+b.rounds > a.Most ||
@@ -178,7 +178,7 @@ func (a *Account) refuses(s standing, b bill, round uint64) bool {
 // pay adds some bills to a node's total over all jobs, and returns its standing after them. No day
 // pays for more than Most rounds, because no more can have run. It changes the total and the days
 // in place, so no other node may share them.
-func (a *Account) pay(s standing, total *dp.Account, bills ...bill) standing {
+func (a *Account) pay(s nodeAccount, total *dp.Account, bills ...bill) nodeAccount {
 	for _, b := range bills {
 		if a.Window > 0 {
 			a.payDays(s.days, total, b)
@@ -215,13 +215,13 @@ func (a *Account) payDays(days *Days, total *dp.Account, b bill) {
 	}
 }
 
-// lost returns the bills for all rounds that may have run on some days after a backup. A row can
+// writeOffBills returns the bills for all rounds that may have run on some days after a backup. A row can
 // have been in the rest of the job's run, and in as many further runs as fit into the lost days
 // whose windows hold it. Rows of later days pay nothing.
-func (a *Account) lost(s standing, r *WrittenOff, days dp.Window) (bills []bill) {
-	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), mostRounds))
+func (a *Account) writeOffBills(s nodeAccount, r *WrittenOff, days dp.Window) (bills []bill) {
+	rest := int64(min(r.To-min(r.To, max(r.After, s.Last)), maxRounds))
 	if a.Shared { // any number of attempts may be lost
-		rest = mostRounds
+		rest = maxRounds
 	}
 	if a.Window == 0 {
 		return []bill{{entry: !s.entered, rounds: rest}}
@@ -234,9 +234,9 @@ func (a *Account) lost(s standing, r *WrittenOff, days dp.Window) (bills []bill)
 	every := time.Duration(min(r.EveryMS, mechanism.MostWindow*24*3600e3)) * time.Millisecond
 	for d := a.window(days.From).From; d < days.To; d++ {
 		reading := min(int64(d)+int64(a.Window), int64(days.To)) - int64(max(d, days.From))
-		runs := min(int64(mechanism.Runs(int(reading), every)), mostRounds)
+		runs := min(int64(mechanism.Runs(int(reading), every)), maxRounds)
 		b := bill{dp.Window{From: d, To: d + 1}, entry,
-			rest + reading*daily + runs*int64(min(r.EveryRounds, mostRounds))}
+			rest + reading*daily + runs*int64(min(r.EveryRounds, maxRounds))}
 		if reading == int64(a.Window) { // so it is for all days whose windows were lost whole
 			d = days.To - dp.Day(a.Window)
 			b.window.To = d + 1

@@ -18,7 +18,7 @@ func (r *Baseline) visit(v visitor) {
 }
 
 func (h *history) setBaseline(r *Baseline) error {
-	j, err := h.idle(r.Job)
+	j, err := h.idleJob(r.Job)
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
@@ -27,7 +27,7 @@ func (h *history) setBaseline(r *Baseline) error {
 	case served == nil || served.Version != r.Version:
 		return fmt.Errorf("job %s compares with release %d of model %s, which is not served",
 			r.Job, r.Version, r.Model)
-	case j.woke != len(h.before)-1 && (starts || j.last != nil):
+	case j.resumedAt != len(h.before)-1 && (starts || j.last != nil):
 		return fmt.Errorf("job %s got a baseline in the middle of a run", r.Job)
 	case starts:
 		j.model, j.strategy = r.Start, [32]byte{}

@@ -36,10 +36,10 @@ func (b *Bundle) visit(v visitor) {
 }
 
 // Encode returns the bundle's file: a first line, the canonical encoding, and its SHA-256.
-func (b Bundle) Encode() []byte { return sealBundle(encode(&b)) }
+func (b Bundle) Encode() []byte { return frameBundle(encode(&b)) }
 
-// sealBundle adds the first line and the checksum to an encoding.
-func sealBundle(encoding []byte) []byte {
+// frameBundle adds the first line and the checksum to an encoding.
+func frameBundle(encoding []byte) []byte {
 	out := append([]byte(bundleMagic), encoding...)
 	sum := sha256.Sum256(out)
 	return append(out, sum[:]...)
@@ -48,9 +48,9 @@ func sealBundle(encoding []byte) []byte {
 // errBundle is wrapped by errors about a file that is not a complete bundle.
 var errBundle = errors.New("decode bundle")
 
-// scan checks a bundle file's first line and checksum with little memory, and returns to its start.
+// verifyChecksum checks a bundle file's first line and checksum with little memory, and returns to its start.
 // Errors that do not wrap errBundle are read errors.
-func scan(file io.ReadSeeker) error {
+func verifyChecksum(file io.ReadSeeker) error {
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func scan(file io.ReadSeeker) error {
 
 // DecodeBundle reads what Encode wrote, and nothing else.
 func DecodeBundle(file []byte) (*Bundle, error) {
-	if err := scan(bytes.NewReader(file)); err != nil {
+	if err := verifyChecksum(bytes.NewReader(file)); err != nil {
 		return nil, err
 	}
 	b := &Bundle{}

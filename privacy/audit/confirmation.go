@@ -60,13 +60,13 @@ func (c *Confirmation) checkOutcome(o *Order) error {
 	fit := c.Outcome == OutcomeDone && c.Gaps == NoGaps ||
 		c.Outcome == OutcomePartial && slices.Equal(named, known)
 	if !slices.Contains(outcomes, c.Outcome) || c.Gaps != "" && (!fit || o.Action != OrderErase) {
-		return fmt.Errorf("outcome %.32q is not known", c.word())
+		return fmt.Errorf("outcome %.32q is not known", c.outcomeText())
 	}
 	return nil
 }
 
-// word is the outcome with its gaps, as it is encoded: "done", "done:none" or "partial:rows,damage".
-func (c *Confirmation) word() string {
+// outcomeText is the outcome with its gaps, as it is encoded: "done", "done:none" or "partial:rows,damage".
+func (c *Confirmation) outcomeText() string {
 	if c.Gaps == "" {
 		return c.Outcome
 	}
@@ -81,9 +81,9 @@ func (c *Confirmation) visit(v visitor) {
 func (c *Confirmation) statement(v visitor) {
 	v.str(&c.Node)
 	v.uint(&c.Order)
-	word := c.word()
+	word := c.outcomeText()
 	v.str(&word)
-	if word != c.word() { // it was read
+	if word != c.outcomeText() { // it was read
 		c.Outcome, c.Gaps = word, ""
 		if outcome, gaps, _ := strings.Cut(word, ":"); gaps != "" {
 			c.Outcome, c.Gaps = outcome, gaps

@@ -56,11 +56,11 @@ type Decision struct {
 func (r *Decision) visit(v visitor) {
 	r.statement(v)
 	v.bytes(&r.Signature)
-	r.addition(v)
+	r.visitExtension(v)
 }
 
-// addition visits what older records do not have. It is signed after the statement.
-func (r *Decision) addition(v visitor) {
+// visitExtension visits what older records do not have. It is signed after the statement.
+func (r *Decision) visitExtension(v visitor) {
 	if !v.more(r.DecidesMasks() || r.Limits != Limits{}) {
 		return
 	}
@@ -95,7 +95,7 @@ func (r *Decision) statement(v visitor) {
 func (r *Decision) message() []byte {
 	var w canon.Writer
 	r.statement(&writer{&w})
-	r.addition(&writer{&w})
+	r.visitExtension(&writer{&w})
 	return w.Buf
 }
 
@@ -195,7 +195,7 @@ func (h *history) decide(r *Decision) error {
 	if j != nil {
 		terms, added = j.termsNamed(r), j.added
 	}
-	err := r.Check(h.genesis.Cluster, NextDecision(h.decided, h.restored), terms,
+	err := r.Check(h.genesis.Cluster, NextDecision(h.lastDecision, h.restored), terms,
 		h.officers[seal.KeyFingerprint(r.Key)])
 	if err == nil {
 		err = cmp.Or(r.checkCap(), r.CheckLimits(added))
@@ -207,16 +207,16 @@ func (h *history) decide(r *Decision) error {
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
-	h.decided = r.Number
+	h.lastDecision = r.Number
 	if r.DecidesMasks() {
 		h.masks = r.Masks
 	}
 	if r.Action == DecidePolicy {
-		h.required, h.capDelta = r.Required, r.Delta
+		h.approvalRequired, h.capDelta = r.Required, r.Delta
 	} else {
 		j.approved, j.halted = r.Action == DecideApprove, r.Action == DecideHalt
 		j.limits = r.Limits
-		j.judgeUpdate(r)
+		j.applyDecision(r)
 	}
 	return nil
 }
@@ -231,6 +231,6 @@ func (h *history) requireOfficer(r *OfficerRequired) error {
 	if h.keys[r.Coordinator] == nil {
 		return fmt.Errorf("%v by %s, which is not a coordinator", r.Kind(), r.Coordinator)
 	}
-	h.required = true
+	h.approvalRequired = true
 	return nil
 }

@@ -42,7 +42,7 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 		return reach
 	}
 	root := l.Releases[i]
-	d := descent{weights: l.weights, releases: map[releaseKey]*Released{}, jobs: map[string]source{},
+	d := descendantFinder{weights: l.weights, releases: map[releaseKey]*Released{}, jobs: map[string]source{},
 		files: map[[32]byte]*Released{}, rounds: map[[32]byte]source{}, holders: map[string]bool{}}
 	d.findCopies(root, l.Releases)
 	d.findRounds(l)
@@ -53,12 +53,12 @@ func ReachOf(records []Record, model string, version uint64) (reach Reach) {
 			reach.Descendants = append(reach.Descendants, one)
 		}
 	}
-	reach.Doubtful, reach.Jobs = d.doubtful(l), slices.Sorted(maps.Keys(d.holders))
+	reach.Doubtful, reach.Jobs = d.possiblyRelated(l), slices.Sorted(maps.Keys(d.holders))
 	return reach
 }
 
-// descent follows a model through a log. In all its maps nil stands for "does not descend".
-type descent struct {
+// descendantFinder follows a model through a log. In all its maps nil stands for "does not descend".
+type descendantFinder struct {
 	weights  weightsIndex
 	copies   map[*Released]*Released // with the release that each has its weights from
 	releases map[releaseKey]*Released
@@ -66,7 +66,7 @@ type descent struct {
 	jobs     map[string]source      // of each job's present model
 	rounds   map[[32]byte]source    // of the model of each closed round
 	holders  map[string]bool        // jobs with models that descend and are no releases
-	again    bool                   // the next release brings back an earlier one
+	rollback bool                   // the next release brings back an earlier one
 }
 
 // source is the release from which a model comes. See Descendant for round.
@@ -76,11 +76,11 @@ type source struct {
 }
 
 // findCopies finds the releases that share weights with the root, also through each other.
-func (d *descent) findCopies(root *Released, all []*Released) {
-	having := map[[32]byte][]*Released{}
+func (d *descendantFinder) findCopies(root *Released, all []*Released) {
+	byWeights := map[[32]byte][]*Released{}
 	for _, r := range all {
 		for _, blob := range r.Blobs() {
-			having[d.weights.model(blob)] = append(having[d.weights.model(blob)], r)
+			byWeights[d.weights.model(blob)] = append(byWeights[d.weights.model(blob)], r)
 		}
 	}
 	d.copies = map[*Released]*Released{root: root}
@@ -91,7 +91,7 @@ func (d *descent) findCopies(root *Released, all []*Released) {
 				continue
 			}
 			d.files[model] = queue[0]
-			for _, r := range having[model] {
+			for _, r := range byWeights[model] {
 				if d.copies[r] == nil {
 					d.copies[r], queue = queue[0], append(queue, r)
 				}
@@ -101,7 +101,7 @@ func (d *descent) findCopies(root *Released, all []*Released) {
 }
 
 // findRounds finds the rounds that led to each copy, back to the release before it.
-func (d *descent) findRounds(l *Lineage) {
+func (d *descendantFinder) findRounds(l *Lineage) {
 	for _, r := range l.Releases {
 		last := l.released[releaseKey{r.Model, r.Version}]
 		if d.copies[r] == nil || last == nil || last.given != nil {
@@ -116,7 +116,7 @@ func (d *descent) findRounds(l *Lineage) {
 }
 
 // read takes the next record. The result has a parent if that is a release which descends.
-func (d *descent) read(record Record) (one Descendant) {
+func (d *descendantFinder) read(record Record) (one Descendant) {
 	switch r := record.(type) {
 	case *StartModel:
 		d.jobs[r.Job] = source{release: d.releases[releaseKey{r.Model, r.Version}]}
@@ -149,7 +149,7 @@ func (d *descent) read(record Record) (one Descendant) {
 		}
 		d.hold(r.Job, d.files[d.weights.model(r.Model)])
 	case *RolledOut:
-		d.again = r.From > 0
+		d.rollback = r.From > 0
 	case *Released:
 		return d.release(r)
 	}
@@ -157,28 +157,28 @@ func (d *descent) read(record Record) (one Descendant) {
 }
 
 // hold notes that a job has a model, if that comes from a release.
-func (d *descent) hold(job string, from *Released) {
+func (d *descendantFinder) hold(job string, from *Released) {
 	if from != nil {
 		d.holders[job] = true
 	}
 }
 
-func (d *descent) startFromFile(job string, blob [32]byte) {
+func (d *descendantFinder) startFromFile(job string, blob [32]byte) {
 	d.jobs[job] = d.rounds[d.weights.model(blob)]
 	d.startFrom(job, blob)
 }
 
 // startFrom notes that a job goes on from a model, if that is a release's.
-func (d *descent) startFrom(job string, blob [32]byte) {
+func (d *descendantFinder) startFrom(job string, blob [32]byte) {
 	if from, released := d.files[d.weights.model(blob)]; released {
 		d.jobs[job] = source{release: from}
 	}
 }
 
-func (d *descent) release(r *Released) Descendant {
-	from, again := d.jobs[r.Job], d.again
+func (d *descendantFinder) release(r *Released) Descendant {
+	from, again := d.jobs[r.Job], d.rollback
 	one := Descendant{Released: r, Parent: from.release, Round: from.round}
-	d.again = false
+	d.rollback = false
 	if len(r.Variants) == 0 {
 		return Descendant{}
 	}
@@ -206,9 +206,9 @@ func (d *descent) release(r *Released) Descendant {
 	return one
 }
 
-// doubtful returns the other releases that may come from the model, and those from which it may
+// possiblyRelated returns the other releases that may come from the model, and those from which it may
 // have been copied.
-func (d *descent) doubtful(l *Lineage) (all []*Released) {
+func (d *descendantFinder) possiblyRelated(l *Lineage) (all []*Released) {
 	family, originals := maps.Clone(d.holders), map[*ancestor]bool{}
 	for _, r := range l.Releases {
 		key := releaseKey{r.Model, r.Version}
@@ -230,7 +230,7 @@ func (d *descent) doubtful(l *Lineage) (all []*Released) {
 	for _, r := range l.Releases {
 		key := releaseKey{r.Model, r.Version}
 		if a := l.released[key]; d.releases[key] == nil && a != nil &&
-			(originals[a] || fromFamily[a.first]) {
+			(originals[a] || fromFamily[a.root]) {
 			all = append(all, r)
 		}
 	}

@@ -24,10 +24,10 @@ type history struct {
 	epochs   map[string]uint64            // last epoch that each coordinator announced
 	tokens   map[string]*tokenHistory     // created tokens
 	// for each public key the number of tokens used with it, without those that came back
-	used    map[string]int
-	nodes   map[string]*Enrolled // enrolled nodes
-	revoked map[string]bool      // revoked nodes
-	issuers map[string][]byte    // issuing certificates of coordinators that joined
+	tokenUses map[string]int
+	nodes     map[string]*Enrolled // enrolled nodes
+	revoked   map[string]bool      // revoked nodes
+	issuers   map[string][]byte    // issuing certificates of coordinators that joined
 	// fingerprints of revoked certificates and of those of removed coordinators
 	revokedCerts map[string]bool
 	joins        map[string]*JoinRequested // pending requests to join
@@ -48,20 +48,20 @@ type history struct {
 	protocol uint32               // last recorded protocol version, 0 without one
 	newest   map[string]*Released // by model: last release with a published variant
 
-	day       int64                 // of the last date, counted from 1970
-	previous  Record                // the record before the present one
-	named     bool                  // whether acts have their persons
-	certified map[[32]byte][]string // by a person's key: fingerprints of its known certificates
-	withdrawn map[string]bool       // revoked nodes that have left by themselves
+	day        int64                 // of the last date, counted from 1970
+	previous   Record                // the record before the present one
+	attributed bool                  // whether acts have their persons
+	certified  map[[32]byte][]string // by a person's key: fingerprints of its known certificates
+	withdrawn  map[string]bool       // revoked nodes that have left by themselves
 
 	enrolledAgain map[string]bool // nodes whose labels may have changed
 
-	ledger    Ledger
-	capDelta  string          // as the policy states it
-	uncharged map[string]bool // private jobs that are still to be written off after a restore
-	required  bool            // whether every job needs an approval
-	masks     Masks           // least that officers require of each round
-	decided   uint64          // number of the last decision of an officer
+	ledger           Ledger
+	capDelta         string          // as the policy states it
+	uncharged        map[string]bool // private jobs that are still to be written off after a restore
+	approvalRequired bool            // whether every job needs an approval
+	masks            Masks           // least that officers require of each round
+	lastDecision     uint64          // number of the last decision of an officer
 
 	orders   Orders
 	recalled map[[32]byte]bool // blobs; nil before the first recall
@@ -73,7 +73,7 @@ type history struct {
 func replay(records [][]byte) (*history, error) {
 	h := &history{
 		keys: map[string]ed25519.PublicKey{}, voters: map[string][][]byte{}, epochs: map[string]uint64{},
-		tokens: map[string]*tokenHistory{}, used: map[string]int{}, nodes: map[string]*Enrolled{},
+		tokens: map[string]*tokenHistory{}, tokenUses: map[string]int{}, nodes: map[string]*Enrolled{},
 		revoked: map[string]bool{},
 		issuers: map[string][]byte{}, revokedCerts: map[string]bool{}, joins: map[string]*JoinRequested{},
 		officers: map[[32]byte]bool{}, uncharged: map[string]bool{}, newest: map[string]*Released{},
@@ -120,8 +120,8 @@ func (h *history) apply(r Record) error {
 	return nil
 }
 
-// found checks that the root had certified the founding coordinators at that time.
-func (h *history) found(g *Genesis) error {
+// applyGenesis checks that the root had certified the founding coordinators at that time.
+func (h *history) applyGenesis(g *Genesis) error {
 	root, err := x509.ParseCertificate(g.Root)
 	if err == nil {
 		err = root.CheckSignatureFrom(root)
@@ -217,7 +217,7 @@ func (h *history) useToken(id string, role seal.Role, key []byte) error {
 	}
 	token.left--
 	if token.uses == 1 { // if a token for a single use comes back, it is an incident
-		h.used[string(key)]++
+		h.tokenUses[string(key)]++
 	}
 	return nil
 }
@@ -282,10 +282,10 @@ func (h *history) incident(r *Incident) error {
 // sender, who need not be enrolled, and both keys.
 func (h *history) tokenReused(r *Incident) error {
 	if r.Job != "" || r.Round != 0 || r.Attempt != 0 ||
-		!differ(r.First, r.Second, ed25519.PublicKeySize) || h.used[string(r.First)] == 0 {
+		!differ(r.First, r.Second, ed25519.PublicKeySize) || h.tokenUses[string(r.First)] == 0 {
 		return fmt.Errorf("incident of node %s: no token was used with the first key and came back with another one", r.Node)
 	}
-	h.used[string(r.First)]--
+	h.tokenUses[string(r.First)]--
 	return nil
 }
 

@@ -61,7 +61,7 @@ const (
 // kinds is the table of records. For a new kind, add a constant above, a type with the methods of
 // Record, and a row here.
 var kinds = [...]recordKind{
-	KindGenesis:             kindOf("genesis", (*history).found),
+	KindGenesis:             kindOf("genesis", (*history).applyGenesis),
 	KindEpochAnnounced:      kindOf("epoch announced", (*history).announceEpoch),
 	KindTokenCreated:        kindOf("token created", (*history).createToken),
 	KindEnrolled:            kindOf("enrolled", (*history).enrol),
@@ -89,7 +89,7 @@ var kinds = [...]recordKind{
 	KindRestored:            kindOf("restored", (*history).restore),
 	KindRolledOut:           kindOf("rolled out", (*history).rollOut),
 	KindStartModel:          kindOf("start model", (*history).startFrom),
-	KindActed:               kindOf("acted", (*history).act),
+	KindActed:               kindOf("acted", (*history).attribute),
 	KindHolder:              kindOf("holder", (*history).nameHolder),
 	KindJobTerms:            kindOf("job terms", (*history).setTerms),
 	KindDecision:            kindOf("officer decided", (*history).decide),
@@ -106,7 +106,7 @@ var kinds = [...]recordKind{
 	KindRoundVoid:           kindOf("round void", (*history).void),
 	KindRoundSteps:          kindOf("round steps", (*history).setSteps),
 
-	KindWeights: kindOf("weights", (*history).noteWeights),
+	KindWeights: kindOf("weights", (*history).recordWeights),
 
 	KindCoordinatorMoved: kindOf("coordinator moved", (*history).move),
 

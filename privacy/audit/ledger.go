@@ -42,8 +42,8 @@ type total struct {
 	dp.Account
 	jobs int
 	// Read has made it for one node, and changes it in place. No other total ever changes.
-	sole bool
-	days *Days // with sole: days that only this node has
+	unshared bool
+	days     *Days // with sole: days that only this node has
 }
 
 var nothingPaid total
@@ -63,7 +63,7 @@ func (l Ledger) Open(day dp.Day) (Ledger, error) {
 		if a == nil {
 			return l, errors.New("an account of the ledger is missing")
 		}
-		if !a.whole() {
+		if !a.isConsistent() {
 			return l, fmt.Errorf("the days in the account of job %s do not fit its window", job)
 		}
 	}
@@ -76,8 +76,8 @@ func (l Ledger) Open(day dp.Day) (Ledger, error) {
 	return l.On(day), nil
 }
 
-// whole reports whether exactly the nodes that paid for a window have days.
-func (a *Account) whole() bool {
+// isConsistent reports whether exactly the nodes that paid for a window have days.
+func (a *Account) isConsistent() bool {
 	if a.Window < 0 || a.Window > mechanism.MostWindow || len(a.Days) != len(a.Paid)*min(a.Window, 1) {
 		return false
 	}
@@ -170,7 +170,7 @@ func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 			if limit := l.refuses(a, p, r.priced(), filter); limit != "" {
 				return node, limit
 			}
-			if !p.total.sole {
+			if !p.total.unshared {
 				allowed[p] = true
 			}
 		}
@@ -180,26 +180,26 @@ func (l *Ledger) refusesAny(r *RoundOpened) (node, limit string) {
 
 // A payer is all that decides what a node pays in a job, and whether it may.
 type payer struct {
-	standing
+	nodeAccount
 	total *total
 }
 
 func (l *Ledger) payer(a *Account, node string) payer {
-	return payer{a.standing(node), l.total(node)}
+	return payer{a.nodeAccount(node), l.total(node)}
 }
 
-// begins reports whether the job becomes the node's first, which fixes the order of its cap.
-func (l *Ledger) begins(p payer) bool {
+// isFirstJob reports whether the job becomes the node's first, which fixes the order of its cap.
+func (l *Ledger) isFirstJob(p payer) bool {
 	only := p.total.jobs == 0 || p.total.jobs == 1 && p.entered
 	return l.Filter && only && p.total.First == dp.Price{}
 }
 
 func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filter) string {
-	b := a.attempt(p.standing, round, l.day)
+	b := a.attemptBill(p.nodeAccount, round, l.day)
 	switch {
 	case a.Window > 0 && (l.day < 1 || l.day == math.MaxInt32):
 		return "any budget, because the log gives its window no date"
-	case a.refuses(p.standing, b, round.number):
+	case a.refuses(p.nodeAccount, b, round.number):
 		return "the job's epsilon"
 	case len(l.Cap) == 0 || !b.entry && b.rounds == 0:
 		return ""
@@ -209,7 +209,7 @@ func (l *Ledger) refuses(a *Account, p payer, round pricedRound, filter dp.Filte
 		cost := a.Cost(b.rounds)
 		price = &cost
 	}
-	if l.begins(p) {
+	if l.isFirstJob(p) {
 		begun := paid.Begin(a.Cost(a.Most))
 		paid = &begun
 	}
@@ -283,8 +283,8 @@ func (l *Ledger) read(r Record, inPlace bool) {
 // charge charges the nodes that a round invites. Coordinators can read an update as soon as it is
 // sent, whether it counts or not.
 func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
-	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
-		s = a.pay(s, paid, a.attempt(s, r.priced(), l.day))
+	l.edit(r.Job, r.Cohort, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
+		s = a.pay(s, paid, a.attemptBill(s, r.priced(), l.day))
 		if r.Round > 0 {
 			s.Last = r.Round
 		}
@@ -299,8 +299,8 @@ func (l *Ledger) charge(r *RoundOpened, inPlace bool) {
 // Running one of them again costs again.
 func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 	nodes := slices.Compact(slices.Sorted(slices.Values(r.Nodes)))
-	l.edit(r.Job, nodes, inPlace, func(a *Account, s standing, paid *dp.Account) standing {
-		s = a.pay(s, paid, a.lost(s, r, l.lost)...)
+	l.edit(r.Job, nodes, inPlace, func(a *Account, s nodeAccount, paid *dp.Account) nodeAccount {
+		s = a.pay(s, paid, a.writeOffBills(s, r, l.lost)...)
 		s.Last = 0
 		if s.days != nil {
 			s.days.Last = 0
@@ -311,7 +311,7 @@ func (l *Ledger) writeOff(r *WrittenOff, inPlace bool) {
 
 // edit changes what some nodes have paid in a job, once for each different history.
 func (l *Ledger) edit(
-	job string, nodes []string, inPlace bool, change func(*Account, standing, *dp.Account) standing,
+	job string, nodes []string, inPlace bool, change func(*Account, nodeAccount, *dp.Account) nodeAccount,
 ) {
 	a, after := l.Accounts[job], map[payer]payer{}
 	if a == nil {
@@ -325,13 +325,13 @@ func (l *Ledger) edit(
 	}
 	for _, node := range nodes {
 		was := l.payer(a, node)
-		begins := l.begins(was)
+		begins := l.isFirstJob(was)
 		now, known := after[was]
 		if known {
-			now.total.sole = false
+			now.total.unshared = false
 		} else {
 			now = was.writable(a, inPlace)
-			now.standing = change(a, now.standing, &now.total.Account)
+			now.nodeAccount = change(a, now.nodeAccount, &now.total.Account)
 			if !was.entered {
 				now.total.jobs++
 			}
@@ -356,8 +356,8 @@ func (l *Ledger) edit(
 // writable returns the payer with a total and days that may be changed. It copies those that
 // another node may share, and without inPlace both.
 func (p payer) writable(a *Account, inPlace bool) payer {
-	if !inPlace || !p.total.sole {
-		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, sole: inPlace}
+	if !inPlace || !p.total.unshared {
+		p.total = &total{Account: p.total.Clone(), jobs: p.total.jobs, unshared: inPlace}
 	}
 	if a.Window > 0 && (p.days == nil || p.days != p.total.days) {
 		p.days = p.days.clone()

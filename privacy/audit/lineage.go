@@ -42,8 +42,8 @@ type Lineage struct {
 // An ancestor is a model that a job made or was given.
 type ancestor struct {
 	parent *ancestor // nil for a random first model, or a file from elsewhere
-	first  *ancestor // where its line begins
-	place  int       // in Lineage.all
+	root   *ancestor // where its line begins
+	index  int       // in Lineage.all
 	blob   [32]byte
 	job    string
 	round  uint64
@@ -104,10 +104,10 @@ func (l *lineageReader) read(record Record) {
 	case *Dated:
 		l.day = dp.DayOf(time.UnixMilli(r.TimeMS))
 	case *StartModel:
-		l.give(r)
+		l.addStartModel(r)
 	case *Baseline:
 		if r.Start != [32]byte{} {
-			l.give(&StartModel{Job: r.Job, Blob: r.Start, Model: r.Model, Version: r.Version})
+			l.addStartModel(&StartModel{Job: r.Job, Blob: r.Start, Model: r.Model, Version: r.Version})
 		}
 	case *RunPlanned:
 		if r.Anew {
@@ -115,7 +115,7 @@ func (l *lineageReader) read(record Record) {
 		}
 	case *RoundOpened:
 		if l.latest[r.Job] == nil && l.origins[l.weights.model(r.Model)] != nil {
-			l.give(&StartModel{Job: r.Job, Blob: r.Model}) // only this names a trainer's first model
+			l.addStartModel(&StartModel{Job: r.Job, Blob: r.Model}) // only this names a trainer's first model
 		}
 		l.open[r.Job] = &ancestor{parent: l.parentOf(r), job: r.Job, round: r.Round,
 			initial: r.RoundKind == roundStatistics}
@@ -144,9 +144,9 @@ func (l *lineageReader) read(record Record) {
 
 // parentOf returns the model that a round goes on from, nil if it makes a random one.
 func (l *lineageReader) parentOf(r *RoundOpened) *ancestor {
-	start, anew := l.starts[r.Job]
+	start, fromScratch := l.starts[r.Job]
 	switch {
-	case !anew || r.RoundKind != roundStatistics:
+	case !fromScratch || r.RoundKind != roundStatistics:
 		return l.find(r.Job, r.Model)
 	case start == [32]byte{}:
 		return nil
@@ -154,7 +154,7 @@ func (l *lineageReader) parentOf(r *RoundOpened) *ancestor {
 	return l.find(r.Job, start)
 }
 
-func (l *lineageReader) give(s *StartModel) {
+func (l *lineageReader) addStartModel(s *StartModel) {
 	a := &ancestor{parent: l.released[releaseKey{s.Model, s.Version}], job: s.Job, given: s}
 	if s.Model == "" {
 		if a.origin = l.origins[l.weights.model(s.Blob)]; a.origin != nil {
@@ -168,7 +168,7 @@ func (l *lineageReader) give(s *StartModel) {
 
 func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 	if a.round == 0 && a.parent == nil && l.origins[l.weights.model(blob)] != nil {
-		l.give(&StartModel{Job: a.job, Blob: blob}) // a trainer's first model, in a job with a schema
+		l.addStartModel(&StartModel{Job: a.job, Blob: blob}) // a trainer's first model, in a job with a schema
 		a.parent = l.latest[a.job]
 	}
 	l.keep(blob, a)
@@ -182,9 +182,9 @@ func (l *lineageReader) close(blob [32]byte, a *ancestor) {
 }
 
 func (l *lineageReader) keep(blob [32]byte, a *ancestor) {
-	a.day, a.blob, a.place, a.first = l.day, blob, len(l.all), a
+	a.day, a.blob, a.index, a.root = l.day, blob, len(l.all), a
 	if a.parent != nil {
-		a.first = a.parent.first
+		a.root = a.parent.root
 	}
 	l.models[jobModel{a.job, blob}], l.latest[a.job], l.all = a, a, append(l.all, a)
 }
@@ -206,12 +206,12 @@ func (l *lineageReader) release(r *Released) {
 		l.released[key] = l.released[releaseKey{r.Model, from}]
 	case len(r.Variants) > 0:
 		l.released[key] = l.find(r.Job, r.Variants[0].Blob)
-		l.noteVariants(r, l.released[key])
+		l.recordVariants(r, l.released[key])
 	}
 }
 
-// noteVariants makes a release the origin of those of its weights that are new.
-func (l *lineageReader) noteVariants(r *Released, a *ancestor) {
+// recordVariants makes a release the origin of those of its weights that are new.
+func (l *lineageReader) recordVariants(r *Released, a *ancestor) {
 	if a == nil {
 		return
 	}
@@ -232,9 +232,9 @@ func (l *Lineage) mayBeCopyOf(file *ancestor) iter.Seq[*ancestor] {
 		if file == nil || file.given == nil || file.parent != nil {
 			return
 		}
-		blind := !l.weights.knows(file.blob)
-		for _, a := range l.all[:file.place] {
-			if (a.unknown || blind && (a.released || a.round > 0 && !a.initial)) && !yield(a) {
+		unknownWeights := !l.weights.knows(file.blob)
+		for _, a := range l.all[:file.index] {
+			if (a.unknown || unknownWeights && (a.released || a.round > 0 && !a.initial)) && !yield(a) {
 				return
 			}
 		}
@@ -332,8 +332,8 @@ func (l *Lineage) Taught(node string) Taught {
 		if len(t.jobs[a]) > 0 {
 			t.Releases = append(t.Releases, Learnt{r, t.jobs[a]})
 		}
-		if a != nil && len(possible[a.first]) > 0 {
-			t.Doubtful = append(t.Doubtful, Learnt{r, possible[a.first]})
+		if a != nil && len(possible[a.root]) > 0 {
+			t.Doubtful = append(t.Doubtful, Learnt{r, possible[a.root]})
 		}
 	}
 	return t

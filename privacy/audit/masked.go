@@ -18,18 +18,18 @@ const (
 	stepCounted
 )
 
-// masking is the state of a masked attempt. It is nil in a plain one.
-type masking struct {
+// maskedAttempt is the state of a masked attempt. It is nil in a plain one.
+type maskedAttempt struct {
 	step   step
 	groups []groupHistory
-	places map[string]place // of the members
+	places map[string]memberIndex // of the members
 
 	inSets, whole bool // see GroupsFixed; groups of trees have always been whole
 	evaluated     bool // some set's evaluations are counted
 }
 
-// place is the index of a node's group, and its index in that group.
-type place struct{ group, member int }
+// memberIndex is the index of a node's group, and its index in that group.
+type memberIndex struct{ group, member int }
 
 type groupHistory struct {
 	members            []string
@@ -50,8 +50,8 @@ func (g *groupHistory) names(set uint64) (names []string) {
 	return names
 }
 
-// whole reports whether sorted nodes are one of the job's fixed groups, or belong to none.
-func (j *jobHistory) whole(nodes []string) bool {
+// isWholeGroup reports whether sorted nodes are one of the job's fixed groups, or belong to none.
+func (j *jobHistory) isWholeGroup(nodes []string) bool {
 	for _, node := range nodes {
 		if fixed, ok := j.fixed[node]; ok {
 			return slices.Equal(fixed, nodes)
@@ -63,25 +63,25 @@ func (j *jobHistory) whole(nodes []string) bool {
 // viable reports whether a group's survivors may be unmasked.
 func (j *jobHistory) viable(g *groupHistory) bool {
 	return bits.OnesCount64(g.survivors) >= g.threshold &&
-		(!j.last.masks.whole || j.whole(g.names(g.survivors)))
+		(!j.last.masks.whole || j.isWholeGroup(g.names(g.survivors)))
 }
 
-// atStep is at for the records of masked rounds.
-func (h *history) atStep(
+// findMaskedAttempt is at for the records of masked rounds.
+func (h *history) findMaskedAttempt(
 	what Record, job string, round uint64, attempt uint32, p phase, s step,
 ) (*jobHistory, *attemptHistory, error) {
-	j, a, err := h.at(what, job, round, attempt, p)
+	j, a, err := h.findAttempt(what, job, round, attempt, p)
 	switch {
 	case err != nil:
 		return nil, nil, err
 	case a.masks == nil:
 		return nil, nil, fmt.Errorf("%v in job %s, whose terms have no masks", what.Kind(), job)
 	}
-	return j, a, a.reached(what, s)
+	return j, a, a.checkStep(what, s)
 }
 
-// reached refuses a record of a masked attempt that is not at a step.
-func (a *attemptHistory) reached(what Record, s step) error {
+// checkStep refuses a record of a masked attempt that is not at a step.
+func (a *attemptHistory) checkStep(what Record, s step) error {
 	if a.masks == nil || a.masks.step == s {
 		return nil
 	}
@@ -94,8 +94,8 @@ func (a *attemptHistory) errorf(what Record, format string, args ...any) error {
 		fmt.Errorf(format, args...))
 }
 
-// enough refuses a step that leaves fewer nodes than the minimum cohort.
-func (a *attemptHistory) enough(what Record, nodes int) error {
+// checkMinCohort refuses a step that leaves fewer nodes than the minimum cohort.
+func (a *attemptHistory) checkMinCohort(what Record, nodes int) error {
 	if int64(nodes) < int64(a.MinimumCohort) {
 		return a.errorf(what, "its groups have %d nodes, the minimum cohort is %d",
 			nodes, a.MinimumCohort)
@@ -104,7 +104,7 @@ func (a *attemptHistory) enough(what Record, nodes int) error {
 }
 
 func (h *history) fixGroups(r *GroupsFixed) error {
-	j, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseOpen, stepOpened)
+	j, a, err := h.findMaskedAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen, stepOpened)
 	if err != nil {
 		return err
 	}
@@ -112,13 +112,13 @@ func (h *history) fixGroups(r *GroupsFixed) error {
 		return a.errorf(r, "%w", err)
 	}
 	m := a.masks
-	m.step, m.places = stepGroups, map[string]place{}
+	m.step, m.places = stepGroups, map[string]memberIndex{}
 	for g, members := range r.Members(a.Cohort) {
 		for i, node := range members {
 			if h.revoked[node] {
 				return a.errorf(r, "node %s was revoked", node)
 			}
-			m.places[node] = place{g, i}
+			m.places[node] = memberIndex{g, i}
 		}
 		m.groups = append(m.groups, groupHistory{members: members,
 			threshold: int(r.Groups[g].Threshold)})
@@ -126,11 +126,11 @@ func (h *history) fixGroups(r *GroupsFixed) error {
 	if err := j.enterSets(r); err != nil {
 		return a.errorf(r, "%w", err)
 	}
-	return a.enough(r, len(m.places))
+	return a.checkMinCohort(r, len(m.places))
 }
 
 func (h *history) fixSharers(r *SharersFixed) error {
-	j, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseOpen, stepGroups)
+	j, a, err := h.findMaskedAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen, stepGroups)
 	if err != nil {
 		return err
 	}
@@ -145,23 +145,23 @@ func (h *history) fixSharers(r *SharersFixed) error {
 			return a.errorf(r, "group %d has sharers that are no members", i+1)
 		case n > 0 && n < g.threshold:
 			return a.errorf(r, "group %d has %d sharers, its threshold is %d", i+1, n, g.threshold)
-		case a.masks.whole && !j.whole(g.names(set)):
+		case a.masks.whole && !j.isWholeGroup(g.names(set)):
 			return a.errorf(r, "group %d is a fixed group, and not whole", i+1)
 		}
 		g.sharers, total = set, total+n
 		for _, within := range g.sets {
 			if within&^set == 0 {
-				j.fix(g.names(within))
+				j.fixSet(g.names(within))
 			}
 		}
 	}
 	a.masks.step, a.goal = stepSharers, total
-	return a.enough(r, total)
+	return a.checkMinCohort(r, total)
 }
 
-// survive makes the nodes of a batch survivors of their group.
-func (a *attemptHistory) survive(r *BatchAccepted) error {
-	if err := a.reached(r, stepSharers); err != nil || a.masks == nil {
+// markSurvivors makes the nodes of a batch survivors of their group.
+func (a *attemptHistory) markSurvivors(r *BatchAccepted) error {
+	if err := a.checkStep(r, stepSharers); err != nil || a.masks == nil {
 		return err
 	}
 	first := a.masks.places[r.Accepted[0].Node]
@@ -182,7 +182,7 @@ func (a *attemptHistory) survive(r *BatchAccepted) error {
 // checkViable refuses the cut of a masked round that could not be unmasked.
 func (j *jobHistory) checkViable(r *RoundCut) error {
 	a, total := j.last, 0
-	if err := a.reached(r, stepSharers); err != nil || a.masks == nil {
+	if err := a.checkStep(r, stepSharers); err != nil || a.masks == nil {
 		return err
 	}
 	for i := range a.masks.groups {
@@ -190,11 +190,11 @@ func (j *jobHistory) checkViable(r *RoundCut) error {
 			total += bits.OnesCount64(g.survivors)
 		}
 	}
-	return a.enough(r, total)
+	return a.checkMinCohort(r, total)
 }
 
 func (h *history) confirmGroups(r *GroupsConfirmed) error {
-	j, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseCut, stepSharers)
+	j, a, err := h.findMaskedAttempt(r, r.Job, r.Round, r.Attempt, phaseCut, stepSharers)
 	if err != nil {
 		return err
 	}
@@ -215,15 +215,15 @@ func (h *history) confirmGroups(r *GroupsConfirmed) error {
 		survivors := g.names(set)
 		g.confirmed, a.count = true, a.count+len(survivors)
 		if a.masks.whole {
-			j.fix(survivors)
+			j.fixSet(survivors)
 		}
 	}
-	j.used = true
-	return a.enough(r, a.count)
+	j.unmasked = true
+	return a.checkMinCohort(r, a.count)
 }
 
 func (h *history) countGroups(r *GroupsCounted) error {
-	_, a, err := h.atStep(r, r.Job, r.Round, r.Attempt, phaseCharged, stepConfirmed)
+	_, a, err := h.findMaskedAttempt(r, r.Job, r.Round, r.Attempt, phaseCharged, stepConfirmed)
 	if err != nil {
 		return err
 	}
@@ -248,28 +248,28 @@ func (h *history) countGroups(r *GroupsCounted) error {
 	if err := a.masks.countSets(r); err != nil {
 		return a.errorf(r, "%w", err)
 	}
-	return a.enough(r, a.count)
+	return a.checkMinCohort(r, a.count)
 }
 
 // void lets a job go on after a round that nodes may have unmasked.
 func (h *history) void(r *RoundVoid) error {
-	j, err := h.idle(r.Job)
+	j, err := h.idleJob(r.Job)
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
 	a := j.last
 	switch {
-	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt || j.tries == 0:
+	case a == nil || a.masks == nil || a.Round != r.Round || a.Attempt != r.Attempt || j.lastAttempt == 0:
 		return fmt.Errorf("round %d attempt %d of job %s is void, and is not its last abandoned "+
 			"masked attempt", r.Round, r.Attempt, r.Job)
 	case (a.RoundKind != roundTraining || j.terms.Repeats) && !j.mayRepeat(r):
 		return a.errorf(r, "the next round would repeat its sum")
-	case r.Skipped == j.used:
+	case r.Skipped == j.unmasked:
 		return a.errorf(r, "a charged round is void, and only another one is skipped")
 	case r.Skipped && h.restored == 0:
 		return a.errorf(r, "it is skipped, and there was no restore")
 	}
-	j.next, j.tries, j.used, a.void = j.next+1, 0, false, true
+	j.next, j.lastAttempt, j.unmasked, a.void = j.next+1, 0, false, true
 	j.mustFail = a.RoundKind != roundTraining || j.terms.Repeats
 	return nil
 }

@@ -309,7 +309,7 @@ func TestReleaseOfAnEarlierRound(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		records [][]byte
-		lawful  bool
+		allowed bool
 	}{
 		"the last":          {story(2, made(2), dig(0x61)), true},
 		"the earlier":       {story(1, made(1), dig(0x62)), true},
@@ -319,7 +319,7 @@ func TestReleaseOfAnEarlierRound(t *testing.T) {
 		"another's model":   {story(1, made(2), dig(0x61)), false},
 		"not a round's own": {story(0, made(0), dig(0x61)), false},
 	} {
-		if _, err := replay(c.records); (err == nil) != c.lawful {
+		if _, err := replay(c.records); (err == nil) != c.allowed {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -336,7 +336,7 @@ func TestRestingJobTrainsAgain(t *testing.T) {
 	next[0].(*RoundOpened).Model = made(1)
 	for name, c := range map[string]struct {
 		records []Record
-		lawful  bool
+		allowed bool
 	}{
 		"as it should":     {append([]Record{rest, again}, next...), true},
 		"before its time":  {append([]Record{rest}, next...), false},
@@ -351,7 +351,7 @@ func TestRestingJobTrainsAgain(t *testing.T) {
 			&JobControlled{"j", "early", 0, dig(7)}), true},
 	} {
 		if _, err := replay(encoded(append(slices.Clone(s.records),
-			c.records...))); (err == nil) != c.lawful {
+			c.records...))); (err == nil) != c.allowed {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

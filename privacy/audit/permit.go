@@ -29,23 +29,23 @@ func (h *history) adopt(r *ProtocolAdopted) error {
 	return nil
 }
 
-// permitRelease checks a release, rollback or promotion against the officers' decisions.
-func (h *history) permitRelease(r *Released) error {
+// checkReleaseAllowed checks a release, rollback or promotion against the officers' decisions.
+func (h *history) checkReleaseAllowed(r *Released) error {
 	if !protocol.ReleasePermits.In(h.protocol) {
 		return nil
 	}
-	if err := h.allowed(r.Job); err != nil {
+	if err := h.checkJobAllowed(r.Job); err != nil {
 		return fmt.Errorf("release %d of model %s, of job %s: %w", r.Version, r.Model, r.Job, err)
 	}
 	return nil
 }
 
-// allowed refuses a job that is halted, or lacks an approval that it needs.
-func (h *history) allowed(job string) error {
+// checkJobAllowed refuses a job that is halted, or lacks an approval that it needs.
+func (h *history) checkJobAllowed(job string) error {
 	switch j := h.jobs[job]; {
 	case j.halted:
 		return errors.New("an officer has halted the job")
-	case !NeedsApproval(h.required, h.ledger, job):
+	case !NeedsApproval(h.approvalRequired, h.ledger, job):
 	case !j.approved:
 		return errors.New("no officer has approved the job as it is")
 	case j.limits.Ended(h.day):
@@ -58,14 +58,14 @@ func (h *history) allowed(job string) error {
 type maskedTotals struct {
 	closed, void, incidents    int
 	groups, counted, survivors int
-	low, top                   uint32 // thresholds
+	minThreshold, maxThreshold uint32 // thresholds
 }
 
 func (t *maskedTotals) add(record Record) {
 	switch r := record.(type) {
 	case *GroupsFixed:
 		for _, g := range r.Groups {
-			t.low, t.top = min(cmp.Or(t.low, g.Threshold), g.Threshold), max(t.top, g.Threshold)
+			t.minThreshold, t.maxThreshold = min(cmp.Or(t.minThreshold, g.Threshold), g.Threshold), max(t.maxThreshold, g.Threshold)
 		}
 		t.groups += len(r.Groups)
 	case *GroupsConfirmed:
@@ -84,9 +84,9 @@ func (t *maskedTotals) add(record Record) {
 }
 
 func (t maskedTotals) String() string {
-	thresholds := fmt.Sprint(t.low)
-	if t.top > t.low {
-		thresholds += fmt.Sprint(" to ", t.top)
+	thresholds := fmt.Sprint(t.minThreshold)
+	if t.maxThreshold > t.minThreshold {
+		thresholds += fmt.Sprint(" to ", t.maxThreshold)
 	}
 	return fmt.Sprintf("each unmasked group met its threshold (%s), and no round was charged twice; "+
 		"rounds: %d closed, %d void; groups: %d of %d counted; survivors: %d; incidents: %d",

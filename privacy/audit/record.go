@@ -219,9 +219,9 @@ func MaskingReason(reason string) bool {
 
 // Graver reports whether an incident is recorded after the node's last one in the attempt, whose
 // reason is empty if there was none.
-func Graver(reason, than string) bool { return gravity(reason) > gravity(than) }
+func Graver(reason, than string) bool { return severity(reason) > severity(than) }
 
-func gravity(reason string) int {
+func severity(reason string) int {
 	switch reason {
 	case "":
 		return 0

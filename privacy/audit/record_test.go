@@ -202,7 +202,7 @@ func decoded(like visitable, b []byte) (visitable, error) {
 		p, err := DecodeProof(b)
 		return &p, err
 	}
-	return DecodeBundle(sealBundle(b))
+	return DecodeBundle(frameBundle(b))
 }
 
 func TestEncodingNeverChanges(t *testing.T) {
@@ -385,7 +385,7 @@ func TestDecodedSharesNoMemory(t *testing.T) {
 	for _, e := range examples {
 		b := e.bytes(t)
 		if _, ok := e.value.(*Bundle); ok {
-			b = sealBundle(b)
+			b = frameBundle(b)
 		}
 		var got visitable
 		var err error

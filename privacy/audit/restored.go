@@ -148,7 +148,7 @@ func (h *history) restore(r *Restored) error {
 
 // nextAttempt returns the number of a job's next attempt.
 func (h *history) nextAttempt(j *jobHistory) uint32 {
-	return max(j.tries, uint32(NumbersAfter(h.restored))) + 1
+	return max(j.lastAttempt, uint32(NumbersAfter(h.restored))) + 1
 }
 
 // nextRelease returns the number of a model's next release.

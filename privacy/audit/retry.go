@@ -8,10 +8,10 @@ const (
 
 // fail makes a job rest after a failed run, and reports whether it may.
 func (j *jobHistory) fail() bool {
-	lawful := j.mayRecur() && j.ended == "" && !j.resting && !j.used &&
+	allowed := j.mayRecur() && j.ended == "" && !j.waiting && !j.unmasked &&
 		(j.last == nil || j.last.phase == phaseOver)
-	j.resting, j.failed, j.mustFail = true, true, false
-	return lawful
+	j.waiting, j.failed, j.mustFail = true, true, false
+	return allowed
 }
 
 // mayRecur reports whether a job recurs, or its terms are too old to say.
@@ -21,9 +21,9 @@ func (j *jobHistory) mayRecur() bool {
 
 // retry lets a job go on with its failed run, and reports whether it may.
 func (j *jobHistory) retry() bool {
-	lawful := j.ended == "" && !j.paused && !j.stopping && j.resting && j.failed
-	j.resting, j.failed = false, false
-	return lawful
+	allowed := j.ended == "" && !j.paused && !j.stopping && j.waiting && j.failed
+	j.waiting, j.failed = false, false
+	return allowed
 }
 
 // dropFailedRun prepares for a new run, and reports whether the one before has failed. The
@@ -34,9 +34,9 @@ func (j *jobHistory) dropFailedRun() bool {
 	}
 	j.strategy = [32]byte{}
 	switch { // the failed run's plan may have skipped numbers, and opened none
-	case j.last != nil && (j.last.Round > 0 || j.gathered):
-		j.next, j.tries = j.last.Round+1, 0
-	case j.last == nil && j.given:
+	case j.last != nil && (j.last.Round > 0 || j.hasStatistics):
+		j.next, j.lastAttempt = j.last.Round+1, 0
+	case j.last == nil && j.hasStartModel:
 		j.next = 1
 	}
 	return true

@@ -49,7 +49,7 @@ func (h *history) startFrom(r *StartModel) error {
 	j := h.jobs[r.Job]
 	_, released := h.releases[releaseKey{r.Model, r.Version}]
 	switch {
-	case j == nil || j.last != nil || j.given:
+	case j == nil || j.last != nil || j.hasStartModel:
 		return fmt.Errorf("job %q got a model to start from when it had begun, or had one", r.Job)
 	case r.Blob == [32]byte{}:
 		return fmt.Errorf("job %s starts from no model", r.Job)
@@ -57,7 +57,7 @@ func (h *history) startFrom(r *StartModel) error {
 		return fmt.Errorf("job %s starts from release %d of model %s, which was never made",
 			r.Job, r.Version, r.Model)
 	}
-	j.given, j.next, j.model, j.made[0] = true, 1, r.Blob, r.Blob
+	j.hasStartModel, j.next, j.model, j.roundModels[0] = true, 1, r.Blob, r.Blob
 	return nil
 }
 
@@ -79,25 +79,25 @@ func (h *history) rollOut(r *RolledOut) error {
 		return nil
 	case r.Version == h.canaries[r.Model] && r.Version > 0 && r.Percent == 100 && r.From == 0:
 		delete(h.canaries, r.Model)
-		return h.permitRelease(h.newest[r.Model])
+		return h.checkReleaseAllowed(h.newest[r.Model])
 	}
 	return fmt.Errorf("release %d of model %s was rolled out from release %d to %d %% of the nodes, which was not possible at that time",
 		r.Version, r.Model, r.From, r.Percent)
 }
 
-// releaseAgain checks that a release has the model of an earlier one. a is its rollout.
-func (h *history) releaseAgain(a *RolledOut, r *Released) error {
+// checkRerelease checks that a release has the model of an earlier one. a is its rollout.
+func (h *history) checkRerelease(a *RolledOut, r *Released) error {
 	old := h.releases[releaseKey{a.Model, a.From}]
 	if r.Job != old.Job || r.Round != old.Round || !slices.Equal(r.Variants, old.Variants) {
 		return fmt.Errorf("release %d of model %s does not have the variants of release %d",
 			r.Version, r.Model, a.From)
 	}
-	h.keep(r)
-	return h.permitRelease(r)
+	h.recordRelease(r)
+	return h.checkReleaseAllowed(r)
 }
 
-// keep notes a release that passed its checks.
-func (h *history) keep(r *Released) {
+// recordRelease notes a release that passed its checks.
+func (h *history) recordRelease(r *Released) {
 	h.models[r.Model], h.releases[releaseKey{r.Model, r.Version}] = r.Version, r
 	if !slices.ContainsFunc(r.Variants, func(v Variant) bool { return v.Published }) {
 		return

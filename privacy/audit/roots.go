@@ -195,15 +195,15 @@ func (h *history) rotateRoot(r *RootRotated) error {
 		h.voters[c.Name], h.issuers[c.Name] = c.Chain, c.Issuer
 	}
 	if r.Retired {
-		h.retire()
+		h.retireRoot()
 	}
 	h.root = next
 	h.roots = append(h.roots, RootReport{Fingerprint: seal.Fingerprint(next.Raw)})
 	return nil
 }
 
-// retire voids the present root for people and nodes, and all unused tokens.
-func (h *history) retire() {
+// retireRoot voids the present root for people and nodes, and all unused tokens.
+func (h *history) retireRoot() {
 	h.roots[len(h.roots)-1].Retired = true
 	for _, t := range h.tokens {
 		if t.left > 0 {

@@ -29,16 +29,16 @@ func (f *federation) rotation(retire bool) *RootRotated {
 	}
 	f.root = next
 	for _, name := range f.names {
-		c := f.anew(name, 2*month)
+		c := f.fromScratch(name, 2*month)
 		r.Coordinators = append(r.Coordinators, c)
 		f.chains[name] = c.Chain
 	}
 	return r
 }
 
-// anew returns new certificates of the present root for a coordinator. Its issuing key follows from
+// fromScratch returns new certificates of the present root for a coordinator. Its issuing key follows from
 // its name.
-func (f *federation) anew(name string, life time.Duration) Certified {
+func (f *federation) fromScratch(name string, life time.Duration) Certified {
 	f.t.Helper()
 	sum := sha256.Sum256([]byte("issuer " + name))
 	issuer, err := f.root.CertifyIssuer(name,
@@ -59,7 +59,7 @@ func (f *federation) succession() []Record {
 	f.genesis.Officers = [][32]byte{dig(0x0a)}
 	records := append(f.story(), &TokenCreated{"t-unused", "node", 1, 0},
 		f.admits(dig(0x0b), [32]byte{}, "olaf"), f.rotation(false))
-	renewed := f.anew("b", 3*month)
+	renewed := f.fromScratch("b", 3*month)
 	f.chains["b"] = renewed.Chain
 	records = append(records, &CoordinatorRenewed{renewed, noon.UnixMilli()},
 		f.admits(dig(0x0c), dig(0x0a), "olga"), f.rotation(true))

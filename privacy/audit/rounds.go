@@ -21,35 +21,35 @@ const (
 
 // jobHistory is the state of a job.
 type jobHistory struct {
-	spec     [32]byte
-	ended    string              // its final state, empty while it runs
-	paused   bool                // whether no round may open
-	resting  bool                // whether it waits until it is told to train again
-	failed   bool                // whether it rests in the middle of a failed run
-	served   [32]byte            // float32 model of the newest release with a published variant
-	baseline [32]byte            // float32 model of another job that it last had to beat
-	woke     int                 // number of the record that last made it train again
-	stopping bool                // whether it stops when its open round ends
-	released uint64              // last training round at the time of the last release
-	given    bool                // whether it started from a given model, without statistics
-	next     uint64              // number of the next round
-	tries    uint32              // number of the last attempt at it, 0 if there was none
-	last     *attemptHistory     // the last attempt opened, nil before the first
-	model    [32]byte            // result of the last closed round, or the first round's start
-	strategy [32]byte            // strategy state after the last closed training round
-	trained  uint64              // number of the last closed training round
-	made     map[uint64][32]byte // model of each closed training round
-	tested   [][32]byte          // candidates of the closed evaluation round; nil before it
+	spec          [32]byte
+	ended         string              // its final state, empty while it runs
+	paused        bool                // whether no round may open
+	waiting       bool                // whether it waits until it is told to train again
+	failed        bool                // whether it rests in the middle of a failed run
+	served        [32]byte            // float32 model of the newest release with a published variant
+	baseline      [32]byte            // float32 model of another job that it last had to beat
+	resumedAt     int                 // number of the record that last made it train again
+	stopping      bool                // whether it stops when its open round ends
+	released      uint64              // last training round at the time of the last release
+	hasStartModel bool                // whether it started from a given model, without statistics
+	next          uint64              // number of the next round
+	lastAttempt   uint32              // number of the last attempt at it, 0 if there was none
+	last          *attemptHistory     // the last attempt opened, nil before the first
+	model         [32]byte            // result of the last closed round, or the first round's start
+	strategy      [32]byte            // strategy state after the last closed training round
+	trained       uint64              // number of the last closed training round
+	roundModels   map[uint64][32]byte // model of each closed training round
+	candidates    [][32]byte          // candidates of the closed evaluation round; nil before it
 
-	run       RunPlanned // of the present run; zero without one
-	unplanned bool       // whether a run has begun, and has neither a plan nor a round yet
-	gathered  bool       // whether a statistics round has closed
-	trials    int        // since the last ordinary run
+	run           RunPlanned // of the present run; zero without one
+	unplanned     bool       // whether a run has begun, and has neither a plan nor a round yet
+	hasStatistics bool       // whether a statistics round has closed
+	trials        int        // since the last ordinary run
 
 	steps   []int32 // of the adaptive codec, in the last round that had some
 	stepped uint64  // number of that round
 
-	spared map[string]*Enrolled // nodes that a write-off has left out, as they were enrolled then
+	exempt map[string]*Enrolled // nodes that a write-off has left out, as they were enrolled then
 
 	terms            *JobTerms      // nil in older logs
 	update           *pendingUpdate // nil if there is none
@@ -58,8 +58,8 @@ type jobHistory struct {
 	// training rounds: submitted, added by operators, added by recurrence, and closed
 	submitted, added, recurred, trainings uint64
 
-	used  bool                // whether nodes may have unmasked round next
-	fixed map[string][]string // by node: its fixed set
+	unmasked bool                // whether nodes may have unmasked round next
+	fixed    map[string][]string // by node: its fixed set
 	// whether its run has lost a sum that repeats, and so opens no further round
 	mustFail bool
 	// whether its rounds are InSets, and whether the next begins with new sets
@@ -86,7 +86,7 @@ type attemptHistory struct {
 	goal     int             // number of updates after which no batch is accepted
 	count    int             // with weight: of the updates that count so far
 	weight   int64
-	masks    *masking
+	masks    *maskedAttempt
 	void     bool
 	stepped  bool              // whether its steps are recorded
 	refused  map[string]string // reason of a node's last incident
@@ -101,13 +101,13 @@ func (h *history) submit(r *JobSubmitted) error {
 	if h.jobs[r.Job] != nil {
 		return fmt.Errorf("job %s was submitted twice", r.Job)
 	}
-	h.jobs[r.Job] = &jobHistory{spec: r.Spec, made: map[uint64][32]byte{},
+	h.jobs[r.Job] = &jobHistory{spec: r.Spec, roundModels: map[uint64][32]byte{},
 		fixed: map[string][]string{}}
 	return nil
 }
 
-// running returns a job that has not ended.
-func (h *history) running(job string) (*jobHistory, error) {
+// runningJob returns a job that has not ended.
+func (h *history) runningJob(job string) (*jobHistory, error) {
 	j := h.jobs[job]
 	if j == nil || j.ended != "" {
 		return nil, fmt.Errorf("job %q does not run", job)
@@ -115,20 +115,20 @@ func (h *history) running(job string) (*jobHistory, error) {
 	return j, nil
 }
 
-// idle returns a job that has not ended and has no open round.
-func (h *history) idle(job string) (*jobHistory, error) {
-	j, err := h.running(job)
+// idleJob returns a job that has not ended and has no open round.
+func (h *history) idleJob(job string) (*jobHistory, error) {
+	j, err := h.runningJob(job)
 	if err == nil && j.last != nil && j.last.phase != phaseOver {
 		err = fmt.Errorf("round %d of job %s is still open", j.last.Round, job)
 	}
 	return j, err
 }
 
-// at returns the job and its last attempt, if it is the named one and in one of the given phases.
-func (h *history) at(
+// findAttempt returns the job and its last attempt, if it is the named one and in one of the given phases.
+func (h *history) findAttempt(
 	what Record, job string, round uint64, attempt uint32, phases ...phase,
 ) (*jobHistory, *attemptHistory, error) {
-	j, err := h.running(job)
+	j, err := h.runningJob(job)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%v: %w", what.Kind(), err)
 	}
@@ -145,7 +145,7 @@ func (h *history) at(
 
 // open checks the purpose of a round and its cohort.
 func (h *history) open(r *RoundOpened) error {
-	j, err := h.idle(r.Job)
+	j, err := h.idleJob(r.Job)
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
@@ -153,10 +153,10 @@ func (h *history) open(r *RoundOpened) error {
 		return fmt.Errorf("round %d of job %s opened while the job was paused or stopping",
 			r.Round, r.Job)
 	}
-	if j.resting {
+	if j.waiting {
 		return fmt.Errorf("round %d of job %s opened while the job rested", r.Round, r.Job)
 	}
-	if j.used {
+	if j.unmasked {
 		return fmt.Errorf("round %d of job %s opened, and nodes may have unmasked round %d, which is "+
 			"neither closed nor void", r.Round, r.Job, j.last.Round)
 	}
@@ -164,7 +164,7 @@ func (h *history) open(r *RoundOpened) error {
 		return fmt.Errorf("round %d of job %s opened in a run that has lost the figures of round %d",
 			r.Round, r.Job, j.last.Round)
 	}
-	if j.last == nil && !j.given && r.Round == 1 && r.RoundKind == roundTraining {
+	if j.last == nil && !j.hasStartModel && r.Round == 1 && r.RoundKind == roundTraining {
 		// without a statistics round, this is the job's first model
 		j.next, j.model = 1, r.Model
 	}
@@ -172,35 +172,35 @@ func (h *history) open(r *RoundOpened) error {
 		return fmt.Errorf("round %d attempt %d of job %s opened, want round %d attempt %d",
 			r.Round, r.Attempt, r.Job, j.next, next)
 	}
-	if err := j.purpose(r); err != nil {
+	if err := j.checkRoundKind(r); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)
 	}
-	if err := cmp.Or(h.cohort(j, r), h.permit(j, r)); err != nil {
+	if err := cmp.Or(h.checkCohort(j, r), h.checkRoundAllowed(j, r)); err != nil {
 		return fmt.Errorf("round %d of job %s: %w", r.Round, r.Job, err)
 	}
 	if j.regroups {
 		j.fixed, j.regroups = map[string][]string{}, false
 	}
-	j.tries, j.unplanned = r.Attempt, false
+	j.lastAttempt, j.unplanned = r.Attempt, false
 	j.last = &attemptHistory{RoundOpened: r, batches: map[[32]byte]bool{}, accepted: map[string]bool{},
 		refused: map[string]string{}, goal: int(r.Goal)}
 	if _, masked := j.terms.Masking(); masked {
-		j.last.masks = &masking{}
+		j.last.masks = &maskedAttempt{}
 	}
 	return nil
 }
 
-// purpose checks the kind of a round and the model it starts from: first statistics, then training
+// checkRoundKind checks the kind of a round and the model it starts from: first statistics, then training
 // from the last round's model, then an evaluation.
-func (j *jobHistory) purpose(r *RoundOpened) error {
+func (j *jobHistory) checkRoundKind(r *RoundOpened) error {
 	var want []uint8
 	switch {
-	case j.tries > 0:
+	case j.lastAttempt > 0:
 		want = []uint8{j.last.RoundKind}
 	case r.Round == j.run.Began:
 		want = []uint8{roundStatistics}
-	case j.tested != nil: // nothing follows the evaluation
-	case j.trained == 0 && !j.given, j.run.Began > 0 && j.trained <= j.run.Began:
+	case j.candidates != nil: // nothing follows the evaluation
+	case j.trained == 0 && !j.hasStartModel, j.run.Began > 0 && j.trained <= j.run.Began:
 		want = []uint8{roundTraining}
 	default:
 		want = []uint8{roundTraining, roundEvaluation}
@@ -234,7 +234,7 @@ func (j *jobHistory) purpose(r *RoundOpened) error {
 	return nil
 }
 
-func (h *history) cohort(j *jobHistory, r *RoundOpened) error {
+func (h *history) checkCohort(j *jobHistory, r *RoundOpened) error {
 	if !ascending(r.Cohort, func(name string) string { return name }) {
 		return fmt.Errorf("its cohort is not a sorted set")
 	}
@@ -256,7 +256,7 @@ func (h *history) cohort(j *jobHistory, r *RoundOpened) error {
 
 // accept counts the updates of a batch.
 func (h *history) accept(r *BatchAccepted) error {
-	_, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen)
+	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	switch {
 	case err != nil:
 		return err
@@ -280,7 +280,7 @@ func (h *history) accept(r *BatchAccepted) error {
 			return fmt.Errorf("round %d of job %s counts node %s: %w", r.Round, r.Job, u.Node, err)
 		}
 	}
-	return a.survive(r)
+	return a.markSurvivors(r)
 }
 
 // count counts one update.
@@ -314,7 +314,7 @@ func (a *attemptHistory) checkCounts(r Record, count uint64, weight int64) error
 }
 
 func (h *history) cut(r *RoundCut) error {
-	j, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen)
+	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {
 		return err
 	}
@@ -327,22 +327,22 @@ func (h *history) cut(r *RoundCut) error {
 }
 
 func (h *history) charge(r *Charged) error {
-	_, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseCut)
+	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseCut)
 	if err != nil {
 		return err
 	}
 	a.phase = phaseCharged
-	return cmp.Or(a.reached(r, stepConfirmed), a.checkCounts(r, r.Nodes, a.weight))
+	return cmp.Or(a.checkStep(r, stepConfirmed), a.checkCounts(r, r.Nodes, a.weight))
 }
 
 // close checks the results of a round against its batches. The sum can be checked only if there was
 // a single batch, without masks.
 func (h *history) close(r *RoundClosed) error {
-	j, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseCharged)
+	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseCharged)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(a.reached(r, stepCounted), a.checkCounts(r, r.Count, r.Weight)); err != nil {
+	if err := cmp.Or(a.checkStep(r, stepCounted), a.checkCounts(r, r.Count, r.Weight)); err != nil {
 		return err
 	}
 	if len(a.batches) == 1 && a.masks == nil && r.Sum != a.sum {
@@ -372,23 +372,23 @@ func (h *history) close(r *RoundClosed) error {
 			r.Round, r.Job, r.EvalCorrect, r.EvalExamples, r.EvalLoss)
 	}
 	if a.RoundKind == roundEvaluation {
-		j.tested = a.Candidates
+		j.candidates = a.Candidates
 	} else {
 		j.model = r.Model
 	}
 	if a.RoundKind == roundTraining {
-		j.trained, j.strategy, j.made[r.Round] = r.Round, r.Strategy, r.Model
+		j.trained, j.strategy, j.roundModels[r.Round] = r.Round, r.Strategy, r.Model
 		j.trainings++
 	}
-	a.phase, j.gathered = phaseOver, j.gathered || a.RoundKind == roundStatistics
-	j.next, j.tries, j.used = j.next+1, 0, false
+	a.phase, j.hasStatistics = phaseOver, j.hasStatistics || a.RoundKind == roundStatistics
+	j.next, j.lastAttempt, j.unmasked = j.next+1, 0, false
 	h.closed++
 	return nil
 }
 
 // abandon ends an attempt in any phase. Its updates no longer count.
 func (h *history) abandon(r *RoundAbandoned) error {
-	_, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen, phaseCut, phaseCharged)
+	_, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen, phaseCut, phaseCharged)
 	if err != nil {
 		return err
 	}
@@ -400,30 +400,30 @@ func (h *history) abandon(r *RoundAbandoned) error {
 // or an earlier one that the evaluation also measured. Measurements by coordinators on a public set
 // are not in the records.
 func (j *jobHistory) mayRelease(round uint64) bool {
-	model, made := j.made[round]
-	return made && (round == j.trained || j.tested == nil || slices.Contains(j.tested[1:], model))
+	model, made := j.roundModels[round]
+	return made && (round == j.trained || j.candidates == nil || slices.Contains(j.candidates[1:], model))
 }
 
-// measured reports whether the evaluation round measured exactly these variants of the round's
+// wasEvaluated reports whether the evaluation round measured exactly these variants of the round's
 // model. If it measured the models of two rounds, the variants of the last one come first.
-func (j *jobHistory) measured(round uint64, variants []Variant) bool {
+func (j *jobHistory) wasEvaluated(round uint64, variants []Variant) bool {
 	from := 0
 	if round != j.trained {
-		from = 1 + slices.Index(j.tested[1:], j.made[round])
+		from = 1 + slices.Index(j.candidates[1:], j.roundModels[round])
 	}
-	own := j.tested[from:]
+	own := j.candidates[from:]
 	if last := len(own) - 1; last > 0 && own[last] == j.baseline {
 		own = own[:last]
 	}
-	if other := slices.IndexFunc(own[1:], j.anyMade); other >= 0 {
+	if other := slices.IndexFunc(own[1:], j.madeByRound); other >= 0 {
 		own = own[:1+other]
 	}
 	return slices.EqualFunc(variants, own, func(v Variant, c [32]byte) bool { return v.Blob == c })
 }
 
-// anyMade reports whether a training round made the model.
-func (j *jobHistory) anyMade(model [32]byte) bool {
-	for _, m := range j.made {
+// madeByRound reports whether a training round made the model.
+func (j *jobHistory) madeByRound(model [32]byte) bool {
+	for _, m := range j.roundModels {
 		if m == model {
 			return true
 		}
@@ -439,9 +439,9 @@ func (h *history) release(r *Released) error {
 		return fmt.Errorf("release %d of model %s follows the rollout of release %d of model %s",
 			r.Version, r.Model, a.Version, a.Model)
 	} else if a != nil && a.From > 0 {
-		return h.releaseAgain(a, r)
+		return h.checkRerelease(a, r)
 	}
-	j, err := h.idle(r.Job)
+	j, err := h.idleJob(r.Job)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%v: %w", r.Kind(), err)
@@ -456,10 +456,10 @@ func (h *history) release(r *Released) error {
 			r.Version, r.Model, h.models[r.Model])
 	case !j.mayRelease(r.Round):
 		return fmt.Errorf("release %d of model %s is of round %d of job %s, whose last training round is %d", r.Version, r.Model, r.Round, r.Job, j.trained)
-	case len(r.Variants) == 0 || r.Variants[0].Blob != j.made[r.Round]:
+	case len(r.Variants) == 0 || r.Variants[0].Blob != j.roundModels[r.Round]:
 		return fmt.Errorf("release %d of model %s does not begin with the model that round %d made",
 			r.Version, r.Model, r.Round)
-	case j.tested != nil && !j.measured(r.Round, r.Variants):
+	case j.candidates != nil && !j.wasEvaluated(r.Round, r.Variants):
 		return fmt.Errorf("release %d of model %s: its variants are not those that were evaluated",
 			r.Version, r.Model)
 	}
@@ -472,12 +472,12 @@ func (h *history) release(r *Released) error {
 		}
 	}
 	j.released = j.trained
-	h.keep(r)
-	return h.permitRelease(r)
+	h.recordRelease(r)
+	return h.checkReleaseAllowed(r)
 }
 
 func (h *history) endJob(r *JobEnded) error {
-	j, err := h.idle(r.Job)
+	j, err := h.idleJob(r.Job)
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
@@ -505,53 +505,53 @@ func (h *history) control(r *JobControlled) error {
 	if j == nil {
 		return fmt.Errorf("%v: there is no job %q", r.Kind(), r.Job)
 	}
-	lawful, failed := r.Rounds == 0, false
+	allowed, failed := r.Rounds == 0, false
 	switch r.Action {
 	case ActionFail:
-		lawful = lawful && j.fail()
+		allowed = allowed && j.fail()
 	case ActionRetry:
-		lawful = lawful && j.retry()
+		allowed = allowed && j.retry()
 	case "pause":
-		lawful = lawful && j.ended == "" && !j.paused && !j.stopping
+		allowed = allowed && j.ended == "" && !j.paused && !j.stopping
 		j.paused = true
 	case "resume":
-		lawful = lawful && j.ended == "" && j.paused && !j.stopping
+		allowed = allowed && j.ended == "" && j.paused && !j.stopping
 		j.paused = false
 	case "stop":
-		lawful = lawful && j.ended == "" && !j.stopping
+		allowed = allowed && j.ended == "" && !j.stopping
 		j.stopping = true
 	case "continue":
-		lawful = j.ended == "stopped" || j.ended == "failed" || j.ended == "finished" && r.Rounds > 0
-		lawful = lawful && !j.halted && !j.used
+		allowed = j.ended == "stopped" || j.ended == "failed" || j.ended == "finished" && r.Rounds > 0
+		allowed = allowed && !j.halted && !j.unmasked
 		j.addRounds(r.Rounds)
 		j.continueJob(r.Rounds)
 	case "early": // the job ends after its present training round
-		lawful = lawful && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
+		allowed = allowed && j.ended == "" && j.trained > 0 && j.last.phase == phaseOver &&
 			j.last.RoundKind == roundTraining
 	case "rest": // after a release, or without one if the served model is better or rounds were void
-		judged := !j.paused && !j.stopping && (j.trained > 0 || j.given)
-		lawful = lawful && j.ended == "" && !j.resting &&
-			(j.last == nil || j.last.phase == phaseOver) && (judged || j.last != nil && j.last.void)
-		j.resting = true
+		evaluable := !j.paused && !j.stopping && (j.trained > 0 || j.hasStartModel)
+		allowed = allowed && j.ended == "" && !j.waiting &&
+			(j.last == nil || j.last.phase == phaseOver) && (evaluable || j.last != nil && j.last.void)
+		j.waiting = true
 	case "again", "onward": // from the served release, or from the job's last model
-		lawful = j.ended == "" && !j.paused && !j.stopping && j.resting && r.Rounds > 0 &&
+		allowed = j.ended == "" && !j.paused && !j.stopping && j.waiting && r.Rounds > 0 &&
 			j.recur(r.Rounds)
 		failed = j.dropFailedRun()
 		j.continueJob(r.Rounds)
 		if r.Action == "again" {
 			j.startFromServed()
 		}
-		j.woke, j.unplanned = len(h.before), true
+		j.resumedAt, j.unplanned = len(h.before), true
 	case "keep": // only the number of models that coordinators keep changes
 	case ActionRegroup:
-		lawful = lawful && j.isOrGetsMasked()
+		allowed = allowed && j.isOrGetsMasked()
 		j.regroups, j.approved = true, false
 	case "delete":
-		lawful = lawful && j.ended != ""
+		allowed = allowed && j.ended != ""
 	default:
-		lawful = false
+		allowed = false
 	}
-	if !lawful {
+	if !allowed {
 		return fmt.Errorf("job %s was told to %q with %d more rounds, which was not possible at that time",
 			r.Job, r.Action, r.Rounds)
 	}
@@ -577,11 +577,11 @@ func (j *jobHistory) startFromServed() {
 func (j *jobHistory) continueJob(rounds uint64) {
 	j.ended = ""
 	if rounds > 0 {
-		j.resting, j.failed = false, false
+		j.waiting, j.failed = false, false
 	}
 	if rounds == 0 || j.last == nil || j.last.RoundKind != roundEvaluation {
 		return
 	}
-	j.tested = nil
-	j.next, j.tries = j.last.Round+1, 0
+	j.candidates = nil
+	j.next, j.lastAttempt = j.last.Round+1, 0
 }

@@ -52,7 +52,7 @@ func (r *RunPlanned) visit(v visitor) {
 
 // planRun checks that a plan comes before its run's first round, and uses no number again.
 func (h *history) planRun(r *RunPlanned) error {
-	j, err := h.idle(r.Job)
+	j, err := h.idleJob(r.Job)
 	if err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
@@ -69,7 +69,7 @@ func (h *history) planRun(r *RunPlanned) error {
 		err = fmt.Errorf("it uses the number of round %d again", first)
 	case r.Start != [32]byte{} && (!r.Anew || r.Start != j.model):
 		err = errors.New("it takes its weights from another model than the job's")
-	case r.Anew && !j.terms.MayRenew() && (j.gathered || j.given):
+	case r.Anew && !j.terms.MayRenew() && (j.hasStatistics || j.hasStartModel):
 		err = errors.New("its terms allow no new statistics")
 	case r.Trial && j.trials >= MostTrials:
 		err = fmt.Errorf("more than %d trials follow each other", MostTrials)
@@ -85,7 +85,7 @@ func (h *history) planRun(r *RunPlanned) error {
 		j.trials = 0
 	}
 	if r.Began > 0 {
-		j.next, j.tries, j.tested = first, 0, nil
+		j.next, j.lastAttempt, j.candidates = first, 0, nil
 	}
 	if r.Anew {
 		j.model, j.steps = r.Start, nil

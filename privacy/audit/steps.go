@@ -28,7 +28,7 @@ func (r *RoundSteps) visit(v visitor) {
 // setSteps checks that the steps precede the round's updates, and lie near those before. Under
 // masks a round without steps may lie in between, so only their bounds are checked.
 func (h *history) setSteps(r *RoundSteps) error {
-	j, a, err := h.at(r, r.Job, r.Round, r.Attempt, phaseOpen)
+	j, a, err := h.findAttempt(r, r.Job, r.Round, r.Attempt, phaseOpen)
 	if err != nil {
 		return err
 	}

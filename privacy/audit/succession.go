@@ -88,9 +88,9 @@ func (r *Succeeded) Check(
 	cluster string, l Ledger, member func(node string) (key []byte, revoked bool),
 ) error {
 	key, _ := member(r.From)
-	heir, gone := member(r.Node)
+	successor, gone := member(r.Node)
 	switch {
-	case key == nil || heir == nil || gone || r.Node == r.From:
+	case key == nil || successor == nil || gone || r.Node == r.From:
 		return errors.New("they are not two nodes of this federation, or the successor is revoked")
 	case r.Basis == BasisFinal && !r.SignedBy(cluster, key):
 		return fmt.Errorf("the final ledger is not one that %s signed for %s", r.From, r.Node)
@@ -182,18 +182,18 @@ func (l *Ledger) inherit(s Succession) {
 
 // inherited returns the account after a succession. The heir lacks the old node's last update, so
 // a further attempt at that round is not free.
-func (a Account) inherited(heir, from string) *Account {
+func (a Account) inherited(successor, from string) *Account {
 	a.Paid, a.Days = maps.Clone(a.Paid), maps.Clone(a.Days)
-	paid := a.Paid[heir]
+	paid := a.Paid[successor]
 	paid.Rounds = max(paid.Rounds, a.Paid[from].Rounds)
-	a.Paid[heir] = paid
+	a.Paid[successor] = paid
 	if a.Window > 0 {
 		var days Days
-		if own := a.Days[heir]; own != nil {
+		if own := a.Days[successor]; own != nil {
 			days = *own
 		}
 		days.Entry, days.Rounds = days.Entry.Max(a.Days[from].Entry), days.Rounds.Max(a.Days[from].Rounds)
-		a.Days[heir] = &days
+		a.Days[successor] = &days
 	}
 	return &a
 }

@@ -205,15 +205,15 @@ func (r *JobTerms) checkPrices() error {
 		return errors.New("its prices are below what its mechanism costs")
 	case mechanism.SharesNoise(p) && int(r.Masks.HideAmong) < mechanism.MasksOf(p).HideAmong:
 		return errors.New("its shared noise is planned for other masks than it has")
-	case r.passesEpsilon(p):
+	case r.exceedsEpsilon(p):
 		return errors.New("its budget is above its epsilon")
 	}
 	return nil
 }
 
-// passesEpsilon reports whether the budget lets a node spend more than the job's epsilon. With
+// exceedsEpsilon reports whether the budget lets a node spend more than the job's epsilon. With
 // shared noise the budget is in the higher prices, so the rounds that it allows decide.
-func (r *JobTerms) passesEpsilon(p mechanism.Privacy) bool {
+func (r *JobTerms) exceedsEpsilon(p mechanism.Privacy) bool {
 	a := newAccount(r)
 	if !a.Shared {
 		return exceeds(dp.Price(r.Budget), dp.Budget(p.Epsilon, p.Delta), 1)
@@ -245,9 +245,9 @@ func (h *history) setTerms(r *JobTerms) error {
 	return nil
 }
 
-// permit checks a round against the job's terms, the officers' decisions and the ledger.
-func (h *history) permit(j *jobHistory, r *RoundOpened) error {
-	if err := cmp.Or(h.allowed(r.Job), j.checkScope(r), h.checkSpared(j, r)); err != nil {
+// checkRoundAllowed checks a round against the job's terms, the officers' decisions and the ledger.
+func (h *history) checkRoundAllowed(j *jobHistory, r *RoundOpened) error {
+	if err := cmp.Or(h.checkJobAllowed(r.Job), j.checkScope(r), h.checkExempt(j, r)); err != nil {
 		return err
 	}
 	p, _ := j.terms.Mechanism() // setTerms has read it

@@ -120,9 +120,9 @@ func asRecorded(where []Condition) []Condition { return append([]Condition(nil),
 
 // pendingUpdate is an update that has not taken effect.
 type pendingUpdate struct {
-	terms  *JobTerms
-	beyond bool // the job's approval does not hold for it
-	binds  bool // the latest decision approves it, and it narrows the job's terms
+	terms           *JobTerms
+	exceedsApproval bool // the job's approval does not hold for it
+	binds           bool // the latest decision approves it, and it narrows the job's terms
 }
 
 func (h *history) update(r *JobUpdated) error {
@@ -136,7 +136,7 @@ func (h *history) update(r *JobUpdated) error {
 	if j.update != nil && j.update.binds {
 		return fmt.Errorf("an approved update that narrows the terms of job %s was replaced", r.Terms.Job)
 	}
-	j.update = &pendingUpdate{terms: &r.Terms, beyond: !j.terms.Covers(&r.Terms)}
+	j.update = &pendingUpdate{terms: &r.Terms, exceedsApproval: !j.terms.Covers(&r.Terms)}
 	return nil
 }
 
@@ -153,10 +153,10 @@ func (j *jobHistory) approvesUpdate(d *Decision) bool {
 	return j.update != nil && d.Action == DecideApprove && d.Terms == j.update.terms.Digest()
 }
 
-// judgeUpdate notes what a decision about a job means for its update. Only the latest counts.
-func (j *jobHistory) judgeUpdate(d *Decision) {
+// applyDecision notes what a decision about a job means for its update. Only the latest counts.
+func (j *jobHistory) applyDecision(d *Decision) {
 	if u := j.update; u != nil {
-		u.beyond = !j.approvesUpdate(d) && !j.terms.Covers(u.terms)
+		u.exceedsApproval = !j.approvesUpdate(d) && !j.terms.Covers(u.terms)
 		u.binds = j.approvesUpdate(d) && j.terms.NarrowedBy(u.terms)
 	}
 }
@@ -177,17 +177,17 @@ func (h *history) settleUpdate(r *UpdateSettled) error {
 		}
 		return nil
 	}
-	if _, err := h.idle(r.Job); err != nil {
+	if _, err := h.idleJob(r.Job); err != nil {
 		return fmt.Errorf("%v: %w", r.Kind(), err)
 	}
-	if j.paused || j.stopping || j.used {
+	if j.paused || j.stopping || j.unmasked {
 		return fmt.Errorf("the update of job %s took effect while it could open no round", r.Job)
 	}
-	if r.EndsApproval != u.beyond {
+	if r.EndsApproval != u.exceedsApproval {
 		return fmt.Errorf("the update of job %s misstates whether an approval holds for it", r.Job)
 	}
-	j.terms, j.spec, j.approved = u.terms, r.Spec, j.approved && !u.beyond
-	j.resting, j.strategy, j.steps = true, [32]byte{}, nil
+	j.terms, j.spec, j.approved = u.terms, r.Spec, j.approved && !u.exceedsApproval
+	j.waiting, j.strategy, j.steps = true, [32]byte{}, nil
 	return nil
 }
 
@@ -205,7 +205,7 @@ func (l *Ledger) settle(r *UpdateSettled, inPlace bool) {
 		return
 	}
 	nodes := slices.Sorted(maps.Keys(a.Days))
-	l.edit(r.Job, nodes, inPlace, func(_ *Account, s standing, _ *dp.Account) standing {
+	l.edit(r.Job, nodes, inPlace, func(_ *Account, s nodeAccount, _ *dp.Account) nodeAccount {
 		s.days.Last = 0
 		return s
 	})

@@ -91,8 +91,8 @@ func TestVerifyFollowsUpdates(t *testing.T) {
 			&OfficerRequired{"a"}, approve(1, limits, terms)}}
 		s.add(c.records...)
 		f.judge(t, name, s, c.want)
-		if h, err := replay(encoded(s.records)); err == nil && (h.allowed("j") != nil) != (name == "not approved") {
-			t.Errorf("%s: %v", name, h.allowed("j"))
+		if h, err := replay(encoded(s.records)); err == nil && (h.checkJobAllowed("j") != nil) != (name == "not approved") {
+			t.Errorf("%s: %v", name, h.checkJobAllowed("j"))
 		}
 	}
 }
@@ -147,7 +147,7 @@ func TestGuardNoRoundOpensUnderTermsThatAnApprovedUpdateNarrows(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		err = h.permit(h.jobs["j"], &RoundOpened{Job: "j", Round: 1, MinimumCohort: 3, Goal: 3})
+		err = h.checkRoundAllowed(h.jobs["j"], &RoundOpened{Job: "j", Round: 1, MinimumCohort: 3, Goal: 3})
 		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "narrows") {
 			t.Errorf("%s: %v", name, err)
 		}

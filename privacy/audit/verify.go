@@ -112,7 +112,7 @@ func Verify(file []byte, fingerprint string, now time.Time) Report {
 // little memory. The error is only for read errors.
 func VerifyFile(file io.ReadSeeker, fingerprint string, now time.Time) (Report, error) {
 	var r Report
-	err := scan(file)
+	err := verifyChecksum(file)
 	if errors.Is(err, errBundle) {
 		r.add("format", err, "")
 		return r, nil

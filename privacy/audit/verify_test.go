@@ -211,7 +211,7 @@ func mustDecode(b []byte) Record {
 
 // repaired gives a damaged bundle a matching checksum, as a forger would.
 func repaired(file []byte) []byte {
-	return sealBundle(file[len(bundleMagic) : len(file)-32])
+	return frameBundle(file[len(bundleMagic) : len(file)-32])
 }
 
 // Every flipped bit is found, even if a forger computes a new checksum.
@@ -274,7 +274,7 @@ func TestEveryTruncationIsFound(t *testing.T) {
 		if n < len(bundleMagic)+32 || n == len(file)-32 {
 			continue
 		}
-		if r := Verify(sealBundle(file[len(bundleMagic):n]), f.root.Fingerprint(), noon); r.OK ||
+		if r := Verify(frameBundle(file[len(bundleMagic):n]), f.root.Fingerprint(), noon); r.OK ||
 			len(r.Checks) != 1 {
 			t.Fatalf("cut to %d of %d bytes and the checksum made anew: %+v", n, len(file), r)
 		}
@@ -289,8 +289,8 @@ func TestAppendedByteIsFound(t *testing.T) {
 		for name, longer := range map[string][]byte{
 			"behind":                      append(bytes.Clone(file), byte(extra)),
 			"before":                      append([]byte{byte(extra)}, file...),
-			"inside, the checksum anew":   sealBundle(append(bytes.Clone(body), byte(extra))),
-			"in front, the checksum anew": sealBundle(append([]byte{byte(extra)}, body...)),
+			"inside, the checksum anew":   frameBundle(append(bytes.Clone(body), byte(extra))),
+			"in front, the checksum anew": frameBundle(append([]byte{byte(extra)}, body...)),
 		} {
 			if r := Verify(longer, f.root.Fingerprint(), noon); r.OK || len(r.Checks) != 1 {
 				t.Fatalf("byte %d %s: %+v", extra, name, r)
@@ -308,7 +308,7 @@ func TestVerifyRefusesOtherFiles(t *testing.T) {
 			"it is not a bundle, or is cut"},
 		"damaged": {bundleMagic + strings.Repeat("x", 64),
 			"its checksum does not match: it is damaged or cut"},
-		"nothing inside": {string(sealBundle(nil)), "decode bundle: not a canonical encoding"},
+		"nothing inside": {string(frameBundle(nil)), "decode bundle: not a canonical encoding"},
 	} {
 		r := Verify([]byte(c.file), "", noon)
 		if names, details := failed(r); !slices.Equal(names, []string{"format"}) ||

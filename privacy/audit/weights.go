@@ -26,7 +26,7 @@ func (r *Weights) visit(v visitor) {
 	})
 }
 
-func (h *history) noteWeights(r *Weights) error {
+func (h *history) recordWeights(r *Weights) error {
 	if len(r.Files) == 0 {
 		return errors.New("weights of no file")
 	}

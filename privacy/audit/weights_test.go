@@ -9,13 +9,13 @@ import (
 
 // copyStory is a log in which file n has the weights n%100, so 103 is a renamed copy of 3.
 type copyStory struct {
-	records []Record
-	blind   []byte // files whose weights the log lacks
+	records        []Record
+	unknownWeights []byte // files whose weights the log lacks
 }
 
 func (s *copyStory) weigh(files ...byte) {
 	for _, f := range files {
-		if !slices.Contains(s.blind, f) {
+		if !slices.Contains(s.unknownWeights, f) {
 			s.records = append(s.records, &Weights{[]FileWeights{{[32]byte{f}, [32]byte{1: f % 100}}}})
 		}
 	}
@@ -44,8 +44,8 @@ func (s *copyStory) push(name string, files ...byte) {
 }
 
 // tellOfCopies releases round 2 of 3 of job shop, and then all kinds of copies.
-func tellOfCopies(blind ...byte) []Record {
-	s := &copyStory{blind: blind}
+func tellOfCopies(unknownWeights ...byte) []Record {
+	s := &copyStory{unknownWeights: unknownWeights}
 	s.push("before", 90)
 	for round := range byte(3) {
 		s.train("shop", uint64(round+1), round, round+1, "a")
@@ -85,7 +85,7 @@ func TestReachKnowsAModelByItsWeights(t *testing.T) {
 	const same = "shop web small tiny"
 	for _, c := range []struct {
 		model                               string
-		blind                               []byte
+		unknownWeights                      []byte
 		copies, descendants, doubtful, jobs string
 	}{
 		{"shop", nil, same, "web=shop small=shop tiny=small early<shop/1 late<shop child<web " +
@@ -100,7 +100,7 @@ func TestReachKnowsAModelByItsWeights(t *testing.T) {
 		// so was that of a copy, which may thus be one of any earlier model
 		{"web", []byte{102}, "web", "child<web", "before shop stranger", "[child]"},
 	} {
-		reach, descendants := ReachOf(tellOfCopies(c.blind...), c.model, 1), []string{}
+		reach, descendants := ReachOf(tellOfCopies(c.unknownWeights...), c.model, 1), []string{}
 		for _, d := range reach.Descendants {
 			text := d.Model + map[bool]string{false: "<", true: "="}[d.Same] + d.Parent.Model
 			descendants = append(descendants, strings.TrimSuffix(fmt.Sprint(text, "/", d.Round), "/0"))
@@ -108,7 +108,7 @@ func TestReachKnowsAModelByItsWeights(t *testing.T) {
 		got := []string{modelsOf(reach.Copies, itself), strings.Join(descendants, " "),
 			modelsOf(reach.Doubtful, itself), fmt.Sprint(reach.Jobs)}
 		if want := []string{c.copies, c.descendants, c.doubtful, c.jobs}; !slices.Equal(got, want) {
-			t.Errorf("%s without the weights of %v:\n got %q\nwant %q", c.model, c.blind, got, want)
+			t.Errorf("%s without the weights of %v:\n got %q\nwant %q", c.model, c.unknownWeights, got, want)
 		}
 	}
 }
@@ -148,10 +148,10 @@ func TestLineageOfCopies(t *testing.T) {
 		t.Errorf("%s have learnt from a, and %v may have", got, taught.Doubtful)
 	}
 
-	blind := LineageOf(tellOfCopies(3))
-	stranger := blind.Trainings(blind.Releases[len(blind.Releases)-1])[0]
-	got := modelsOf(blind.Taught("a").Doubtful, learner)
-	if got != "late bare stranger" || !stranger.Doubtful || len(blind.Taught("b").Doubtful) > 0 {
+	unknownWeights := LineageOf(tellOfCopies(3))
+	stranger := unknownWeights.Trainings(unknownWeights.Releases[len(unknownWeights.Releases)-1])[0]
+	got := modelsOf(unknownWeights.Taught("a").Doubtful, learner)
+	if got != "late bare stranger" || !stranger.Doubtful || len(unknownWeights.Taught("b").Doubtful) > 0 {
 		t.Errorf("%s may have learnt from a; %+v", got, stranger)
 	}
 }

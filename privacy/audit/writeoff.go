@@ -27,7 +27,7 @@ func (h *history) checkNamed(j *jobHistory, r *WrittenOff) error {
 		}
 	}
 	for node, enrolled := range spared {
-		set(&j.spared, node, enrolled)
+		set(&j.exempt, node, enrolled)
 	}
 	return nil
 }
@@ -40,11 +40,11 @@ func (h *history) wasInvited(job, node string) bool {
 		!slices.ContainsFunc(h.ledger.Successions, func(s Succession) bool { return s.Node == node })
 }
 
-// checkSpared refuses a round that invites a node which a write-off has left out, unless the node
+// checkExempt refuses a round that invites a node which a write-off has left out, unless the node
 // has enrolled again since.
-func (h *history) checkSpared(j *jobHistory, r *RoundOpened) error {
+func (h *history) checkExempt(j *jobHistory, r *RoundOpened) error {
 	for _, node := range r.Cohort {
-		if was := j.spared[node]; was != nil && was == h.nodes[node] {
+		if was := j.exempt[node]; was != nil && was == h.nodes[node] {
 			return fmt.Errorf("it invites node %s, whose rounds a restore did not write off", node)
 		}
 	}

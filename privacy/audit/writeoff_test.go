@@ -39,13 +39,13 @@ func TestWriteOffNamesEveryNode(t *testing.T) {
 			MinimumCohort: terms.MinimumCohort}
 		err := h.writeOff(&WrittenOff{Job: "j", To: terms.Rounds, Nodes: strings.Fields(c.named)})
 		if err == nil {
-			err = h.permit(j, round)
+			err = h.checkRoundAllowed(j, round)
 		}
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%+v: %v", c, err)
 		}
 		h.nodes["b"] = &Enrolled{Node: "b"}
-		if err := h.checkSpared(j, round); err != nil {
+		if err := h.checkExempt(j, round); err != nil {
 			t.Errorf("%+v, after b has enrolled again: %v", c, err)
 		}
 	}

@@ -113,7 +113,7 @@ func (a Account) Most() Price {
 	if len(a.Daily) == 0 {
 		return most
 	}
-	for _, d := range a.changes(Window{}) {
+	for _, d := range a.changeDays(Window{}) {
 		for i, units := range a.On(d) {
 			most[i] = max(most[i], units)
 		}
@@ -129,9 +129,9 @@ func (c *Charge) cost(order int, n int64) int64 {
 	return times(c.Price[order], n)
 }
 
-// changes returns the first day of a window, and those on which the spending differs from the day
+// changeDays returns the first day of a window, and those on which the spending differs from the day
 // before, in ascending order.
-func (a *Account) changes(w Window) []Day {
+func (a *Account) changeDays(w Window) []Day {
 	from, _ := w.bounds()
 	days := []Day{from}
 	for i := range a.Daily {
@@ -160,7 +160,7 @@ func (f Filter) Admits(a *Account, w Window, p *Price) bool {
 	for j := range a.Daily {
 		peaks = add(peaks, a.Daily[j].cost(i, a.Daily[j].Times.Most(w)))
 	}
-	return fits(peaks) || !slices.ContainsFunc(a.changes(w), func(d Day) bool {
+	return fits(peaks) || !slices.ContainsFunc(a.changeDays(w), func(d Day) bool {
 		var daily int64
 		for j := range a.Daily {
 			daily = add(daily, a.Daily[j].cost(i, a.Daily[j].Times.On(d)))
@@ -181,7 +181,7 @@ func (a Account) Periods(delta float64) (periods []Period) {
 	if len(a.Daily) == 0 {
 		return nil
 	}
-	days, convert := a.changes(Window{}), converter(delta)
+	days, convert := a.changeDays(Window{}), converter(delta)
 	for i, d := range days {
 		w := Window{d, MostCount}
 		if i+1 < len(days) {

@@ -20,8 +20,8 @@ func (s *Source) AddGaussian(v []int64, deviation int64) {
 	if deviation < 1 || deviation > MaxDeviation {
 		panic(fmt.Sprintf("dp: deviation %d is not from 1 to 2^31", deviation))
 	}
-	if s.cover == nil || s.cover.curve != bell(deviation) {
-		s.cover = newCover(bell(deviation))
+	if s.cover == nil || s.cover.curve != gaussianCurve(deviation) {
+		s.cover = newCover(gaussianCurve(deviation))
 	}
 	for len(v) > 0 {
 		if x, ok := s.cover.try(s); ok {
@@ -52,7 +52,7 @@ const (
 //     high, where the curve is below exp(-18) < 2^-25, and the curve falls faster than the blocks.
 //   - The remaining numbers are rejected.
 type cover struct {
-	curve     bell
+	curve     gaussianCurve
 	widthBits int           // a column holds 2^widthBits integers
 	columns   uint64        // number of columns
 	levels    uint64        // a cell is 1/levels high; fewer than cells
@@ -61,7 +61,7 @@ type cover struct {
 	level     []uint16      // of each edge cell, from the bottom
 }
 
-func newCover(curve bell) *cover {
+func newCover(curve gaussianCurve) *cover {
 	c := &cover{curve: curve, widthBits: max(bits.Len64(uint64(curve))-blockBits, 0)}
 	c.columns = tailStart*uint64(curve)>>c.widthBits + 1
 	low, high := make([]uint64, c.columns), make([]uint64, c.columns)

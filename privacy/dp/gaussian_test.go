@@ -85,7 +85,7 @@ func TestWrongSamplersDoNotFit(t *testing.T) {
 // Statistics cannot see one misplaced cell, so this checks what exactness rests on.
 func TestCoverContainsTheCurve(t *testing.T) {
 	for _, deviation := range append(deviations, 63, 64, 255, MaxDeviation-1) {
-		c := newCover(bell(deviation))
+		c := newCover(gaussianCurve(deviation))
 		curve := func(x uint64) float64 { return c.curve.float(x) * float64(c.levels) }
 		stack := make([]float64, c.columns)
 		for _, i := range c.column[:c.inner] {

@@ -2,7 +2,7 @@ package dp
 
 import "math"
 
-// losses is a privacy loss distribution on a grid. The probability of loss(i) is
+// lossDistribution is a privacy loss distribution on a grid. The probability of loss(i) is
 //
 //	mass[i] * exp(logScale - tilt*loss(i))
 //
@@ -10,7 +10,7 @@ import "math"
 // makes the masses near epsilon large, and commutes with convolution.
 //
 // Methods return new values and leave mass alone, except normalised.
-type losses struct {
+type lossDistribution struct {
 	first, grid    float64 // grid is a power of two and divides first, so losses are exact
 	mass           []float64
 	tilt, logScale float64
@@ -18,10 +18,10 @@ type losses struct {
 	steps          float64 // number of steps composed
 }
 
-func (d losses) loss(i int) float64 { return d.first + float64(i)*d.grid }
+func (d lossDistribution) loss(i int) float64 { return d.first + float64(i)*d.grid }
 
 // logMoment bounds log E[exp(tilt*loss)] of a distribution that is not tilted yet.
-func (d losses) logMoment(tilt float64) float64 {
+func (d lossDistribution) logMoment(tilt float64) float64 {
 	sum, shrink := 0.0, math.Exp(-tilt*d.grid)
 	for _, m := range d.mass {
 		sum = sum*shrink + (m + 1e-300) // never underflows
@@ -30,8 +30,8 @@ func (d losses) logMoment(tilt float64) float64 {
 }
 
 // tilted tilts a distribution that is not tilted yet.
-func (d losses) tilted(tilt float64) losses {
-	d.tilt, d.logScale, d.slack = tilt, d.logMoment(tilt), roundOff
+func (d lossDistribution) tilted(tilt float64) lossDistribution {
+	d.tilt, d.logScale, d.slack = tilt, d.logMoment(tilt), roundOffMargin
 	mass := make([]float64, len(d.mass))
 	for i, m := range d.mass {
 		mass[i] = math.Exp(log(m) + tilt*d.loss(i) - d.logScale)
@@ -41,7 +41,7 @@ func (d losses) tilted(tilt float64) losses {
 }
 
 // trimmed moves both tails into slack, as far as they are small beside it.
-func (d losses) trimmed() losses {
+func (d lossDistribution) trimmed() lossDistribution {
 	limit := min(d.slack/64, 1e-6)
 	var left, right float64
 	for len(d.mass) > 1 && left+d.mass[0] <= limit {
@@ -58,7 +58,7 @@ func (d losses) trimmed() losses {
 
 // normalised scales mass in place to a sum of 1. It also rounds the scale up, which covers the
 // relative errors of the operation before it.
-func (d losses) normalised() losses {
+func (d lossDistribution) normalised() lossDistribution {
 	var sum float64
 	for _, m := range d.mass {
 		sum += m
@@ -67,13 +67,13 @@ func (d losses) normalised() losses {
 		d.mass[i] /= sum
 	}
 	d.slack /= sum
-	d.logScale += math.Log(sum) + roundOff*(10+math.Abs(d.logScale))
+	d.logScale += math.Log(sum) + roundOffMargin*(10+math.Abs(d.logScale))
 	return d
 }
 
 // onGrid doubles the spacing until it is at least grid. Each point that goes is split among its
 // neighbours so that both P and Q keep their mass, as in pair.discretise.
-func (d losses) onGrid(grid float64) losses {
+func (d lossDistribution) onGrid(grid float64) lossDistribution {
 	for d.grid < grid {
 		up := math.Exp(d.tilt*d.grid) / (1 + math.Exp(-d.grid))
 		down := math.Exp(-d.tilt*d.grid) / (1 + math.Exp(d.grid))
@@ -95,7 +95,7 @@ func (d losses) onGrid(grid float64) losses {
 }
 
 // delta bounds E[max(0, 1-exp(epsilon-loss))]. It puts the slack where it weighs most.
-func (d losses) delta(epsilon float64) float64 {
+func (d lossDistribution) delta(epsilon float64) float64 {
 	start := int(min(max(math.Ceil((epsilon-d.first)/d.grid), 0), float64(len(d.mass))))
 	excess := max(d.loss(start)-epsilon, 0)
 	untilt, gain := math.Exp(-d.tilt*excess), -math.Expm1(-excess)
@@ -107,7 +107,7 @@ func (d losses) delta(epsilon float64) float64 {
 		untilt *= shrink
 		gain += (1 - gain) * gap
 	}
-	return sum * (1 + maxPoints*roundOff) * math.Exp(d.logScale-d.tilt*epsilon)
+	return sum * (1 + maxPoints*roundOffMargin) * math.Exp(d.logScale-d.tilt*epsilon)
 }
 
 // peakWeight returns the maximum of exp(-tilt*x) * (1-exp(-x)).

@@ -29,8 +29,8 @@ func log(x float64) float64 {
 	return math.Log(x)
 }
 
-// normalReach returns a z >= 0 with normalTail(z) <= tail, close to the least.
-func normalReach(tail float64) (z float64) {
+// normalTailQuantile returns a z >= 0 with normalTail(z) <= tail, close to the least.
+func normalTailQuantile(tail float64) (z float64) {
 	for normalTail(z) > tail {
 		z += 1.0 / 16
 	}
@@ -51,7 +51,7 @@ func normalTails(z float64) tails {
 // until returns the mass up to a later point, and an allowance for its round-off.
 func (t tails) until(next tails) (mass, allowance float64) {
 	if next.below < t.above && t.below < t.above {
-		return max(next.below-t.below, 0), next.below * roundOff
+		return max(next.below-t.below, 0), next.below * roundOffMargin
 	}
-	return max(t.above-next.above, 0), t.above * roundOff
+	return max(t.above-next.above, 0), t.above * roundOffMargin
 }

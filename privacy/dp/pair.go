@@ -2,36 +2,36 @@ package dp
 
 import "math"
 
-// A pair holds the distributions P and Q of one step's output on two neighbouring data sets. In
+// A dominatingPair holds the distributions P and Q of one step's output on two neighbouring data sets. In
 // deviations of the noise, the output is N(0, 1) without the unit. With it, the mean is
 // 1/Multiplier with probability Rate. This pair is the worst case in any dimension (Zhu, Dong and
 // Wang 2022, "Optimal Accounting of Differential Privacy via Characteristic Function").
 // The privacy loss is log(P/Q) of an output drawn from P.
-type pair struct {
+type dominatingPair struct {
 	Event
 	adding    bool    // P is the distribution without the unit
 	low, high float64 // range of the losses on the grid
 }
 
 // newPair returns a pair whose loss exceeds high with a probability of at most tail.
-func newPair(e Event, adding bool, tail float64) pair {
+func newPair(e Event, adding bool, tail float64) dominatingPair {
 	shift := 1 / e.Multiplier
 	logRatio := func(z float64) float64 {
 		return logAdd(math.Log1p(-e.Rate), math.Log(e.Rate)+shift*(z-shift/2))
 	}
-	reach := normalReach(tail / 2)
+	reach := normalTailQuantile(tail / 2)
 	if adding {
-		return pair{e, true, -logRatio(reach), -logRatio(-reach) + roundOff}
+		return dominatingPair{e, true, -logRatio(reach), -logRatio(-reach) + roundOffMargin}
 	}
-	left, right := -reach, max(reach, shift+normalReach(tail/2/e.Rate))
+	left, right := -reach, max(reach, shift+normalTailQuantile(tail/2/e.Rate))
 	if e.Rate == 1 {
 		left += shift
 	}
-	return pair{e, false, logRatio(left), logRatio(right) + roundOff}
+	return dominatingPair{e, false, logRatio(left), logRatio(right) + roundOffMargin}
 }
 
 // grid returns the least power of two that covers the range with so many points.
-func (p pair) grid(points int) float64 {
+func (p dominatingPair) grid(points int) float64 {
 	return math.Ldexp(2, math.Ilogb(max((p.high-p.low)/float64(points-3), 1e-10)))
 }
 
@@ -39,8 +39,8 @@ func (p pair) grid(points int) float64 {
 // The true pair is a post-processing of the result, which therefore can only reveal more
 // (Doroshenko et al. 2022, "Connect the Dots: Tighter Discrete Approximations of Privacy Loss
 // Distributions"). Losses below the grid are rounded up. The caller pays for those above it.
-func (p pair) discretise(grid float64) losses {
-	d := losses{first: math.Floor(p.low/grid) * grid, grid: grid, steps: 1}
+func (p dominatingPair) discretise(grid float64) lossDistribution {
+	d := lossDistribution{first: math.Floor(p.low/grid) * grid, grid: grid, steps: 1}
 	d.mass = make([]float64, int(math.Ceil((p.high-d.first)/grid))+1)
 	shrink, gap := math.Exp(-grid), -math.Expm1(-grid)
 	lastP, lastQ := p.tails(d.first)
@@ -60,7 +60,7 @@ func (p pair) discretise(grid float64) losses {
 
 // tails returns the masses on each side of a loss. Those of Q are multiplied by exp(loss), which
 // keeps the upper one from underflowing.
-func (p pair) tails(loss float64) (ofP, ofQ tails) {
+func (p dominatingPair) tails(loss float64) (ofP, ofQ tails) {
 	logRatio := loss
 	if p.adding {
 		logRatio = -loss
@@ -82,7 +82,7 @@ func (p pair) tails(loss float64) (ofP, ofQ tails) {
 }
 
 // output returns where the densities with and without the unit have the given log ratio.
-func (p pair) output(logRatio float64) float64 {
+func (p dominatingPair) output(logRatio float64) float64 {
 	excess := logRatio - math.Log1p(-p.Rate)
 	if excess <= 0 {
 		return math.Inf(-1)

@@ -65,7 +65,7 @@ func merge(events []Event) (merged []Event) {
 		}
 	}
 	if precision > 0 {
-		merged = append(merged, Event{(1 - roundOff) / math.Sqrt(precision), 1, 1})
+		merged = append(merged, Event{(1 - roundOffMargin) / math.Sqrt(precision), 1, 1})
 	}
 	return merged
 }
@@ -73,7 +73,7 @@ func merge(events []Event) (merged []Event) {
 // A composition accounts for one direction: a unit is removed, or it is added. Its choice of tilt
 // and grids affects only how tight the bound is.
 type composition struct {
-	pairs []pair
+	pairs []dominatingPair
 	delta float64
 	steps float64 // of all pairs
 	tilt  float64
@@ -86,7 +86,7 @@ func (c *composition) epsilon(low, high float64) float64 {
 	if chernoff < low*(1-1e-6) {
 		return low
 	}
-	var total losses
+	var total lossDistribution
 	for i, single := range singles {
 		single = single.tilted(c.tilt)
 		power, n := single, uint(c.pairs[i].Steps)
@@ -117,7 +117,7 @@ func (c *composition) epsilon(low, high float64) float64 {
 
 // discretise returns one step of each pair, and the Chernoff bound on epsilon. Grid and tilt
 // depend on each other, so it starts with coarse grids and refines them until they fit.
-func (c *composition) discretise() (singles []losses, chernoff float64) {
+func (c *composition) discretise() (singles []lossDistribution, chernoff float64) {
 	for _, p := range c.pairs {
 		singles = append(singles, p.discretise(p.grid(1024)))
 	}
@@ -134,7 +134,7 @@ func (c *composition) discretise() (singles []losses, chernoff float64) {
 }
 
 // bestTilt minimises the Chernoff bound on epsilon by golden-section search.
-func (c *composition) bestTilt(singles []losses) (tilt, epsilon float64) {
+func (c *composition) bestTilt(singles []lossDistribution) (tilt, epsilon float64) {
 	bound := func(logTilt float64) float64 {
 		tilt := math.Exp(logTilt)
 		sum := math.Log(peakWeight(tilt) / c.delta)
@@ -182,7 +182,7 @@ func (c *composition) points(steps float64) int {
 }
 
 // compose returns the distribution of the sum of two independent losses.
-func (c *composition) compose(a, b losses) losses {
+func (c *composition) compose(a, b lossDistribution) lossDistribution {
 	grid := max(a.grid, b.grid)
 	a, b = a.onGrid(grid), b.onGrid(grid)
 	convolve := c.fft.convolve
@@ -190,7 +190,7 @@ func (c *composition) compose(a, b losses) losses {
 		convolve = c.fft.convolvePeaked
 	}
 	mass, slack := convolve(a.mass, b.mass)
-	sum := losses{
+	sum := lossDistribution{
 		first: a.first + b.first, grid: grid, mass: mass, steps: a.steps + b.steps,
 		tilt: c.tilt, logScale: a.logScale + b.logScale,
 		slack: a.slack + b.slack + a.slack*b.slack + slack,

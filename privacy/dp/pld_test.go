@@ -71,7 +71,7 @@ func TestPLDComposesInBothDirections(t *testing.T) {
 		between(t, delta, must(PLD(delta, events...)), want, want+.001)
 
 		adding := composition{delta: delta, steps: 100,
-			pairs: []pair{newPair(Event{5, q, 100}, true, delta*1e-12)}}
+			pairs: []dominatingPair{newPair(Event{5, q, 100}, true, delta*1e-12)}}
 		between(t, delta, adding.epsilon(0, 100), want, want+.001)
 	}
 }

@@ -51,7 +51,7 @@ func Budget(epsilon, delta float64) Price {
 	for i := range budget {
 		budget[i] = -1
 		if valid {
-			room := epsilon*(1-roundOff) - conversion(order(i), delta)
+			room := epsilon*(1-roundOffMargin) - conversion(order(i), delta)
 			budget[i] = int64(min(math.Floor(room/unit), 0x1p62))
 		}
 	}

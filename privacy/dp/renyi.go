@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// roundOff is a relative allowance for the error of a few hundred float64 operations.
-const roundOff = 1e-13
+// roundOffMargin is a relative allowance for the error of a few hundred float64 operations.
+const roundOffMargin = 1e-13
 
 // RDP returns the epsilon of all events together by the Rényi accountant. It uses the orders of a
 // Price but does not round to its units, so a ledger shows up to 2^-32 more for each step.
@@ -37,7 +37,7 @@ func RDP(delta float64, events ...Event) (float64, error) {
 // "Hypothesis Testing Interpretations and Rényi Differential Privacy", Theorem 21).
 func conversion(alpha, delta float64) float64 {
 	c := math.Log1p(-1/alpha) - (log(delta)+math.Log(alpha))/(alpha-1)
-	return c + roundOff*(1+math.Abs(c))
+	return c + roundOffMargin*(1+math.Abs(c))
 }
 
 // divergence bounds the Rényi divergence of order alpha of one step with multiplier sigma and
@@ -45,7 +45,7 @@ func conversion(alpha, delta float64) float64 {
 // Mechanism", §3.3). The moment is the paper's A.
 func divergence(sigma, q, alpha float64) float64 {
 	sigma = min(sigma, maxMultiplier)
-	unsampled := alpha / (2 * sigma * sigma) * (1 + roundOff)
+	unsampled := alpha / (2 * sigma * sigma) * (1 + roundOffMargin)
 	var logMoment float64
 	switch {
 	case q == 1 || sigma < 1/maxMultiplier:
@@ -56,7 +56,7 @@ func divergence(sigma, q, alpha float64) float64 {
 		logMoment = logMomentFraction(sigma, q, alpha)
 	}
 	// The moment is often close to 1, where its logarithm has an absolute error.
-	logMoment = max(logMoment, 0)*(1+roundOff) + alpha*4e-15
+	logMoment = max(logMoment, 0)*(1+roundOffMargin) + alpha*4e-15
 	return min(logMoment/(alpha-1), unsampled)
 }
 

@@ -82,6 +82,6 @@ func FuzzAccountants(f *testing.F) {
 			rdp = math.Inf(1)
 		}
 		ledger := Gaussian(sigma, q).Times(int64(steps)).Epsilon(delta)
-		between(t, e, ledger, rdp*(1-roundOff), math.Inf(1))
+		between(t, e, ledger, rdp*(1-roundOffMargin), math.Inf(1))
 	})
 }

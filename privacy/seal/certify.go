@@ -26,11 +26,11 @@ type Root struct {
 	cert *x509.Certificate
 }
 
-// rootLife is how long a root is valid.
-const rootLife = 20 * 365 * 24 * time.Hour
+// rootLifetime is how long a root is valid.
+const rootLifetime = 20 * 365 * 24 * time.Hour
 
-// skew is the time by which certificates are backdated, for clocks that are late.
-const skew = 5 * time.Minute
+// clockSkew is the time by which certificates are backdated, for clocks that are late.
+const clockSkew = 5 * time.Minute
 
 // NewRoot creates the root of a new federation.
 func NewRoot(cluster string, now time.Time, rand io.Reader) (*Root, error) {
@@ -43,7 +43,7 @@ func NewRoot(cluster string, now time.Time, rand io.Reader) (*Root, error) {
 	}
 	t := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: cluster},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(rootLife),
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(rootLifetime),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
 	cert, err := certify(t, t, key.Public().(ed25519.PublicKey), key)
@@ -88,7 +88,7 @@ func (r *Root) CertifyIssuer(
 	}
 	t := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: name + " issuer"},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(life),
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
 		ExtraExtensions: []pkix.Extension{{Id: issuerExtension, Critical: true, Value: value}},
 	}
@@ -131,7 +131,7 @@ func leafTemplate(
 		return nil, fmt.Errorf("certify %s: %w", role, err)
 	}
 	return &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-skew), NotAfter: now.Add(life),
+		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 		URIs:        []*url.URL{identityURI(cluster, role, name)},

@@ -38,7 +38,7 @@ func parseAll(chain [][]byte) ([]*x509.Certificate, error) {
 func verifyChain(
 	certs []*x509.Certificate, root *x509.Certificate, now time.Time,
 ) (Identity, error) {
-	holder, crosses, err := parts(certs)
+	holder, crosses, err := splitChain(certs)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -74,9 +74,9 @@ func verifyChain(
 	return id, nil
 }
 
-// parts divides a chain into the holder's certificate, with the issuing one if present, and the
+// splitChain divides a chain into the holder's certificate, with the issuing one if present, and the
 // cross certificates.
-func parts(certs []*x509.Certificate) (holder, crosses []*x509.Certificate, err error) {
+func splitChain(certs []*x509.Certificate) (holder, crosses []*x509.Certificate, err error) {
 	for i, c := range certs {
 		_, cross := successor(c)
 		switch {

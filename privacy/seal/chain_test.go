@@ -41,9 +41,9 @@ func TestVerifyChainTimes(t *testing.T) {
 			at   time.Time
 			want error
 		}{
-			{noon.Add(-skew), nil}, {noon.Add(day), nil},
-			{noon.Add(-skew - time.Second), ErrExpired}, {noon.Add(day + time.Second), ErrExpired},
-			{time.Time{}, ErrExpired}, {noon.Add(rootLife + time.Hour), ErrExpired},
+			{noon.Add(-clockSkew), nil}, {noon.Add(day), nil},
+			{noon.Add(-clockSkew - time.Second), ErrExpired}, {noon.Add(day + time.Second), ErrExpired},
+			{time.Time{}, ErrExpired}, {noon.Add(rootLifetime + time.Hour), ErrExpired},
 		} {
 			if _, err := VerifyChain(cred.Chain, f.cert(), c.at); !errors.Is(err, c.want) {
 				t.Errorf("%s at %s: %v, want %v", role, c.at, err, c.want)
@@ -59,11 +59,11 @@ func TestVerifyChainTimes(t *testing.T) {
 	if _, err := VerifyChain(node, f.cert(), noon.Add(2*day)); !errors.Is(err, ErrExpired) {
 		t.Errorf("node under an expired issuer: %v", err)
 	}
-	person, err := f.root.Certify(RoleOperator, "p", public(key), noon, 2*rootLife)
+	person, err := f.root.Certify(RoleOperator, "p", public(key), noon, 2*rootLifetime)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := VerifyChain(person, f.cert(), noon.Add(rootLife+day)); !errors.Is(err, ErrExpired) {
+	if _, err := VerifyChain(person, f.cert(), noon.Add(rootLifetime+day)); !errors.Is(err, ErrExpired) {
 		t.Errorf("operator under an expired root: %v", err)
 	}
 }

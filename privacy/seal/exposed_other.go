@@ -22,4 +22,4 @@ func exposed(mode fs.FileMode, owner, self int) bool {
 }
 
 func (e *ExposedError) evidence() string { return fmt.Sprintf("mode %04o", e.Mode) }
-func (e *ExposedError) cure() string     { return "chmod 600 " + e.Path }
+func (e *ExposedError) hint() string     { return "chmod 600 " + e.Path }

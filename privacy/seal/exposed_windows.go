@@ -60,7 +60,7 @@ func admitsOthers(d *windows.SECURITY_DESCRIPTOR, user *windows.SID) (bool, erro
 
 func (e *ExposedError) evidence() string { return "its access control list admits them" }
 
-func (e *ExposedError) cure() string {
+func (e *ExposedError) hint() string {
 	return fmt.Sprintf(`in cmd.exe: icacls "%s" /reset && `+
 		`icacls "%[1]s" /inheritance:r /grant:r "%%USERNAME%%":F`, e.Path)
 }

@@ -53,13 +53,13 @@ type Unseal struct {
 	Work int
 }
 
-// unsealWork is the work factor of a passphrase: 2^17 scrypt rounds take 128 MiB and less than a
+// unsealWorkFactor is the work factor of a passphrase: 2^17 scrypt rounds take 128 MiB and less than a
 // second at each start, which even a small machine can afford. (OWASP's cheat sheet on storing
 // passwords recommends it.)
-const unsealWork = 17
+const unsealWorkFactor = 17
 
-// maxUnsealWork is the largest work factor that a file may require of its reader: 1 GiB.
-const maxUnsealWork = 20
+// maxUnsealWorkFactor is the largest work factor that a file may require of its reader: 1 GiB.
+const maxUnsealWorkFactor = 20
 
 // OpenKeys opens the data key of a directory in the mode UnsealFile, or creates one.
 func OpenKeys(dir string, rand io.Reader) (*Box, error) {
@@ -153,24 +153,24 @@ func (u Unseal) passphraseLock() (ageLock, error) {
 	if err != nil {
 		return ageLock{}, fmt.Errorf("open keys: %w", err)
 	}
-	to.SetWorkFactor(cmp.Or(u.Work, unsealWork))
+	to.SetWorkFactor(cmp.Or(u.Work, unsealWorkFactor))
 	by, err := age.NewScryptIdentity(u.Secret)
 	if err != nil {
 		return ageLock{}, fmt.Errorf("open keys: %w", err)
 	}
-	by.SetMaxWorkFactor(maxUnsealWork)
+	by.SetMaxWorkFactor(maxUnsealWorkFactor)
 	return ageLock{to, by}, nil
 }
 
 // unwrap opens a data key, or explains why this is not possible.
 func (u Unseal) unwrap(dir string, wrapped []byte, by age.Identity) ([]byte, error) {
 	path, unseal := filepath.Join(dir, "data.key"), filepath.Join(dir, "unseal.key")
-	if under := underPassphrase(wrapped); under != (u.Mode == UnsealPassphrase) {
+	if under := usesPassphrase(wrapped); under != (u.Mode == UnsealPassphrase) {
 		if under {
 			return nil, fmt.Errorf("open %s: it is sealed under a passphrase, not by %s: %w",
 				path, u.Mode, ErrUnseal)
 		}
-		if toIdentity(wrapped) {
+		if usesIdentity(wrapped) {
 			return nil, fmt.Errorf("open %s: it is sealed to an age identity, not under a passphrase: %w",
 				path, ErrUnseal)
 		}
@@ -179,11 +179,11 @@ func (u Unseal) unwrap(dir string, wrapped []byte, by age.Identity) ([]byte, err
 	if err == nil {
 		return key, nil
 	}
-	_, stranger := errors.AsType[*age.NoIdentityMatchError](err)
+	_, noMatch := errors.AsType[*age.NoIdentityMatchError](err)
 	switch {
-	case u.Mode == UnsealPassphrase && stranger:
+	case u.Mode == UnsealPassphrase && noMatch:
 		return nil, fmt.Errorf("open %s: %w", path, ErrPassphrase)
-	case u.Mode == UnsealCredential && stranger:
+	case u.Mode == UnsealCredential && noMatch:
 		if _, err := os.Stat(unseal); err == nil {
 			return nil, fmt.Errorf("open %s: it is sealed to %s, not to the credential: %w",
 				path, unseal, ErrUnseal)
@@ -195,11 +195,11 @@ func (u Unseal) unwrap(dir string, wrapped []byte, by age.Identity) ([]byte, err
 	return nil, fmt.Errorf("open %s: %w: it is damaged: %w", path, ErrSealed, err)
 }
 
-// underPassphrase and toIdentity detect what opens a file by the first line of age's header.
-func underPassphrase(wrapped []byte) bool {
+// usesPassphrase and usesIdentity detect what opens a file by the first line of age's header.
+func usesPassphrase(wrapped []byte) bool {
 	return bytes.HasPrefix(wrapped, []byte(ageIntro+"-> scrypt "))
 }
-func toIdentity(wrapped []byte) bool {
+func usesIdentity(wrapped []byte) bool {
 	return bytes.HasPrefix(wrapped, []byte(ageIntro+"-> X25519 "))
 }
 
@@ -212,7 +212,7 @@ func UnsealedBy(dir string) (UnsealMode, error) {
 	if err != nil {
 		return "", fmt.Errorf("open keys: %w", err)
 	}
-	if underPassphrase(wrapped) {
+	if usesPassphrase(wrapped) {
 		return UnsealPassphrase, nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, "unseal.key")); err == nil {
@@ -239,7 +239,7 @@ func Reseal(dir string, from, to Unseal) error {
 	if err != nil {
 		return err
 	}
-	next, err := to.fresh(unseal)
+	next, err := to.resealLock(unseal)
 	if err != nil {
 		return err
 	}
@@ -255,10 +255,10 @@ func Reseal(dir string, from, to Unseal) error {
 	return shred.File(unseal)
 }
 
-// fresh is lock for a directory whose data key is sealed in another mode. With UnsealFile it
+// resealLock is lock for a directory whose data key is sealed in another mode. With UnsealFile it
 // creates the identity if it is missing. An existing one comes from an interrupted Reseal and is
 // used.
-func (u Unseal) fresh(unseal string) (ageLock, error) {
+func (u Unseal) resealLock(unseal string) (ageLock, error) {
 	if u.Mode != UnsealFile {
 		return u.lock(filepath.Dir(unseal))
 	}
@@ -279,7 +279,7 @@ func openUnseal(path, data string) (*age.X25519Identity, error) {
 		return id, err
 	}
 	if wrapped, err := ReadPrivate(data); err == nil {
-		if underPassphrase(wrapped) {
+		if usesPassphrase(wrapped) {
 			return nil, fmt.Errorf("open %s: it is sealed under a passphrase, not by %s: %w",
 				data, UnsealFile, ErrUnseal)
 		}

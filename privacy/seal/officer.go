@@ -18,7 +18,7 @@ const domainOfficer = "choir/officer/v1"
 // KeyFingerprint is SHA-256 of a public key.
 func KeyFingerprint(key ed25519.PublicKey) [32]byte { return sha256.Sum256(key) }
 
-func admission(cluster string, key, replaces [32]byte, name string) []byte {
+func admissionMessage(cluster string, key, replaces [32]byte, name string) []byte {
 	var w canon.Writer
 	w.String(cluster)
 	w.Fixed(key[:])
@@ -30,7 +30,7 @@ func admission(cluster string, key, replaces [32]byte, name string) []byte {
 // AdmitOfficer signs that an officer's key counts from now on, and that the key replaces, if not
 // zero, no longer does.
 func (r *Root) AdmitOfficer(key, replaces [32]byte, name string) []byte {
-	return Sign(r.key, domainOfficer, admission(r.cert.Subject.CommonName, key, replaces, name))
+	return Sign(r.key, domainOfficer, admissionMessage(r.cert.Subject.CommonName, key, replaces, name))
 }
 
 // VerifyOfficer checks what AdmitOfficer signed.
@@ -41,7 +41,7 @@ func VerifyOfficer(
 	if err := checkNames(root.Subject.CommonName, RoleOfficer, name); err != nil {
 		return err
 	}
-	if !ok || !Verify(by, domainOfficer, admission(root.Subject.CommonName, key, replaces, name),
+	if !ok || !Verify(by, domainOfficer, admissionMessage(root.Subject.CommonName, key, replaces, name),
 		signature) {
 		return fmt.Errorf("admission of officer %s by the root: %w", name, ErrSignature)
 	}

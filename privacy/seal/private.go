@@ -19,7 +19,7 @@ func (e *ExposedError) Error() string {
 }
 
 // Cure returns the command that restricts access to the file.
-func (e *ExposedError) Cure() string { return e.cure() }
+func (e *ExposedError) Cure() string { return e.hint() }
 
 // OpenPrivate opens a file that only its owner may read, or root and one group of this process. A
 // regular file with more permissions is an ExposedError. Pipes have no permissions of their own and

@@ -11,9 +11,9 @@ import (
 	"filippo.io/age"
 )
 
-// rootWork is the work factor of a root key file's passphrase: 2^18 scrypt rounds, about a second
+// rootWorkFactor is the work factor of a root key file's passphrase: 2^18 scrypt rounds, about a second
 // for each guess.
-const rootWork = 18
+const rootWorkFactor = 18
 
 // WriteRootKey writes a root to a file of mode 0600, encrypted by age under a passphrase. The file
 // should stay with the operator, because anybody who can open it can certify anybody. work is the
@@ -23,7 +23,7 @@ func WriteRootKey(path string, root *Root, passphrase string, work int) error {
 	if err != nil {
 		return fmt.Errorf("write root key %s: %w", path, err)
 	}
-	to.SetWorkFactor(cmp.Or(work, rootWork))
+	to.SetWorkFactor(cmp.Or(work, rootWorkFactor))
 	var w canon.Writer
 	w.Bytes(root.cert.Raw)
 	w.Fixed(root.key.Seed())
@@ -44,7 +44,7 @@ func ReadRootKey(path, passphrase string) (*Root, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read root key %s: %w", path, err)
 	}
-	id.SetMaxWorkFactor(rootWork)
+	id.SetMaxWorkFactor(rootWorkFactor)
 	plain, err := unwrap(wrapped, id)
 	if err != nil {
 		return nil, fmt.Errorf("read root key %s: the passphrase is wrong or the file is damaged: %w",

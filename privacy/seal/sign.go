@@ -6,9 +6,9 @@ import (
 	"choir.example/internal/encoding/canon"
 )
 
-// signed returns the signed message: the domain with its length, followed by msg. Messages of
+// signedMessage returns the signed message: the domain with its length, followed by msg. Messages of
 // different domains are never equal.
-func signed(domain string, msg []byte) []byte {
+func signedMessage(domain string, msg []byte) []byte {
 	var w canon.Writer
 	w.String(domain)
 	w.Fixed(msg)
@@ -17,17 +17,17 @@ func signed(domain string, msg []byte) []byte {
 
 // Sign signs a message under a domain string.
 func Sign(key ed25519.PrivateKey, domain string, msg []byte) []byte {
-	return ed25519.Sign(key, signed(domain, msg))
+	return ed25519.Sign(key, signedMessage(domain, msg))
 }
 
 // Verify checks a signature that Sign made.
 func Verify(key ed25519.PublicKey, domain string, msg, sig []byte) bool {
-	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, signed(domain, msg), sig)
+	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, signedMessage(domain, msg), sig)
 }
 
 const domainEnrol = "choir/enrol/v1"
 
-func enrolment(token, name string, key []byte) []byte {
+func enrolmentMessage(token, name string, key []byte) []byte {
 	var w canon.Writer
 	w.String(token)
 	w.String(name)
@@ -37,17 +37,17 @@ func enrolment(token, name string, key []byte) []byte {
 
 // ProveEnrolment signs a request to enrol with the key to be certified.
 func ProveEnrolment(key ed25519.PrivateKey, token, name string) []byte {
-	return Sign(key, domainEnrol, enrolment(token, name, key.Public().(ed25519.PublicKey)))
+	return Sign(key, domainEnrol, enrolmentMessage(token, name, key.Public().(ed25519.PublicKey)))
 }
 
 // VerifyEnrolment checks what ProveEnrolment made.
 func VerifyEnrolment(key ed25519.PublicKey, token, name string, proof []byte) bool {
-	return Verify(key, domainEnrol, enrolment(token, name, key), proof)
+	return Verify(key, domainEnrol, enrolmentMessage(token, name, key), proof)
 }
 
 const domainRenew = "choir/renew/v1"
 
-func renewal(cluster, name string, timeMS int64) []byte {
+func renewalMessage(cluster, name string, timeMS int64) []byte {
 	var w canon.Writer
 	w.String(cluster)
 	w.String(name)
@@ -58,12 +58,12 @@ func renewal(cluster, name string, timeMS int64) []byte {
 // ProveRenewal signs a node's request for a new certificate with its enrolled key. The time is in
 // Unix milliseconds by the node's clock.
 func ProveRenewal(key ed25519.PrivateKey, cluster, name string, timeMS int64) []byte {
-	return Sign(key, domainRenew, renewal(cluster, name, timeMS))
+	return Sign(key, domainRenew, renewalMessage(cluster, name, timeMS))
 }
 
 // VerifyRenewal checks what ProveRenewal made.
 func VerifyRenewal(key ed25519.PublicKey, cluster, name string, timeMS int64, proof []byte) bool {
-	return Verify(key, domainRenew, renewal(cluster, name, timeMS), proof)
+	return Verify(key, domainRenew, renewalMessage(cluster, name, timeMS), proof)
 }
 
 const domainMembership = "choir/membership/v1"
@@ -81,7 +81,7 @@ func VerifyMembership(key ed25519.PublicKey, leaf, proof []byte) bool {
 
 const domainJoin = "choir/join/v1"
 
-func joining(token, name, address string, key, issuer []byte) []byte {
+func joinMessage(token, name, address string, key, issuer []byte) []byte {
 	var w canon.Writer
 	w.String(token)
 	w.String(name)
@@ -97,10 +97,10 @@ func ProveJoin(
 	key ed25519.PrivateKey, token, name, address string, issuer ed25519.PublicKey,
 ) []byte {
 	return Sign(key, domainJoin,
-		joining(token, name, address, key.Public().(ed25519.PublicKey), issuer))
+		joinMessage(token, name, address, key.Public().(ed25519.PublicKey), issuer))
 }
 
 // VerifyJoin checks what ProveJoin made.
 func VerifyJoin(key ed25519.PublicKey, token, name, address string, issuer, proof []byte) bool {
-	return Verify(key, domainJoin, joining(token, name, address, key, issuer), proof)
+	return Verify(key, domainJoin, joinMessage(token, name, address, key, issuer), proof)
 }

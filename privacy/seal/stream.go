@@ -34,9 +34,9 @@ type Unlock struct {
 	Passphrase string
 }
 
-// streamWork is the work factor of a stream's passphrase: 2^18 scrypt rounds, about a second for
+// streamWorkFactor is the work factor of a stream's passphrase: 2^18 scrypt rounds, about a second for
 // each guess.
-const streamWork = 18
+const streamWorkFactor = 18
 
 // SealStream returns a writer that encrypts to w with age, so that the age tool can read the result
 // as well. Close ends the stream but does not close w. A stream without its end cannot be opened.
@@ -61,7 +61,7 @@ func (l Lock) recipients() ([]age.Recipient, error) {
 		if err != nil {
 			return nil, err
 		}
-		to.SetWorkFactor(cmp.Or(l.Work, streamWork))
+		to.SetWorkFactor(cmp.Or(l.Work, streamWorkFactor))
 		return []age.Recipient{to}, nil
 	}
 	to, err := age.ParseRecipients(strings.NewReader(strings.Join(l.Recipients, "\n")))
@@ -98,7 +98,7 @@ func (u Unlock) identities() ([]age.Identity, error) {
 		if err != nil {
 			return nil, err
 		}
-		id.SetMaxWorkFactor(streamWork)
+		id.SetMaxWorkFactor(streamWorkFactor)
 		return []age.Identity{id}, nil
 	}
 	by, err := age.ParseIdentities(bytes.NewReader([]byte(u.Identities)))

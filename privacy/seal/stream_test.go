@@ -49,7 +49,7 @@ func newIdentity(t *testing.T) *age.X25519Identity {
 // is damaged.
 func TestStreamForRecipients(t *testing.T) {
 	plain := bytes.Repeat([]byte("row after row "), 10_000) // more than two of age's chunks
-	first, second, stranger := newIdentity(t), newIdentity(t), newIdentity(t)
+	first, second, noMatch := newIdentity(t), newIdentity(t), newIdentity(t)
 	sealed := sealStream(t,
 		Lock{Recipients: []string{first.Recipient().String(), second.Recipient().String()}}, plain)
 	for _, id := range []*age.X25519Identity{first, second} {
@@ -59,7 +59,7 @@ func TestStreamForRecipients(t *testing.T) {
 			t.Errorf("%d bytes, %v", len(got), err)
 		}
 	}
-	if _, err := openStream(sealed, Unlock{Identities: stranger.String()}); !errors.Is(err,
+	if _, err := openStream(sealed, Unlock{Identities: noMatch.String()}); !errors.Is(err,
 		ErrRecipient) {
 		t.Errorf("a stranger: %v", err)
 	}

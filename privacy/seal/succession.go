@@ -35,7 +35,7 @@ func (r *Root) CertifySuccessor(next *x509.Certificate, now time.Time) ([]byte, 
 	}
 	names := sha256.Sum256(next.Raw)
 	t := &x509.Certificate{
-		Subject: next.Subject, NotBefore: now.Add(-skew), NotAfter: r.cert.NotAfter,
+		Subject: next.Subject, NotBefore: now.Add(-clockSkew), NotAfter: r.cert.NotAfter,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 		ExtraExtensions: []pkix.Extension{{Id: successorExtension, Critical: true, Value: names[:]}},
 	}
@@ -187,7 +187,7 @@ func Recall(certificates ...[]byte) (Lineage, error) {
 	}
 	l := LineageFrom(certs[0])
 	for i := 1; i < len(certs); i += 2 {
-		if l, err = l.succeed(certs[i], certs[i+1], certs[i].NotBefore.Add(skew)); err != nil {
+		if l, err = l.succeed(certs[i], certs[i+1], certs[i].NotBefore.Add(clockSkew)); err != nil {
 			return Lineage{}, err
 		}
 	}

@@ -43,7 +43,7 @@ func (d *dynasty) root(cluster string, at time.Time) *Root {
 
 func (d *dynasty) cross(old, next *Root) []byte {
 	d.t.Helper()
-	c, err := old.CertifySuccessor(next.cert, next.cert.NotBefore.Add(skew))
+	c, err := old.CertifySuccessor(next.cert, next.cert.NotBefore.Add(clockSkew))
 	if err != nil {
 		d.t.Fatal(err)
 	}

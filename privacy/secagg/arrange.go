@@ -27,7 +27,7 @@ func Arrange(
 ) (*Roster, []LeftOut) {
 	a := arrangement{terms: t}
 	a.place(a.keepFixed(a.admit(job, nodes), fixed))
-	return a.roster(work), a.left
+	return a.roster(work), a.excluded
 }
 
 // place forms further groups of the free nodes, or leaves them out.
@@ -36,15 +36,15 @@ func (a *arrangement) place(free []*candidate) {
 	circles, free := circlesOf(free)
 	var rest []*candidate
 	for _, circle := range circles {
-		rest = append(rest, a.cut(circle)...)
+		rest = append(rest, a.partition(circle)...)
 	}
-	rest = append(rest, a.cut(free)...)
+	rest = append(rest, a.partition(free)...)
 	slices.SortFunc(rest, byOrder)
 	rest = slices.DeleteFunc(rest, func(c *candidate) bool { return join(a.groups[open:], c) })
-	for _, c := range a.cut(rest) {
-		a.leave(c, c.unmet(a.terms))
+	for _, c := range a.partition(rest) {
+		a.exclude(c, c.exclusionReason(a.terms))
 	}
-	slices.SortFunc(a.left, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
+	slices.SortFunc(a.excluded, func(x, y LeftOut) int { return strings.Compare(x.Name, y.Name) })
 }
 
 func (a *arrangement) roster(work [32]byte) *Roster {
@@ -56,9 +56,9 @@ func (a *arrangement) roster(work [32]byte) *Roster {
 }
 
 type arrangement struct {
-	terms  Terms
-	groups []*draft
-	left   []LeftOut
+	terms    Terms
+	groups   []*draftGroup
+	excluded []LeftOut
 }
 
 // A candidate is a node that waits for a group.
@@ -67,7 +67,7 @@ type candidate struct {
 	order [32]byte
 	id    uint64 // the hint by which others pin it
 	// its fixed set, if that must stay within one group, and its set before a regrouping
-	mates, former []*candidate
+	fixedSet, former []*candidate
 	// other nodes have sent plain reports, and this one has not
 	hidden bool
 }
@@ -83,8 +83,8 @@ func (c *candidate) distrusts(o *candidate) bool {
 	return !listed
 }
 
-// unmet says why no group took the node.
-func (c *candidate) unmet(job Terms) string {
+// exclusionReason says why no group took the node.
+func (c *candidate) exclusionReason(job Terms) string {
 	t := job.join(c.demand)
 	switch {
 	case c.pinned:
@@ -93,14 +93,14 @@ func (c *candidate) unmet(job Terms) string {
 			c.demand.Colluders)
 	case t != job:
 		return fmt.Sprintf("its owner demands hide_among %d and colluders %d, and no group of at "+
-			"least %d nodes has room for it", t.HideAmong, t.Colluders, t.least())
+			"least %d nodes has room for it", t.HideAmong, t.Colluders, t.minGroupSize())
 	}
 	return fmt.Sprintf("too few nodes remain for a group of %d, and no other group can take it",
-		t.least())
+		t.minGroupSize())
 }
 
-func (a *arrangement) leave(c *candidate, reason string) {
-	a.left = append(a.left, LeftOut{c.Name, reason})
+func (a *arrangement) exclude(c *candidate, reason string) {
+	a.excluded = append(a.excluded, LeftOut{c.Name, reason})
 }
 
 // admit sorts the nodes, and leaves out those that would make their peers refuse a group.
@@ -119,9 +119,9 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 			order: digest("order", []byte(job), []byte{0}, []byte(n.Name))}
 		switch k := n.keys(); {
 		case invalid != nil:
-			a.leave(c, "the job's "+invalid.Error())
+			a.exclude(c, "the job's "+invalid.Error())
 		case max(names[n.Name], keys[k[0]], keys[k[1]], keys[k[2]]) > 1:
-			a.leave(c, "its name or one of its keys was announced twice")
+			a.exclude(c, "its name or one of its keys was announced twice")
 		default:
 			all = append(all, c)
 		}
@@ -134,7 +134,7 @@ func (a *arrangement) admit(job string, nodes []*Announcement) []*candidate {
 func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate {
 	free := byName(all)
 	for _, names := range fixed {
-		d := &draft{job: a.terms}
+		d := &draftGroup{job: a.terms}
 		var missing []string
 		for _, name := range names {
 			if c := free[name]; c != nil {
@@ -144,42 +144,42 @@ func (a *arrangement) keepFixed(all []*candidate, fixed [][]string) []*candidate
 				missing = append(missing, name)
 			}
 		}
-		if len(missing) == 0 && d.spare() >= 0 && len(d.members) <= MaxGroup {
+		if len(missing) == 0 && d.slack() >= 0 && len(d.members) <= MaxGroup {
 			a.groups = append(a.groups, d)
 			continue
 		}
 		reason := "its fixed group lacks " + strings.Join(missing, ", ")
 		if len(missing) == 0 {
 			reason = fmt.Sprintf("its fixed group has %d nodes, and the job and their owners "+
-				"demand %d to %d", len(names), d.terms().least(), MaxGroup)
+				"demand %d to %d", len(names), d.terms().minGroupSize(), MaxGroup)
 		}
 		for _, c := range d.members {
-			a.leave(c, reason)
+			a.exclude(c, reason)
 		}
 	}
 	return slices.DeleteFunc(all, func(c *candidate) bool { return free[c.Name] == nil })
 }
 
-// cut forms even groups of nodes in their order, and returns those for whom that fails.
-func (a *arrangement) cut(nodes []*candidate) (rest []*candidate) {
+// partition forms even groups of nodes in their order, and returns those for whom that fails.
+func (a *arrangement) partition(nodes []*candidate) (rest []*candidate) {
 	n := len(nodes)
 	groups := (n + MaxGroup - 1) / MaxGroup
-	if groups > 1 && n/groups < a.terms.least() { // even groups would all be too small
+	if groups > 1 && n/groups < a.terms.minGroupSize() { // even groups would all be too small
 		groups--
 		n = groups * MaxGroup
 	}
 	if len(nodes) > MaxGroup {
-		nodes = together(nodes)
+		nodes = makeAdjacent(nodes)
 	}
 	end := 0
 	for i := range groups {
-		d, from := &draft{job: a.terms}, end
-		end = between(nodes, from, (i+1)*n/groups)
+		d, from := &draftGroup{job: a.terms}, end
+		end = adjustBoundary(nodes, from, (i+1)*n/groups)
 		for _, c := range nodes[from:end] {
 			d.add(c)
 		}
-		for len(d.members) > 0 && d.spare() < 0 {
-			rest = append(rest, d.dropHardest())
+		for len(d.members) > 0 && d.slack() < 0 {
+			rest = append(rest, d.dropStrictest())
 		}
 		if len(d.members) > 0 {
 			a.groups = append(a.groups, d)
@@ -189,12 +189,12 @@ func (a *arrangement) cut(nodes []*candidate) (rest []*candidate) {
 }
 
 // join adds a node to the group that can then lose the most members, if any can take it.
-func join(groups []*draft, c *candidate) bool {
-	var best *draft
+func join(groups []*draftGroup, c *candidate) bool {
+	var best *draftGroup
 	most := -1
 	for _, d := range groups {
 		if len(d.members) < MaxGroup {
-			if spare := d.spareWith(c); spare > most {
+			if spare := d.slackWith(c); spare > most {
 				best, most = d, spare
 			}
 		}
@@ -205,14 +205,14 @@ func join(groups []*draft, c *candidate) bool {
 	return best != nil
 }
 
-// A draft is a group that is being formed.
-type draft struct {
+// A draftGroup is a group that is being formed.
+type draftGroup struct {
 	job     Terms
 	members []*candidate
 	demands []Terms // by member, counting those whom it distrusts
 }
 
-func (d *draft) add(c *candidate) {
+func (d *draftGroup) add(c *candidate) {
 	own := c.demand
 	for i, m := range d.members {
 		own.Colluders += int(flag(c.distrusts(m)))
@@ -221,11 +221,11 @@ func (d *draft) add(c *candidate) {
 	d.members, d.demands = append(d.members, c), append(d.demands, own)
 }
 
-// dropHardest removes the member that needs the largest group, or the last of several.
-func (d *draft) dropHardest() *candidate {
+// dropStrictest removes the member that needs the largest group, or the last of several.
+func (d *draftGroup) dropStrictest() *candidate {
 	at := 0
 	for i, t := range d.demands {
-		if d.job.join(t).least() >= d.job.join(d.demands[at]).least() {
+		if d.job.join(t).minGroupSize() >= d.job.join(d.demands[at]).minGroupSize() {
 			at = i
 		}
 	}
@@ -237,7 +237,7 @@ func (d *draft) dropHardest() *candidate {
 	return c
 }
 
-func (d *draft) terms() Terms {
+func (d *draftGroup) terms() Terms {
 	t := d.job
 	for _, demand := range d.demands {
 		t = t.join(demand)
@@ -245,11 +245,11 @@ func (d *draft) terms() Terms {
 	return t
 }
 
-// spare returns how many members the group can lose. It is negative if the group is too small.
-func (d *draft) spare() int { return len(d.members) - d.terms().Threshold(len(d.members)) }
+// slack returns how many members the group can lose. It is negative if the group is too small.
+func (d *draftGroup) slack() int { return len(d.members) - d.terms().Threshold(len(d.members)) }
 
-// spareWith returns what spare would return after add.
-func (d *draft) spareWith(c *candidate) int {
+// slackWith returns what spare would return after add.
+func (d *draftGroup) slackWith(c *candidate) int {
 	t, own := d.job, c.demand
 	for i, m := range d.members {
 		demand := d.demands[i]
@@ -261,7 +261,7 @@ func (d *draft) spareWith(c *candidate) int {
 	return n - t.join(own).Threshold(n)
 }
 
-func (d *draft) group() *Group {
+func (d *draftGroup) group() *Group {
 	g := &Group{Terms: d.terms()}
 	for _, c := range d.members {
 		g.Members = append(g.Members, c.Member)

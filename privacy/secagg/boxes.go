@@ -21,10 +21,10 @@ const (
 	entrySize  = hashesSize + 2*shareSize + chacha20poly1305.Overhead
 )
 
-// held is the two shares that a node holds of one dealer.
-type held [2 * shareSize]byte
+// heldShares is the two shares that a node holds of one dealer.
+type heldShares [2 * shareSize]byte
 
-func (h *held) share(seed int) []byte { return h[seed*shareSize:][:shareSize] }
+func (h *heldShares) share(seed int) []byte { return h[seed*shareSize:][:shareSize] }
 
 // boxNonce is constant, as each key seals one box.
 var boxNonce [chacha20poly1305.NonceSize]byte
@@ -40,14 +40,14 @@ func (g *Group) shareHash(dealer, holder, seed int, share []byte) [32]byte {
 	return digest("share", g.setup[:], []byte{byte(dealer), byte(holder), byte(seed)}, share)
 }
 
-// fits reports whether a share is the one whose hash stands in an entry.
-func (g *Group) fits(entry []byte, dealer, holder, seed int, share []byte) bool {
+// matchesHash reports whether a share is the one whose hash stands in an entry.
+func (g *Group) matchesHash(entry []byte, dealer, holder, seed int, share []byte) bool {
 	h := g.shareHash(dealer, holder, seed, share)
 	return bytes.Equal(h[:], entry[32*seed:][:32])
 }
 
 // appendEntry seals shares for a holder. The box that a dealer would send itself is zeros.
-func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *held) []byte {
+func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *heldShares) []byte {
 	for seed := range 2 {
 		h := g.shareHash(dealer, holder, seed, shares.share(seed))
 		b = append(b, h[:]...)
@@ -59,10 +59,10 @@ func (g *Group) appendEntry(b, secret []byte, dealer, holder int, shares *held) 
 }
 
 // openEntry reports whether a box opens and holds the shares that its dealer committed to.
-func (g *Group) openEntry(entry, secret []byte, dealer, holder int, shares *held) bool {
+func (g *Group) openEntry(entry, secret []byte, dealer, holder int, shares *heldShares) bool {
 	_, err := g.box(secret, dealer, holder).Open(shares[:0], boxNonce[:], entry[hashesSize:], nil)
-	return err == nil && g.fits(entry, dealer, holder, ownSeed, shares.share(ownSeed)) &&
-		g.fits(entry, dealer, holder, pairSeed, shares.share(pairSeed))
+	return err == nil && g.matchesHash(entry, dealer, holder, ownSeed, shares.share(ownSeed)) &&
+		g.matchesHash(entry, dealer, holder, pairSeed, shares.share(pairSeed))
 }
 
 func entryOf(shares []byte, holder int) []byte { return shares[holder*entrySize:][:entrySize] }
@@ -86,7 +86,7 @@ func (g *Group) sharers(shares Messages) (Set, error) {
 			return 0, fmt.Errorf("malformed shares of member %d", i)
 		}
 	}
-	return sharers, g.quorum("sharers", sharers, g.all())
+	return sharers, g.checkQuorum("sharers", sharers, g.all())
 }
 
 // Boxes returns what a sharer is sent for Node.Open, cut from the shares of all sharers.

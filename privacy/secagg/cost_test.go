@@ -65,7 +65,7 @@ func BenchmarkLeader(b *testing.B) {
 		b.Run(fmt.Sprint("lost=", lost), func(b *testing.B) {
 			r := newRound(b, 50, usual)
 			r.layout = Layout{AES, []Section{{1e6, 31, true, false}}}
-			survivors := everyone(50 - lost/2)
+			survivors := fullSet(50 - lost/2)
 			r.share(r.all()).finish(survivors)
 			start := cpu()
 			for b.Loop() {

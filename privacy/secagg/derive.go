@@ -54,9 +54,9 @@ func maskKey(seed []byte) *ecdh.PrivateKey {
 	return must(ecdh.X25519().NewPrivateKey(derive(seed, [32]byte{}, 32, "mask key")))
 }
 
-// agree returns the secret that a key shares with a public key. It refuses keys of low order, with
+// sharedSecret returns the secret that a key shares with a public key. It refuses keys of low order, with
 // which everybody would know the secret.
-func agree(key *ecdh.PrivateKey, public [32]byte) ([]byte, error) {
+func sharedSecret(key *ecdh.PrivateKey, public [32]byte) ([]byte, error) {
 	secret, err := key.ECDH(must(ecdh.X25519().NewPublicKey(public[:])))
 	if err != nil {
 		return nil, fmt.Errorf("unusable key: %w", err)

@@ -51,7 +51,7 @@ func (g *Group) Message() []byte {
 	return b
 }
 
-func (g *Group) all() Set { return everyone(len(g.Members)) }
+func (g *Group) all() Set { return fullSet(len(g.Members)) }
 
 func (g *Group) bind(work [32]byte) {
 	g.setup, g.work = digest("setup", work[:], g.Message()), work
@@ -73,8 +73,8 @@ func (g *Group) check() error {
 	if err := g.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrDemand, err)
 	}
-	if n := len(g.Members); n > MaxGroup || n < g.least() {
-		return fmt.Errorf("%w: it has %d nodes; want %d to %d", ErrDemand, n, g.least(), MaxGroup)
+	if n := len(g.Members); n > MaxGroup || n < g.minGroupSize() {
+		return fmt.Errorf("%w: it has %d nodes; want %d to %d", ErrDemand, n, g.minGroupSize(), MaxGroup)
 	}
 	seen := make(map[[32]byte]bool, 3*len(g.Members))
 	for i, m := range g.Members {
@@ -91,8 +91,8 @@ func (g *Group) check() error {
 	return nil
 }
 
-// quorum returns an error unless a set holds enough members, all of them among allowed.
-func (g *Group) quorum(what string, s, allowed Set) error {
+// checkQuorum returns an error unless a set holds enough members, all of them among allowed.
+func (g *Group) checkQuorum(what string, s, allowed Set) error {
 	if !s.within(allowed) {
 		return fmt.Errorf("the %s include nodes that missed an earlier step", what)
 	}

@@ -96,8 +96,8 @@ func announce(c *Config, m *Member) []byte {
 	return sign(c.Key, "demand", c.Work, b)
 }
 
-// probe is no secret. Agreeing with any key shows whether a public key has low order.
-var probe = sync.OnceValue(func() *ecdh.PrivateKey { return maskKey(nil) })
+// lowOrderTestKey is no secret. Agreeing with any key shows whether a public key has low order.
+var lowOrderTestKey = sync.OnceValue(func() *ecdh.PrivateKey { return maskKey(nil) })
 
 // ReadKeys checks what Node.Keys returned, given the node's name and its enrolled key. It refuses
 // all that would make the node's peers refuse their group.
@@ -126,7 +126,7 @@ func ReadKeys(
 		return nil, errors.New("the keys are not signed for this task")
 	}
 	for _, public := range [][32]byte{a.channel, a.mask} {
-		if _, err := agree(probe(), public); err != nil {
+		if _, err := sharedSecret(lowOrderTestKey(), public); err != nil {
 			return nil, err
 		}
 	}

@@ -140,7 +140,7 @@ func (v *View) maskInput(dst []byte, member int, masks []mask, in Input) ([]byte
 		numbers := buffer[:c.Length]
 		clear(numbers)
 		err := in(c.section, c.offset, numbers)
-		if err == nil && !c.Modular && !c.holds(numbers) {
+		if err == nil && !c.Modular && !c.fits(numbers) {
 			err = fmt.Errorf("a number of section %d does not fit in %d bits", c.section, c.Bits)
 		}
 		if err != nil {

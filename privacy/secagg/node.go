@@ -78,9 +78,9 @@ type Node struct {
 	seeds    []scalar // ownSeed, pairSeed
 	channel  *ecdh.PrivateKey
 	mask     *ecdh.PrivateKey
-	channels [MaxGroup][]byte // by peer
-	pairs    [MaxGroup][]byte // by peer
-	held     [MaxGroup]held   // by dealer
+	channels [MaxGroup][]byte     // by peer
+	pairs    [MaxGroup][]byte     // by peer
+	held     [MaxGroup]heldShares // by dealer
 }
 
 // NewNode draws fresh keys and seeds. rand must be a cryptographic source; Share uses it too.
@@ -128,7 +128,7 @@ func (n *Node) Share(group []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := agreeWith(&n.channels, n.channel, g, g.all().without(self), channelOf); err != nil {
+	if err := sharedSecrets(&n.channels, n.channel, g, g.all().without(self), channelOf); err != nil {
 		return nil, err
 	}
 	entries, err := n.deal(g, self)
@@ -175,12 +175,12 @@ func (n *Node) accept(msg []byte) (g *Group, self int, err error) {
 func channelOf(m *Member) [32]byte { return m.channel }
 func maskOf(m *Member) [32]byte    { return m.mask }
 
-// agreeWith computes the secrets that a key shares with one of the keys of each peer.
-func agreeWith(
+// sharedSecrets computes the secrets that a key shares with one of the keys of each peer.
+func sharedSecrets(
 	secrets *[MaxGroup][]byte, key *ecdh.PrivateKey, g *Group, peers Set, of func(*Member) [32]byte,
 ) (err error) {
 	for i := range peers.All() {
-		if secrets[i], err = agree(key, of(&g.Members[i])); err != nil {
+		if secrets[i], err = sharedSecret(key, of(&g.Members[i])); err != nil {
 			return fmt.Errorf("member %d: %w", i, err)
 		}
 	}
@@ -197,7 +197,7 @@ func (n *Node) deal(g *Group, self int) ([]byte, error) {
 	defer clear(coefficients)
 	coefficients[ownSeed*t], coefficients[pairSeed*t] = n.seeds[ownSeed], n.seeds[pairSeed]
 	entries := make([]byte, 0, g.sharesSize())
-	var shares held
+	var shares heldShares
 	defer clear(shares[:])
 	for holder := range g.Members {
 		for seed := range 2 {
@@ -230,7 +230,7 @@ func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 	if err := r.end("boxes"); err != nil {
 		return 0, err
 	}
-	if err := g.quorum("sharers", sharers, g.all()); err != nil {
+	if err := g.checkQuorum("sharers", sharers, g.all()); err != nil {
 		return 0, err
 	}
 	if !sharers.Has(n.self) {
@@ -241,7 +241,7 @@ func (n *Node) Open(boxes []byte) (sharers Set, err error) {
 			return 0, &Fault{BadBox, i}
 		}
 	}
-	if err := agreeWith(&n.pairs, n.mask, g, peers, maskOf); err != nil {
+	if err := sharedSecrets(&n.pairs, n.mask, g, peers, maskOf); err != nil {
 		return 0, err
 	}
 	n.step, n.boxes, n.sharers, n.mask = opened, hash, sharers, nil
@@ -286,7 +286,7 @@ func (n *Node) Confirm(survivors Set) (*Prepared, error) {
 	case n.step == confirmed:
 		return n.prepared, nil
 	}
-	if err := n.group.quorum("survivors", survivors, n.sharers); err != nil {
+	if err := n.group.checkQuorum("survivors", survivors, n.sharers); err != nil {
 		return nil, err
 	}
 	if !survivors.Has(n.self) {

@@ -93,7 +93,7 @@ func TestGuardReplayedAndReflectedBoxesAreRefused(t *testing.T) {
 	// The coordinator cannot compute the hashes for a moved box, but allow it that.
 	moved := func(from *round, dealer, holder int) []byte {
 		entry := entryOf(from.shares[dealer], holder)
-		var shares held
+		var shares heldShares
 		secret := from.nodes[dealer].channels[holder]
 		if !from.group.openEntry(entry, secret, dealer, holder, &shares) {
 			t.Fatal("an honest box does not open")
@@ -240,7 +240,7 @@ func TestConfirmingLeavesOnlyTheAnswer(t *testing.T) {
 	r.finish(r.all())
 	secrets = append(secrets, n.seeds[ownSeed].Bytes(), n.seeds[pairSeed].Bytes())
 	if all := slices.Concat(secrets...); !bytes.Equal(all, make([]byte, 6*32)) ||
-		n.held != [MaxGroup]held{} || n.mask != nil || n.channel != nil {
+		n.held != [MaxGroup]heldShares{} || n.mask != nil || n.channel != nil {
 		t.Error("a secret outlived the confirmation")
 	}
 }

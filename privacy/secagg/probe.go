@@ -40,9 +40,9 @@ func (n *Node) SignProbe(zeros []byte) ([]byte, error) {
 func (v *View) maskZeros() []byte {
 	made := &View{layout: v.layout, digest: digest("probe view", v.digest[:])}
 	seed := made.digest[:]
-	secret := must(agree(maskKey(seed), [32]byte{9}))
+	secret := must(sharedSecret(maskKey(seed), [32]byte{9}))
 	masks := []mask{made.ownMask(seed, probePeers, false)}
-	for peer := range everyone(2*probePeers + 1).without(probePeers).All() {
+	for peer := range fullSet(2*probePeers + 1).without(probePeers).All() {
 		masks = append(masks, made.pairMask(secret, probePeers, peer))
 	}
 	return must(made.maskInput(nil, probePeers, masks, func(int, int, []int64) error { return nil }))

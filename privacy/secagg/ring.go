@@ -69,8 +69,8 @@ func (s Section) trim(packed []byte) {
 	le.PutUint64(last, le.Uint64(last)&^s.padding())
 }
 
-// extend returns the number whose low bits are those of v.
-func (s Section) extend(v uint64) int64 {
+// signExtend returns the number whose low bits are those of v.
+func (s Section) signExtend(v uint64) int64 {
 	spare := uint(64-s.Bits) & 63
 	if s.Signed {
 		return int64(v<<spare) >> spare
@@ -78,11 +78,11 @@ func (s Section) extend(v uint64) int64 {
 	return int64(v << spare >> spare)
 }
 
-// holds reports whether all numbers fit in the section's bits.
-func (s Section) holds(numbers []int64) bool {
+// fits reports whether all numbers fit in the section's bits.
+func (s Section) fits(numbers []int64) bool {
 	var lost int64
 	for _, x := range numbers {
-		lost |= x ^ s.extend(uint64(x))
+		lost |= x ^ s.signExtend(uint64(x))
 	}
 	return lost == 0
 }
@@ -116,7 +116,7 @@ func (s Section) unpack(dst []int64, packed []byte, offset int) {
 		if shift+width > 64 {
 			v |= le.Uint64(packed[word+8:]) << (64 - shift)
 		}
-		dst[i] = s.extend(v)
+		dst[i] = s.signExtend(v)
 		at += width
 	}
 }

@@ -13,9 +13,9 @@ func edgy(random *rand.Rand, s Section) []int64 {
 	top := uint64(1) << (s.Bits - 1)
 	for i := range numbers {
 		edges := []uint64{0, 1, top - 1, top, ^uint64(0)}
-		numbers[i] = s.extend(random.Uint64())
+		numbers[i] = s.signExtend(random.Uint64())
 		if random.IntN(2) == 0 {
-			numbers[i] = s.extend(edges[random.IntN(len(edges))])
+			numbers[i] = s.signExtend(edges[random.IntN(len(edges))])
 		}
 	}
 	return numbers
@@ -36,7 +36,7 @@ func TestPackedNumbersAddLikeSingleOnesAtEveryWidth(t *testing.T) {
 		ok(t, total.Add(sum(1, b)))
 		s.unpack(got[7:], must(DecodeSum(total.Encode(nil))).data, 7)
 		for i := 7; i < s.Length; i++ {
-			if want := s.extend(uint64(a[i] + b[i])); got[i] != want {
+			if want := s.signExtend(uint64(a[i] + b[i])); got[i] != want {
 				t.Fatalf("%+v: %d + %d = %d, want %d", s, a[i], b[i], got[i], want)
 			}
 		}

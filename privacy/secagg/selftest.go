@@ -36,7 +36,7 @@ func knownInput(c Cipher) ([]byte, error) {
 		{2100, 31, true, false}, {70, 13, false, false}, {5, 64, true, false},
 	}}}
 	seed := v.digest[:]
-	secret, err := agree(maskKey(seed), [32]byte{9})
+	secret, err := sharedSecret(maskKey(seed), [32]byte{9})
 	if err != nil {
 		return nil, err
 	}

@@ -8,8 +8,8 @@ import (
 // Set is a set of members of one group. Bit i stands for Group.Members[i].
 type Set uint64
 
-// everyone returns all members of a group of n.
-func everyone(n int) Set { return 1<<uint(n) - 1 }
+// fullSet returns all members of a group of n.
+func fullSet(n int) Set { return 1<<uint(n) - 1 }
 
 // Has reports whether member i is in the set.
 func (s Set) Has(i int) bool { return s>>uint(i)&1 != 0 }
@@ -36,7 +36,7 @@ func (s Set) without(i int) Set { return s &^ (1 << uint(i)) }
 func (s Set) within(other Set) bool { return s&^other == 0 }
 
 // rank returns the number of members below i.
-func (s Set) rank(i int) int { return (s & everyone(i)).Len() }
+func (s Set) rank(i int) int { return (s & fullSet(i)).Len() }
 
 // first returns the n lowest members.
 func (s Set) first(n int) Set {

@@ -38,10 +38,10 @@ func (n *Node) CheckSet(set Set) ([]ed25519.PublicKey, error) {
 	for i := range set.All() {
 		members, keys = append(members, n.group.Members[i]), append(keys, n.group.Members[i].Key)
 	}
-	least := n.config.Job.join(n.config.Owner.of(members, set.rank(n.self))).least()
-	if set.Len() < least {
+	minSize := n.config.Job.join(n.config.Owner.of(members, set.rank(n.self))).minGroupSize()
+	if set.Len() < minSize {
 		return nil, fmt.Errorf("%w: its set has %d nodes, and the node needs %d", ErrDemand,
-			set.Len(), least)
+			set.Len(), minSize)
 	}
 	return keys, nil
 }

@@ -33,7 +33,7 @@ func TestGuardOnlyAWholeSetOpens(t *testing.T) {
 	}
 	var recovered []mask
 	for _, i := range []int{1, 2} {
-		recovered = append(recovered, v.pairMask(must(agree(lost, r.group.Members[i].mask)), 4, i))
+		recovered = append(recovered, v.pairMask(must(sharedSecret(lost, r.group.Members[i].mask)), 4, i))
 	}
 	for _, masks := range [][]mask{nil, recovered} {
 		if _, err := v.remove(t.Context(), &sum, masks); !errors.Is(err, ErrBadSum) {

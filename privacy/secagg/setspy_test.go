@@ -17,9 +17,9 @@ func TestSeedsDoNotOpenAnIncompleteSet(t *testing.T) {
 		n := r.nodes[i]
 		peer := maskKey(n.seeds[ownSeed].Bytes())
 		for name, secret := range map[string][]byte{
-			"its pair seed":       must(agree(maskKey(pair), n.member.mask)),
-			"its own seed":        must(agree(maskKey(own), n.member.channel)),
-			"the others' seeds":   must(agree(peer, r.nodes[lost].member.channel)),
+			"its pair seed":       must(sharedSecret(maskKey(pair), n.member.mask)),
+			"its own seed":        must(sharedSecret(maskKey(own), n.member.channel)),
+			"the others' seeds":   must(sharedSecret(peer, r.nodes[lost].member.channel)),
 			"the unshared secret": append([]byte(nil), n.channels[lost]...),
 		} {
 			secrets[name] = append(secrets[name], secret)

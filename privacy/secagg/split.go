@@ -35,7 +35,7 @@ func (s Sets) Arrange(
 	for _, c := range free {
 		c.hidden = len(s.Plain) > 0 && !s.Plain[c.Name]
 	}
-	for _, mates := range complete(byName(free), s.Former) {
+	for _, mates := range completeSets(byName(free), s.Former) {
 		for _, c := range mates {
 			c.former = mates
 		}
@@ -43,7 +43,7 @@ func (s Sets) Arrange(
 	if s.Whole {
 		free = slices.DeleteFunc(a.keepFixed(free, s.Fixed), func(c *candidate) bool {
 			if s.Barred[c.Name] {
-				a.leave(c, "it has the rows of a fixed set's member")
+				a.exclude(c, "it has the rows of a fixed set's member")
 			}
 			return s.Barred[c.Name]
 		})
@@ -54,26 +54,26 @@ func (s Sets) Arrange(
 		for _, d := range formed {
 			a.divide(d)
 		}
-		return a.roster(work), nil, a.left
+		return a.roster(work), nil, a.excluded
 	}
-	loose := tie(free, s.Fixed)
+	loose := markFixedSets(free, s.Fixed)
 	maps.DeleteFunc(loose, func(name string, _ *candidate) bool { return s.Barred[name] })
 	a.place(free)
 	roster := a.roster(work)
 	for _, d := range a.groups {
 		within = append(within, d.sets(roster, loose))
 	}
-	return roster, within, a.left
+	return roster, within, a.excluded
 }
 
-// tie marks the members of the fixed sets that are complete and validate. It returns the nodes that
+// markFixedSets marks the members of the fixed sets that are complete and validate. It returns the nodes that
 // validate and belong to no set.
-func tie(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
+func markFixedSets(all []*candidate, fixed [][]string) (loose map[string]*candidate) {
 	loose = byName(all)
 	maps.DeleteFunc(loose, func(_ string, c *candidate) bool { return !c.Validates })
-	for _, mates := range complete(loose, fixed) {
+	for _, mates := range completeSets(loose, fixed) {
 		for _, c := range mates {
-			c.mates = mates
+			c.fixedSet = mates
 		}
 	}
 	return loose
@@ -87,9 +87,9 @@ func byName(all []*candidate) map[string]*candidate {
 	return nodes
 }
 
-// complete returns the sets whose members are all there. It removes the members of all sets from
+// completeSets returns the sets whose members are all there. It removes the members of all sets from
 // the nodes.
-func complete(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
+func completeSets(nodes map[string]*candidate, sets [][]string) (whole [][]*candidate) {
 	for _, names := range sets {
 		var mates []*candidate
 		for _, name := range names {
@@ -105,8 +105,8 @@ func complete(nodes map[string]*candidate, sets [][]string) (whole [][]*candidat
 	return whole
 }
 
-// together moves the members of each tied set to the place of its first.
-func together(nodes []*candidate) []*candidate {
+// makeAdjacent moves the members of each tied set to the place of its first.
+func makeAdjacent(nodes []*candidate) []*candidate {
 	rank := make(map[*candidate]int, len(nodes))
 	for i, c := range slices.Backward(nodes) {
 		rank[c.leader()] = i
@@ -118,16 +118,16 @@ func together(nodes []*candidate) []*candidate {
 // leader is the same for the members of a tied or former set, and differs for all other nodes.
 func (c *candidate) leader() *candidate {
 	switch {
-	case c.mates != nil:
-		return c.mates[0]
+	case c.fixedSet != nil:
+		return c.fixedSet[0]
 	case c.former != nil:
 		return c.former[0]
 	}
 	return c
 }
 
-// between moves the end of a group that begins at from, so that it parts no tied set.
-func between(nodes []*candidate, from, end int) int {
+// adjustBoundary moves the end of a group that begins at from, so that it parts no tied set.
+func adjustBoundary(nodes []*candidate, from, end int) int {
 	parts := func(i int) bool { return i < len(nodes) && nodes[i].leader() == nodes[i-1].leader() }
 	end = min(end, from+MaxGroup)
 	for end > from && parts(end) {
@@ -137,7 +137,7 @@ func between(nodes []*candidate, from, end int) int {
 }
 
 // sets returns the tied sets that lie within a group, and new ones of its loose members.
-func (d *draft) sets(r *Roster, loose map[string]*candidate) (all []Set) {
+func (d *draftGroup) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	setOf := func(members []*candidate) (s Set) {
 		for _, c := range members {
 			_, i, _ := r.Find(c.Name)
@@ -149,8 +149,8 @@ func (d *draft) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 	}
 	var free []*candidate
 	for _, c := range d.members {
-		if c.mates != nil && c == c.leader() && setOf(c.mates).Len() == len(c.mates) {
-			all = append(all, setOf(c.mates))
+		if c.fixedSet != nil && c == c.leader() && setOf(c.fixedSet).Len() == len(c.fixedSet) {
+			all = append(all, setOf(c.fixedSet))
 		} else if loose[c.Name] != nil {
 			free = append(free, c)
 		}
@@ -164,39 +164,39 @@ func (d *draft) sets(r *Roster, loose map[string]*candidate) (all []Set) {
 
 // divide adds a group as sets. If some member would have none, the group stays as it is, unless
 // that would expose its hidden members.
-func (a *arrangement) divide(d *draft) {
+func (a *arrangement) divide(d *draftGroup) {
 	sets, rest := split(d.job, d.members)
-	if len(rest) > 0 && hides(d.job, d.members) {
-		sets, rest = []*draft{d}, nil
+	if len(rest) > 0 && meetsTerms(d.job, d.members) {
+		sets, rest = []*draftGroup{d}, nil
 	}
 	a.groups = append(a.groups, sets...)
 	for _, c := range rest {
-		a.leave(c, fmt.Sprintf("earlier plain reports could be subtracted from its set's sum; a set "+
+		a.exclude(c, fmt.Sprintf("earlier plain reports could be subtracted from its set's sum; a set "+
 			"needs %d nodes that have all sent such reports, or %[1]d that have sent none",
-			d.job.join(c.demand).least()))
+			d.job.join(c.demand).minGroupSize()))
 	}
 }
 
-// hides reports whether the hidden nodes of a set, if it has any, meet the terms among themselves.
-func hides(t Terms, set []*candidate) bool {
-	d := &draft{job: t}
+// meetsTerms reports whether the hidden nodes of a set, if it has any, meet the terms among themselves.
+func meetsTerms(t Terms, set []*candidate) bool {
+	d := &draftGroup{job: t}
 	for _, c := range set {
 		if c.hidden {
 			d.add(c)
 		}
 	}
-	return len(d.members) == 0 || d.spare() >= 0
+	return len(d.members) == 0 || d.slack() >= 0
 }
 
 // split forms the smallest sets that meet the terms, and adds the remaining nodes to them if it
 // can. One node that does not validate costs a set its evaluations, so such nodes come last.
 // Strict nodes come first, while there are enough others for them.
-func split(t Terms, nodes []*candidate) (sets []*draft, rest []*candidate) {
+func split(t Terms, nodes []*candidate) (sets []*draftGroup, rest []*candidate) {
 	nodes = slices.SortedStableFunc(slices.Values(nodes), func(x, y *candidate) int {
 		return cmp.Or(cmp.Compare(flag(y.Validates), flag(x.Validates)),
-			cmp.Compare(t.join(y.demand).least(), t.join(x.demand).least()))
+			cmp.Compare(t.join(y.demand).minGroupSize(), t.join(x.demand).minGroupSize()))
 	})
-	sets, nodes = formAgain(t, nodes)
+	sets, nodes = reuseSets(t, nodes)
 	for _, hidden := range []bool{true, false} {
 		alike := slices.DeleteFunc(slices.Clone(nodes),
 			func(c *candidate) bool { return c.hidden != hidden })
@@ -209,23 +209,23 @@ func split(t Terms, nodes []*candidate) (sets []*draft, rest []*candidate) {
 			}
 		}
 	}
-	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return enlarge(sets, c) })
+	return sets, slices.DeleteFunc(rest, func(c *candidate) bool { return addToSet(sets, c) })
 }
 
-// formAgain returns the former sets among the nodes that still meet the terms, and the other nodes.
-func formAgain(t Terms, nodes []*candidate) (sets []*draft, others []*candidate) {
+// reuseSets returns the former sets among the nodes that still meet the terms, and the other nodes.
+func reuseSets(t Terms, nodes []*candidate) (sets []*draftGroup, others []*candidate) {
 	others = slices.Clone(nodes)
 	for _, first := range nodes {
 		if first.former == nil || first != first.former[0] {
 			continue
 		}
-		d := &draft{job: t}
+		d := &draftGroup{job: t}
 		for _, c := range first.former {
 			if slices.Contains(nodes, c) {
 				d.add(c)
 			}
 		}
-		if len(d.members) == len(first.former) && d.spare() >= 0 && hides(t, d.members) {
+		if len(d.members) == len(first.former) && d.slack() >= 0 && meetsTerms(t, d.members) {
 			sets = append(sets, d)
 			others = slices.DeleteFunc(others, func(c *candidate) bool { return c.leader() == first })
 		}
@@ -235,25 +235,25 @@ func formAgain(t Terms, nodes []*candidate) (sets []*draft, others []*candidate)
 
 // grow adds to the first node those that suit it best, until they meet the terms. It returns nil if
 // they never do.
-func grow(t Terms, nodes []*candidate) (d *draft, others []*candidate) {
-	d, others = &draft{job: t}, slices.Clone(nodes[1:])
-	for d.add(nodes[0]); d.spare() < 0; {
+func grow(t Terms, nodes []*candidate) (d *draftGroup, others []*candidate) {
+	d, others = &draftGroup{job: t}, slices.Clone(nodes[1:])
+	for d.add(nodes[0]); d.slack() < 0; {
 		if len(others) == 0 {
 			return nil, nil
 		}
 		best := slices.MaxFunc(others,
-			func(x, y *candidate) int { return cmp.Compare(d.spareWith(x), d.spareWith(y)) })
+			func(x, y *candidate) int { return cmp.Compare(d.slackWith(x), d.slackWith(y)) })
 		d.add(best)
 		others = slices.DeleteFunc(others, func(c *candidate) bool { return c == best })
 	}
 	return d, others
 }
 
-// enlarge adds a node to a set that can take it: to the last, or if it validates, to the smallest.
-func enlarge(sets []*draft, c *candidate) bool {
-	var best *draft
+// addToSet adds a node to a set that can take it: to the last, or if it validates, to the smallest.
+func addToSet(sets []*draftGroup, c *candidate) bool {
+	var best *draftGroup
 	for _, d := range slices.Backward(sets) {
-		fits := d.spareWith(c) >= 0 && hides(d.job, append(slices.Clip(d.members), c))
+		fits := d.slackWith(c) >= 0 && meetsTerms(d.job, append(slices.Clip(d.members), c))
 		if fits && (best == nil || c.Validates && len(d.members) < len(best.members)) {
 			best = d
 		}

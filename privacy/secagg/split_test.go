@@ -30,7 +30,7 @@ func (f fleet) sets(t *testing.T, s Sets, job Terms, absent ...int) (all [][]str
 				members, names = append(members, g.Members[k]), append(names, g.Members[k].Name)
 			}
 			for k, m := range members {
-				if own := f[int(m.Key[1])|int(m.Key[2])<<8].of(members, k); job.join(own).least() > len(names) {
+				if own := f[int(m.Key[1])|int(m.Key[2])<<8].of(members, k); job.join(own).minGroupSize() > len(names) {
 					t.Errorf("%s refuses the set %v", m.Name, names)
 				}
 			}

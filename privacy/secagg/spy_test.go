@@ -102,7 +102,7 @@ func (s *spy) seed(dealer, which int) []byte {
 		}
 	}
 	seed := interpolate(lagrange(holders), shares)
-	if s.group.Members[dealer].announced(which, seed) {
+	if s.group.Members[dealer].committedTo(which, seed) {
 		return seed
 	}
 	return nil
@@ -124,7 +124,7 @@ func (s *spy) reads(victim int) bool {
 			seed, other = s.seed(peer, pairSeed), victim
 		}
 		if seed != nil {
-			secret := must(agree(maskKey(seed), s.group.Members[other].mask))
+			secret := must(sharedSecret(maskKey(seed), s.group.Members[other].mask))
 			masks = append(masks, v.pairMask(secret, peer, victim))
 		}
 	}

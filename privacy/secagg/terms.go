@@ -38,11 +38,11 @@ func (t Terms) Validate() error {
 // two stories confirmed. Any such set holds HideAmong honest nodes, and is large enough to be a
 // group itself.
 func (t Terms) Threshold(n int) int {
-	return max(t.least(), (n+t.Colluders)/2+1)
+	return max(t.minGroupSize(), (n+t.Colluders)/2+1)
 }
 
-// least returns the size of the smallest group that meets the terms.
-func (t Terms) least() int { return max(MinGroup, t.HideAmong+t.Colluders) }
+// minGroupSize returns the size of the smallest group that meets the terms.
+func (t Terms) minGroupSize() int { return max(MinGroup, t.HideAmong+t.Colluders) }
 
 // join returns the weakest terms that imply both.
 func (t Terms) join(o Terms) Terms {

@@ -50,7 +50,7 @@ func (v *View) Unmask(
 }
 
 func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
-	if err := v.group.quorum("survivors", sum.members, v.sharers); err != nil {
+	if err := v.group.checkQuorum("survivors", sum.members, v.sharers); err != nil {
 		return err
 	}
 	if sharers, err := v.group.sharers(shares); err != nil || sharers != v.sharers {
@@ -64,7 +64,7 @@ func (v *View) checkUnmask(sum *Sum, shares, answers Messages) error {
 			return fmt.Errorf("malformed answer of member %d", i)
 		}
 	}
-	return v.group.quorum("answers", answers.Senders(), sum.members)
+	return v.group.checkQuorum("answers", answers.Senders(), sum.members)
 }
 
 // remove applies masks to a copy of the sum, and compares the check word.
@@ -79,7 +79,7 @@ func (v *View) remove(ctx context.Context, sum *Sum, masks []mask) (*Total, erro
 		c.unpack(numbers, sum.data[c.from:c.to], 0)
 		m.apply(numbers, c.Bits)
 		for i, x := range numbers {
-			numbers[i] = c.extend(uint64(x))
+			numbers[i] = c.signExtend(uint64(x))
 		}
 		checker.add(numbers, c.Signed)
 		c.pack(data[c.from:c.to], numbers)
@@ -134,7 +134,7 @@ func (r *recovery) masks() ([]mask, error) {
 	for lost := range (r.sharers &^ r.survivors).All() {
 		key := maskKey(seeds[lost])
 		for i := range r.survivors.All() {
-			secret, err := agree(key, r.group.Members[i].mask)
+			secret, err := sharedSecret(key, r.group.Members[i].mask)
 			if err != nil {
 				return nil, fmt.Errorf("%w: member %d: %w", ErrBadSum, i, err)
 			}
@@ -151,27 +151,27 @@ func (r *recovery) seed(dealer int) ([]byte, error) {
 	var shares [][]byte
 	for holder := range r.answers.Senders().All() {
 		share := r.answers[holder][r.sharers.rank(dealer)*shareSize:][:shareSize]
-		if !g.fits(entryOf(r.shares[dealer], holder), dealer, holder, which, share) {
+		if !g.matchesHash(entryOf(r.shares[dealer], holder), dealer, holder, which, share) {
 			r.wrongShares = r.wrongShares.With(holder)
 		} else if len(shares) < g.Threshold() {
 			holders, shares = holders.With(holder), append(shares, share)
 		}
 	}
-	if err := g.quorum("right shares", holders, r.survivors); err != nil {
+	if err := g.checkQuorum("right shares", holders, r.survivors); err != nil {
 		return nil, err
 	}
 	if holders != r.holders {
 		r.holders, r.factors = holders, lagrange(holders)
 	}
 	seed := interpolate(r.factors, shares)
-	if seed == nil || !g.Members[dealer].announced(which, seed) {
+	if seed == nil || !g.Members[dealer].committedTo(which, seed) {
 		r.wrongDealers = r.wrongDealers.With(dealer)
 	}
 	return seed, nil
 }
 
-// announced reports whether a seed is the one that the member's keys committed it to.
-func (m *Member) announced(which int, seed []byte) bool {
+// committedTo reports whether a seed is the one that the member's keys committed it to.
+func (m *Member) committedTo(which int, seed []byte) bool {
 	if which == ownSeed {
 		return digest("seed", seed) == m.seedHash
 	}

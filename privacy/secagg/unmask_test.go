@@ -26,7 +26,7 @@ func TestTheSumIsExactWhenNodesAreLostInEveryStep(t *testing.T) {
 func TestAFullGroupSumsWithOnlyTheThresholdLeft(t *testing.T) {
 	tier.Long.Require(t)
 	r := newRound(t, MaxGroup, usual)
-	survivors := r.all() &^ everyone(31)
+	survivors := r.all() &^ fullSet(31)
 	r.share(r.all()).finish(survivors).wantSum(survivors)
 }
 

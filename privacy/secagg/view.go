@@ -17,7 +17,7 @@ type View struct {
 
 // View returns the view of a group once its sharers are fixed.
 func (g *Group) View(sharers Set, l Layout) (*View, error) {
-	if err := g.quorum("sharers", sharers, g.all()); err != nil {
+	if err := g.checkQuorum("sharers", sharers, g.all()); err != nil {
 		return nil, err
 	}
 	if err := l.check(); err != nil {
@@ -62,7 +62,7 @@ func (v *View) CheckAnswer(member int, survivors Set, msg []byte) error {
 }
 
 func (v *View) checkSigned(what string, member int, survivors Set, msg []byte, size int) error {
-	if err := v.group.quorum("survivors", survivors, v.sharers); err != nil {
+	if err := v.group.checkQuorum("survivors", survivors, v.sharers); err != nil {
 		return err
 	}
 	if !survivors.Has(member) || len(msg) != size+ed25519.SignatureSize ||
@@ -76,7 +76,7 @@ func (v *View) checkSigned(what string, member int, survivors Set, msg []byte, s
 // have passed CheckConfirmation. It holds no more of them than the threshold.
 func (g *Group) Certificate(confirmations Messages) ([]byte, error) {
 	signers := confirmations.Senders().first(g.Threshold())
-	if err := g.quorum("confirmations", signers, g.all()); err != nil {
+	if err := g.checkQuorum("confirmations", signers, g.all()); err != nil {
 		return nil, err
 	}
 	b := le.AppendUint64(nil, uint64(signers))

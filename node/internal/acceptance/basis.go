@@ -56,10 +56,10 @@ func (b Basis) FollowsDrift() bool { return !b.Train.All() }
 // that change. A node that gets no others would refuse every right release for ever, so they count
 // only while they are fresh.
 func (b Basis) apply(rows *examples.Reader) {
-	rows.Within(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))
-	rows.AtLeast(store.Validation, minRows)
+	rows.SetWindows(cmp.Or(b.since, b.Train), cmp.Or(b.since, b.Validation))
+	rows.SetMinRows(store.Validation, minRows)
 	if b.Private {
-		rows.Unread()
+		rows.ExcludeTrained()
 	}
 	if b.FollowsDrift() {
 		rows.ArrivedSince(time.UnixMilli(min(b.Train.At, freshSince(rows).UnixMilli())))

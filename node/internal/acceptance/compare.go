@@ -69,7 +69,7 @@ func measureBoth(
 	old *model.Model, p task.Predictor, m *model.Model, rows *examples.Reader,
 ) (before, now measurement, err error) {
 	limit := maxRows
-	if rows.IsFarBehind(m.Schema) || rows.IsFarBehind(old.Schema) {
+	if rows.HasLargeBacklog(m.Schema) || rows.HasLargeBacklog(old.Schema) {
 		limit = maxUnencodedRows
 	}
 	rows.Limit(store.Validation, limit)
@@ -79,7 +79,7 @@ func measureBoth(
 			return before, now, err
 		}
 		oldRows.Limit(store.Validation, limit)
-		oldRows.Common(rows)
+		oldRows.Intersect(rows)
 		terms, newLoss = old, review.NewLoss
 	}
 	loss, err := newLoss(old, p, m.Statistics)

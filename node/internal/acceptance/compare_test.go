@@ -163,7 +163,7 @@ func TestAlone(t *testing.T) {
 				storetest.Import(t, s, part, csv)
 			}
 		}
-		r, err := examples.NewPool(budget).Aside(s, job.Schema)
+		r, err := examples.NewPool(budget).Background(s, job.Schema)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -185,7 +185,7 @@ func (e *Evaluator) whyWorse(
 	if !b.Validation.All() {
 		which = "newest validation"
 	}
-	for range examples.ErasureTries {
+	for range examples.MaxErasureRetries {
 		rows, err := e.RowsFor(m.Schema, b)
 		if err != nil { // it has no table for the model
 			return "", false
@@ -213,7 +213,7 @@ func (e *Evaluator) RowsFor(schema *schemas.Schema, b Basis) (*examples.Reader, 
 	if err != nil {
 		return nil, err
 	}
-	rows, err := e.Examples.Aside(table, schema)
+	rows, err := e.Examples.Background(table, schema)
 	if err == nil {
 		b.apply(rows)
 	}

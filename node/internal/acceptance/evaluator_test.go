@@ -47,7 +47,7 @@ func TestResultsFile(t *testing.T) {
 	if all := e.Results(); len(all) != 1 || all[0].String() != want || e.Refused("toy").Release != 3 {
 		t.Errorf("read %+v", all)
 	}
-	fedtest.Flip(t, file.Path)
+	fedtest.FlipBit(t, file.Path)
 	e.Open(dir, file.Box)
 	if all := e.Results(); len(all) > 0 {
 		t.Errorf("a damaged file has %v", all)

@@ -77,7 +77,7 @@ func (e *Evaluator) Run(ctx context.Context, when *schedule.Schedule) {
 				e.LocalModel(m) // notices if that model is gone
 			}
 			err := when.UntilPause(ctx, func(ctx context.Context) (err error) {
-				if e.isDue(used.Name, checkpoints[used.Name], now) && when.Rests() == "" &&
+				if e.isDue(used.Name, checkpoints[used.Name], now) && when.PauseReason() == "" &&
 					!e.awaitsVectors(used.Name) {
 					lowpriority.Run(func() { now.notBefore, err = e.refresh(ctx, used.Name) })
 					checkpoints[used.Name] = now
@@ -106,7 +106,7 @@ func (e *Evaluator) awaitsVectors(name string) bool {
 	}
 	table := e.TableOf(m)
 	return table != nil && embedding.IsWanted(table, m.Schema) &&
-		embedding.Left(table, m.Schema) > embedding.Small
+		embedding.Remaining(table, m.Schema) > embedding.SmallBacklog
 }
 
 // isDue reports whether a release in use needs a look.

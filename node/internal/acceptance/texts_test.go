@@ -28,7 +28,7 @@ func TestReleasesOfOtherEncodersAreCompared(t *testing.T) {
 	for i, used := range schemas {
 		var want []float64
 		for k, next := range schemas {
-			old, rows := texttest.Model(t, used), fedtest.Must(pool.Aside(table, next))
+			old, rows := texttest.Model(t, used), fedtest.Must(pool.Background(table, next))
 			before, _, err := measureBoth(old, old.Predictor(), texttest.Model(t, next), rows)
 			rows.Close()
 			var losses []float64
@@ -55,12 +55,12 @@ func TestComparisonEncodesFewTexts(t *testing.T) {
 	t.Parallel()
 	e, tables := texttest.NewEncoders(t), storetest.Tables(t, t.TempDir())
 	table := texttest.Table(t, tables)
-	storetest.Import(t, table, store.Validation, texttest.CSV(0, embedding.Small+1))
+	storetest.Import(t, table, store.Validation, texttest.CSV(0, embedding.SmallBacklog+1))
 	pool := examples.NewPool(fedtest.Must(examples.NewBudget("", 0)))
 	pool.Backlog = embedding.New(tables, e, slog.Default())
 	hashes := texttest.Schema(t, texttest.Hashes)
 	compared := func(used, next *schemas.Schema) int {
-		old, rows := texttest.Model(t, used), fedtest.Must(pool.Aside(table, next))
+		old, rows := texttest.Model(t, used), fedtest.Must(pool.Background(table, next))
 		defer rows.Close()
 		before, now, err := measureBoth(old, old.Predictor(), texttest.Model(t, next), rows)
 		if err != nil || len(before.losses) != len(now.losses) {
@@ -75,7 +75,7 @@ func TestComparisonEncodesFewTexts(t *testing.T) {
 	if n := compared(e.Add(t, 2), hashes); n != maxUnencodedRows {
 		t.Errorf("%d rows were compared with a release whose encoder is behind", n)
 	}
-	if n := compared(hashes, e.Schema); n != embedding.Small+1 {
+	if n := compared(hashes, e.Schema); n != embedding.SmallBacklog+1 {
 		t.Errorf("%d rows were compared with a small backlog, want all", n)
 	}
 }

@@ -42,8 +42,8 @@ func NewCache(dir string, box *seal.Box, keepTransfers bool) *Cache {
 
 // Owners of transfers.
 const (
-	ofTask   = "task"   // the task under way
-	ofMasked = "masked" // the upload of a masked payload, which may run beside a task
+	taskTransfers   = "task"   // the task under way
+	maskedTransfers = "masked" // the upload of a masked payload, which may run beside a task
 )
 
 // Transfers returns the directory of one owner's transfers, such as a release's.
@@ -54,9 +54,9 @@ func (c *Cache) Transfers(owner string) partial.Dir {
 // TransfersFor returns the directory of a task's transfers.
 func (c *Cache) TransfersFor(t *choirv1.Task) partial.Dir {
 	if t.Grouped {
-		return c.Transfers(ofMasked)
+		return c.Transfers(maskedTransfers)
 	}
-	return c.Transfers(ofTask)
+	return c.Transfers(taskTransfers)
 }
 
 func (c *Cache) keptDir() string { return filepath.Join(c.dir, "kept") }
@@ -107,9 +107,9 @@ func (c *Cache) Find(id []byte) (body []byte, in partial.Dir) {
 	return nil, partial.Dir{}
 }
 
-// noteBase records the model that a task trains from: its id, and how many bytes at its end no
+// recordBase records the model that a task trains from: its id, and how many bytes at its end no
 // round changes.
-func (c *Cache) noteBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
+func (c *Cache) recordBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	frozen := 0
 	if job != nil {
 		frozen = shadow.Frozen(file, job.Network)
@@ -117,7 +117,7 @@ func (c *Cache) noteBase(t *choirv1.Task, file []byte, job *jobspec.Job) {
 	c.keptFor(t).Write(baseFile, 0, binary.AppendUvarint(slices.Clone(t.Model), uint64(frozen)))
 }
 
-// base returns what noteBase last recorded for a job. id is nil if there is nothing.
+// base returns what recordBase last recorded for a job. id is nil if there is nothing.
 func (c *Cache) base(job string) (id []byte, frozen uint64) {
 	b, _ := c.kept(job, keptTraining).Peek(baseFile)
 	if len(b) <= 32 {

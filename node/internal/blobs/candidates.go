@@ -13,8 +13,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// smallCandidate is the size in bytes up to which a round trip for each candidate matters.
-const smallCandidate = 1 << 20
+// smallCandidateBytes is the size in bytes up to which a round trip for each candidate matters.
+const smallCandidateBytes = 1 << 20
 
 // prefetchCandidates writes the candidates after a task's first to the disk, all in one round trip.
 // Fetch finds them there, and fetches whatever is missing.
@@ -24,7 +24,7 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 		mu          sync.Mutex // guards done and total
 		done, total uint64
 	)
-	disk := f.Cache.Transfers(ofTask)
+	disk := f.Cache.Transfers(taskTransfers)
 	f.Progress.Computing() // the first download has ended
 	f.Progress.Downloading(0, 0)
 	for i, id := range t.Candidates[:min(len(t.Candidates), fedavg.MaxParts)] {
@@ -33,12 +33,12 @@ func (f *Fetcher) prefetchCandidates(ctx context.Context, t *choirv1.Task, job *
 			f.has(t, id) {
 			continue
 		}
-		p := &transport.Prefetch{ID: id, Disk: disk, Most: smallCandidate,
-			Has: len(disk.Read(hex.EncodeToString(id)))}
-		p.Progress = func(more, ofMore int) {
+		p := &transport.Prefetch{ID: id, Disk: disk, MaxSize: smallCandidateBytes,
+			Written: len(disk.Read(hex.EncodeToString(id)))}
+		p.Progress = func(more, moreTotal int) {
 			mu.Lock()
 			defer mu.Unlock()
-			done, total = done+uint64(more), total+uint64(ofMore)
+			done, total = done+uint64(more), total+uint64(moreTotal)
 			f.Progress.Downloading(done, total)
 		}
 		wg.Go(func() { _ = f.Client.Prefetch(ctx, p) }) // Fetch reports what fails again

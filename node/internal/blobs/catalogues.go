@@ -34,7 +34,7 @@ func (f *Fetcher) withSchema(ctx context.Context, t *choirv1.Task) (*choirv1.Tas
 		if err != nil {
 			return t, fmt.Errorf("schema of job %s: %w", t.Job.Name, err)
 		}
-		f.keepCatalogue(name, schema)
+		f.saveCatalogue(name, schema)
 	}
 	whole := proto.CloneOf(t)
 	jobspec.Fill(whole.Job, schema)
@@ -58,14 +58,14 @@ func (f *Fetcher) fetchAfterHeader(
 	if len(body) >= 8 { // a safetensors file begins with the length of its header
 		now := body[:min(binary.LittleEndian.Uint64(body), uint64(len(body)))]
 		if !bytes.Equal(now, header) {
-			f.keepCatalogue(name, now)
+			f.saveCatalogue(name, now)
 		}
 	}
 	return body, err
 }
 
-// keepCatalogue saves a file, and removes the oldest ones.
-func (f *Fetcher) keepCatalogue(name string, body []byte) {
+// saveCatalogue saves a file, and removes the oldest ones.
+func (f *Fetcher) saveCatalogue(name string, body []byte) {
 	disk := f.catalogues()
 	var files []os.FileInfo
 	for _, e := range disk.Files() {

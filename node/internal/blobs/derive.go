@@ -15,8 +15,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// leastDerived is the size of a first model that is worth a round trip for its statistics.
-const leastDerived = 32 << 10
+// minDerivedBytes is the size of a first model that is worth a round trip for its statistics.
+const minDerivedBytes = 32 << 10
 
 // derive makes a model of a job with the codec as its coordinator did, which saves the download. It
 // returns nil unless the result has the id: a coordinator of another version may compute otherwise.
@@ -44,8 +44,8 @@ func (f *Fetcher) derive(ctx context.Context, t *choirv1.Task, id []byte, job *j
 // firstModel returns the model that follows from the job's seed, or nil if the task has another.
 func (f *Fetcher) firstModel(ctx context.Context, t *choirv1.Task, job *jobspec.Job) *model.Model {
 	size := 4 * int64(job.Network.Size())
-	if t.Key.GetRound() != 1 || len(t.Job.StartModel) > 0 || size < leastDerived ||
-		!job.Declared.Family.Has(capability.Native|capability.Gradients) || f.Fits(size) != nil {
+	if t.Key.GetRound() != 1 || len(t.Job.StartModel) > 0 || size < minDerivedBytes ||
+		!job.Declared.Family.Has(capability.Native|capability.Gradients) || f.CheckSize(size) != nil {
 		return nil
 	}
 	if job.Schema == nil {
@@ -79,7 +79,7 @@ func (f *Fetcher) int8Candidate(t *choirv1.Task, id []byte, job *jobspec.Job) *m
 		return nil
 	}
 	// quantising takes a further copy of the parameters
-	if f.Fits(2*4*int64(job.Network.Size())) != nil {
+	if f.CheckSize(2*4*int64(job.Network.Size())) != nil {
 		return nil
 	}
 	file, _ := f.Cache.Find(t.Candidates[i-1])

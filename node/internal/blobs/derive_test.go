@@ -17,7 +17,7 @@ import (
 // codedJob returns a fetcher, a coordinator whose job has the codec, and the task of its round 1.
 func codedJob(t *testing.T) (*Fetcher, *blobShelf, *choirv1.Task, *model.Model) {
 	f, s := withShelf(t, t.TempDir())
-	f.Fits = func(int64) error { return nil }
+	f.CheckSize = func(int64) error { return nil }
 	task := &choirv1.Task{Job: fedtest.ToyJob(t), Key: &choirv1.RoundKey{Job: "job", Round: 1}}
 	fedtest.WithSettings(func(s *fedavg.Settings) {
 		s.Architecture.Hidden, s.Compression.Codec = []int{100, 100}, fedavg.CodecAdaptive
@@ -44,7 +44,7 @@ func TestANodeMakesTheFirstModelItself(t *testing.T) {
 		f, s, task, first := codedJob(t)
 		id := [32]byte(task.Model)
 		delete(s.blobs, id) // only the statistics can be fetched
-		if _, err := f.fetchKept(t.Context(), task, task.Model, s.job); err != nil {
+		if _, err := f.fetchCached(t.Context(), task, task.Model, s.job); err != nil {
 			t.Fatal(err)
 		}
 		if base, _ := f.Cache.base("job"); [32]byte(base) != id {
@@ -52,7 +52,7 @@ func TestANodeMakesTheFirstModelItself(t *testing.T) {
 		}
 		first.Params[0]++ // as by a coordinator of another version
 		task.Model = s.putModel(t, first)
-		body, err := f.fetchKept(t.Context(), task, task.Model, s.job)
+		body, err := f.fetchCached(t.Context(), task, task.Model, s.job)
 		if err != nil || string(body) != string(s.blobs[[32]byte(task.Model)]) {
 			t.Errorf("a first model that does not follow from the seed: %v", err)
 		}
@@ -74,7 +74,7 @@ func TestANodeMakesInt8CandidatesItself(t *testing.T) {
 					m.Params[0]++
 				}
 				if c.short {
-					f.Fits = func(int64) error { return errors.New("too large") }
+					f.CheckSize = func(int64) error { return errors.New("too large") }
 				}
 				small, err := compress.Int8(m)
 				if err != nil {

@@ -16,17 +16,17 @@ import (
 
 // Fetcher gets the blobs of one task at a time. Fill in the exported fields first.
 type Fetcher struct {
-	Cache    *Cache
-	Client   *transport.Client
-	Releases releases
-	Progress progress
-	Fits     func(bytes int64) error // refuses a large file before its first byte
-	Log      *slog.Logger
+	Cache     *Cache
+	Client    *transport.Client
+	Releases  releases
+	Progress  progress
+	CheckSize func(bytes int64) error // refuses a large file before its first byte
+	Log       *slog.Logger
 	// KeepAll keeps the blobs of every job. Otherwise only those are kept that differences need.
 	KeepAll bool
 
-	task     *choirv1.Task // under way, once it has its schema
-	outlined bool          // its schema is a blob
+	task         *choirv1.Task // under way, once it has its schema
+	schemaInBlob bool          // its schema is a blob
 }
 
 // releases knows the node's saved and recalled releases, which tasks may name, too.
@@ -54,12 +54,12 @@ func (f *Fetcher) Begin(ctx context.Context, t *choirv1.Task) (_ *choirv1.Task, 
 			return t, err
 		}
 	}
-	f.task, f.outlined = t, outlined
+	f.task, f.schemaInBlob = t, outlined
 	return t, nil
 }
 
 // End forgets the task.
-func (f *Fetcher) End() { f.task, f.outlined = nil, false }
+func (f *Fetcher) End() { f.task, f.schemaInBlob = nil, false }
 
 // transfersOf returns the names of the files that a task can use.
 func transfersOf(t *choirv1.Task) []string {
@@ -77,33 +77,33 @@ func (f *Fetcher) Fetch(ctx context.Context, id []byte, job *jobspec.Job) ([]byt
 	if f.task == nil || !f.KeepAll && !job.Adaptive && !shadow.Grows(job.Algorithm) {
 		return f.fetchWhole(ctx, f.downloadForTask(id))
 	}
-	return f.fetchKept(ctx, f.task, id, job)
+	return f.fetchCached(ctx, f.task, id, job)
 }
 
 // downloadForTask begins a download that the node reports as its progress.
 func (f *Fetcher) downloadForTask(id []byte) *transport.Download {
 	f.Progress.Downloading(0, 0)
-	return &transport.Download{ID: id, Disk: f.Cache.Transfers(ofTask), Fits: f.Fits,
+	return &transport.Download{ID: id, Disk: f.Cache.Transfers(taskTransfers), CheckSize: f.CheckSize,
 		Progress: f.Progress.Downloading}
 }
 
 // fetchWhole fetches a blob of the task under way.
 func (f *Fetcher) fetchWhole(ctx context.Context, d *transport.Download) ([]byte, error) {
-	if t := f.task; f.outlined && bytes.Equal(d.ID, t.Model) {
+	if t := f.task; f.schemaInBlob && bytes.Equal(d.ID, t.Model) {
 		return f.fetchAfterHeader(ctx, t, d)
 	}
 	return f.Client.Fetch(ctx, d)
 }
 
-// fetchKept returns a blob of a task: from the disk, by differences, derived, or whole. It then
+// fetchCached returns a blob of a task: from the disk, by differences, derived, or whole. It then
 // keeps the blob in place of older ones.
-func (f *Fetcher) fetchKept(
+func (f *Fetcher) fetchCached(
 	ctx context.Context, t *choirv1.Task, id []byte, job *jobspec.Job,
 ) (body []byte, err error) {
 	body, from := f.Cache.Find(id)
 	isModel := bytes.Equal(id, t.Model)
 	if body == nil && isModel {
-		body = f.catchUp(ctx, t)
+		body = f.fetchByDiffs(ctx, t)
 	}
 	if body == nil && len(id) == 32 {
 		body = f.Releases.SavedBlob(t.Job.GetModel(), [32]byte(id))
@@ -122,8 +122,8 @@ func (f *Fetcher) fetchKept(
 		if d.IsOnDisk() {
 			from = d.Disk
 		}
-		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) && len(body) <= smallCandidate &&
-			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 && f.Client.IsFar() {
+		if len(t.Candidates) > 1 && bytes.Equal(id, t.Candidates[0]) && len(body) <= smallCandidateBytes &&
+			len(f.Cache.FrozenTensors(t.Key.GetJob())) == 0 && f.Client.IsHighLatency() {
 			f.prefetchCandidates(ctx, t, job)
 		}
 	}
@@ -133,21 +133,21 @@ func (f *Fetcher) fetchKept(
 	}
 	// twice the size leaves room for the update
 	if diskspace.Check(f.Cache.dir, 2*uint64(len(body))) == nil && to != from {
-		to.Take(hex.EncodeToString(id), body, from)
+		to.LinkOrWrite(hex.EncodeToString(id), body, from)
 	}
 	// checked last, because a recall may come during the download
 	if err := f.Releases.RefuseRecalled([32]byte(id)); err != nil {
 		return nil, err
 	}
 	if isModel {
-		f.Cache.noteBase(t, body, job)
+		f.Cache.recordBase(t, body, job)
 	}
 	return body, nil
 }
 
-// catchUp makes a task's model from the one that the node trained from before. It returns nil if
+// fetchByDiffs makes a task's model from the one that the node trained from before. It returns nil if
 // the model must be fetched whole.
-func (f *Fetcher) catchUp(ctx context.Context, t *choirv1.Task) []byte {
+func (f *Fetcher) fetchByDiffs(ctx context.Context, t *choirv1.Task) []byte {
 	base := f.Cache.baseOf(t)
 	if len(base) != len(t.Model) {
 		return nil

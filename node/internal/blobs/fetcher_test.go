@@ -85,7 +85,7 @@ func (s *blobShelf) serve(r *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobSe
 func (s *blobShelf) want(t *testing.T, f *Fetcher, task *choirv1.Task, id []byte, requests string) {
 	t.Helper()
 	task.Key, s.asked = &choirv1.RoundKey{Job: "job"}, nil
-	body, err := f.fetchKept(t.Context(), task, id, s.job)
+	body, err := f.fetchCached(t.Context(), task, id, s.job)
 	if got := strings.Join(s.asked, " "); err != nil || got != requests ||
 		!bytes.Equal(body, s.blobs[[32]byte(id)]) {
 		t.Errorf("%d bytes by %q, want the blob by %q: %v", len(body), got, requests, err)
@@ -186,7 +186,7 @@ func TestSavedReleaseIsUsedAndRecalledOneRefused(t *testing.T) {
 		task := &choirv1.Task{Model: s.put([]byte("served"))}
 		s.want(t, f, task, task.Model, "")
 		task.Model = s.put([]byte("recalled"))
-		_, err := f.fetchKept(t.Context(), task, task.Model, nil)
+		_, err := f.fetchCached(t.Context(), task, task.Model, nil)
 		nodetest.WantError(t, err, "it was recalled")
 	})
 }

@@ -32,7 +32,7 @@ func AccountKey(job *choirv1.JobSpec) string {
 // log shows for a lost machine.
 func (b ledgerState) account(j Job) (a JobAccount, entered bool) {
 	a, entered = b.Jobs[AccountKey(j.Spec)]
-	if logged, ok := b.Estate.Logged[j.Spec.Name]; ok {
+	if logged, ok := b.Succession.Logged[j.Spec.Name]; ok {
 		a.Rounds, a.Days = max(a.Rounds, logged.Rounds), a.Days.Max(logged.Days)
 	}
 	return a, entered
@@ -43,12 +43,12 @@ func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 	entry.price, round.price = costs(j.Policy, j.Privacy)
 	a, entered := l.current().account(j)
 	runs, rounds := j.Declared.Runs(j.Spec) // in which one row can be
-	round.rest = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
+	round.remaining = round.price.times(max(int64(runs)*int64(rounds)-a.Rounds, 0))
 	if !entered {
-		round.rest = round.rest.add(entry.price)
+		round.remaining = round.remaining.add(entry.price)
 	}
 	round.days = protect.Window(j.Privacy, day)
-	entry.days, entry.rest = round.days, round.rest
+	entry.days, entry.remaining = round.days, round.remaining
 	return entry, round
 }
 
@@ -56,16 +56,16 @@ func (l *Ledger) charges(j Job, day dp.Day) (entry, round charge) {
 // by the calendar alone, however few rows its days have.
 func (l *Ledger) Admit(j Job, today dp.Day) error {
 	a, entered := l.current().account(j)
-	if err := l.current().mayJoin(j.Spec.Name, entered, j.Privacy); err != nil {
+	if err := l.current().checkJoinable(j.Spec.Name, entered, j.Privacy); err != nil {
 		return err
 	}
 	if !entered {
 		_, round := l.charges(j, today)
-		round.price = round.rest
+		round.price = round.remaining
 		if j.Privacy.Window > 0 && j.Spec.EveryMs > 0 { // only later days pay it all
 			round.days = dp.Window{From: round.days.To, To: round.days.To + 1}
 		}
-		return l.affords(round, j.Policy)
+		return l.checkAffordable(round, j.Policy)
 	}
 	if err := a.Enough(j.Privacy, j.Spec.MinimumExamples); err != nil && j.Privacy.Window == 0 {
 		return refusal.Public(reasons.TooFewCounted, err)
@@ -85,15 +85,15 @@ func (l *Ledger) Enter(
 	}
 	c, _ := l.charges(j, day)
 	if j.Privacy.Window > 0 { // Admit has not checked these days
-		if l.current().Estate.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
+		if l.current().Succession.Logged[j.Spec.Name].Entry.Most(c.days) > 0 {
 			return a.Entry, false, errEnteredElsewhere
 		}
-		if err := l.affords(c, j.Policy); err != nil {
+		if err := l.checkAffordable(c, j.Policy); err != nil {
 			return a.Entry, false, err
 		}
 		entries, rounds := l.current().paidIn(j, c.days)
-		if entries > 0 && !j.within(entries+1, rounds) {
-			return a.Entry, false, refusal.Public(reasons.StatisticsOverBudget, untilDaysLeave)
+		if entries > 0 && !j.withinEpsilon(entries+1, rounds) {
+			return a.Entry, false, refusal.Public(reasons.StatisticsOverBudget, windowHint)
 		}
 		a.Entered = a.Entered.Add(c.days, 1)
 	}
@@ -105,7 +105,7 @@ func (l *Ledger) Enter(
 	return a.Entry, err == nil, err
 }
 
-const untilDaysLeave = "it goes on when those days have left the window"
+const windowHint = "it goes on when those days have left the window"
 
 // CheckRound refuses a further round on a day, if it would pass the owner's epsilon or the job's. A
 // job without a window that the node has not begun is left to Admit.
@@ -116,16 +116,16 @@ func (l *Ledger) CheckRound(j Job, day dp.Day) error {
 		return nil
 	}
 	_, c := l.charges(j, day)
-	if err := l.affords(c, j.Policy); err != nil {
+	if err := l.checkAffordable(c, j.Policy); err != nil {
 		return err
 	}
-	entries, paid, cure := int64(1), a.Rounds, "a new job needs a new name"
+	entries, paid, hint := int64(1), a.Rounds, "a new job needs a new name"
 	if p.Window > 0 {
 		entries, paid = l.current().paidIn(j, c.days)
-		cure = untilDaysLeave
+		hint = windowHint
 	}
-	if !j.within(max(entries, 1), paid+1) {
-		return refusal.Public(reasons.RoundOverBudget, paid, cure)
+	if !j.withinEpsilon(max(entries, 1), paid+1) {
+		return refusal.Public(reasons.RoundOverBudget, paid, hint)
 	}
 	return nil
 }
@@ -150,6 +150,6 @@ func (l *Ledger) HasEntered(job string) bool {
 			return true
 		}
 	}
-	_, logged := s.Estate.Logged[job]
+	_, logged := s.Succession.Logged[job]
 	return logged
 }

@@ -30,15 +30,15 @@ type Ledger struct {
 	// SentPlain returns the latest jobs to which the node has sent updates without noise. It may be
 	// nil.
 	SentPlain func() []string
-	// Answered returns those of them that are queries. It may be nil.
-	Answered func() []string
+	// AnsweredQueries returns those of them that are queries. It may be nil.
+	AnsweredQueries func() []string
 
-	file     sealedfile.Mirrored
-	estate   sealedfile.Mirrored // see estateFile
-	write    func(state any) error
-	changing sync.Mutex // held from reading the state until the next one is saved
-	mu       sync.Mutex // guards state
-	state    ledgerState
+	file           sealedfile.Mirrored
+	successionCopy sealedfile.Mirrored // see successionFile
+	write          func(state any) error
+	changing       sync.Mutex // held from reading the state until the next one is saved
+	mu             sync.Mutex // guards state
+	state          ledgerState
 }
 
 // ledgerState is the contents of the file.
@@ -50,23 +50,23 @@ type ledgerState struct {
 	Days       dp.Account            `json:"days,omitzero"`
 	HonestDays dp.Account            `json:"honest_days,omitzero"`
 	Jobs       map[string]JobAccount `json:"jobs"` // by AccountKey
-	// jobs without protection that the journal may forget; see queryMark
-	Unprotected []string `json:"unprotected,omitempty"`
-	Estate      Estate   `json:"estate,omitzero"`
+	// jobs without protection that the journal may forget; see queryPrefix
+	Unprotected []string        `json:"unprotected,omitempty"`
+	Succession  SuccessionState `json:"estate,omitzero"`
 }
 
 func (b ledgerState) totals() totals {
 	t := totals{b.Days, b.HonestDays}
-	t.alone.Base, t.honest.Base = b.Spent, cmp.Or(b.Honest, b.Spent)
+	t.worstCase.Base, t.honestPeers.Base = b.Spent, cmp.Or(b.Honest, b.Spent)
 	return t
 }
 
 // with returns the state with other totals.
 func (b ledgerState) with(t totals) ledgerState {
-	if b.Spent, b.Honest = t.alone.Base, t.honest.Base; b.Honest == b.Spent {
+	if b.Spent, b.Honest = t.worstCase.Base, t.honestPeers.Base; b.Honest == b.Spent {
 		b.Honest = dp.Price{}
 	}
-	b.Days, b.HonestDays = t.alone, t.honest
+	b.Days, b.HonestDays = t.worstCase, t.honestPeers
 	b.Days.Base, b.HonestDays.Base = dp.Price{}, dp.Price{}
 	return b
 }
@@ -81,15 +81,15 @@ func (l *Ledger) current() ledgerState {
 	return l.state
 }
 
-// affords refuses a charge that would take the rows of some day past the policy's epsilon.
-func (l *Ledger) affords(c charge, p policy.Rules) error {
-	if err := l.current().mayPay(c.days); err != nil {
+// checkAffordable refuses a charge that would take the rows of some day past the policy's epsilon.
+func (l *Ledger) checkAffordable(c charge, p policy.Rules) error {
+	if err := l.current().checkPayable(c.days); err != nil {
 		return err
 	}
 	t := l.current().totals().begin(c)
-	all, price := t.alone, c.price.alone
+	all, price := t.worstCase, c.price.worstCase
 	if p.TrustsPeers() {
-		all, price = t.honest, c.price.honest
+		all, price = t.honestPeers, c.price.honestPeers
 	}
 	if p.Epsilon == 0 || all.Affords(c.days, price, dp.Budget(p.Epsilon, p.DeltaOrDefault())) {
 		return nil
@@ -108,7 +108,7 @@ func (l *Ledger) pay(c charge, key string, a JobAccount) error {
 		next.Jobs, next.Unprotected = map[string]JobAccount{}, l.unprotected()
 		maps.Copy(next.Jobs, old.Jobs)
 		next.Jobs[key] = a
-		return next, old.mayPay(c.days) // a restore or a retirement may have come during the training
+		return next, old.checkPayable(c.days) // a restore or a retirement may have come during the training
 	})
 }
 
@@ -120,7 +120,7 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 	if err != nil {
 		return err
 	}
-	next.Estate.Serial++
+	next.Succession.Serial++
 	if err := l.write(next); err != nil {
 		return fmt.Errorf("privacy ledger: %w", err)
 	}
@@ -130,9 +130,9 @@ func (l *Ledger) save(edit func(ledgerState) (ledgerState, error)) error {
 	return nil
 }
 
-// mayPay refuses days that count as spent, and all days once the node has retired.
-func (b ledgerState) mayPay(days dp.Window) error {
-	if text, public := b.Estate.Refuses(days); text != "" {
+// checkPayable refuses days that count as spent, and all days once the node has retired.
+func (b ledgerState) checkPayable(days dp.Window) error {
+	if text, public := b.Succession.RefusalReason(days); text != "" {
 		return &refusal.Error{Text: text, Public: public}
 	}
 	return nil
@@ -141,42 +141,42 @@ func (b ledgerState) mayPay(days dp.Window) error {
 // errEnteredElsewhere refuses to draw a job's noised statistics a second time.
 var errEnteredElsewhere = refusal.Public(reasons.EnteredElsewhere)
 
-// mayJoin refuses a job whatever its days. A job with a window may still find days without a hold.
-func (b ledgerState) mayJoin(job string, entered bool, p fedavg.Privacy) error {
+// checkJoinable refuses a job whatever its days. A job with a window may still find days without a hold.
+func (b ledgerState) checkJoinable(job string, entered bool, p fedavg.Privacy) error {
 	switch {
-	case p.Window > 0 && b.Estate.Successor == "":
+	case p.Window > 0 && b.Succession.Successor == "":
 		return nil
-	case !entered && slices.Contains(b.Estate.Entered, job):
+	case !entered && slices.Contains(b.Succession.Entered, job):
 		return errEnteredElsewhere
 	}
-	return b.mayPay(dp.Window{})
+	return b.checkPayable(dp.Window{})
 }
 
 // Read returns the whole ledger. The caller must not change its maps and slices.
-func (l *Ledger) Read() Portable { return l.portable(l.current()) }
+func (l *Ledger) Read() Snapshot { return l.snapshot(l.current()) }
 
 // Change saves what edit makes of the whole ledger, unless it fails. No charge comes in between.
-func (l *Ledger) Change(edit func(*Portable) error) error {
+func (l *Ledger) Change(edit func(*Snapshot) error) error {
 	return l.save(func(old ledgerState) (ledgerState, error) {
-		p := l.portable(old)
+		p := l.snapshot(old)
 		err := edit(&p)
 		next := old.with(totals{p.Alone, p.Honest})
-		next.Jobs, next.Unprotected, next.Estate = p.Jobs, p.Unprotected, p.Estate
+		next.Jobs, next.Unprotected, next.Succession = p.Jobs, p.Unprotected, p.Succession
 		if err != nil {
 			return next, err
 		}
-		return next, l.saveEstate(next)
+		return next, l.saveSuccessionFile(next)
 	})
 }
 
-func (l *Ledger) portable(s ledgerState) Portable {
+func (l *Ledger) snapshot(s ledgerState) Snapshot {
 	t := s.totals()
-	return Portable{Alone: t.alone, Honest: t.honest, Jobs: s.Jobs, Unprotected: l.unprotected(),
-		Estate: s.Estate}
+	return Snapshot{Alone: t.worstCase, Honest: t.honestPeers, Jobs: s.Jobs, Unprotected: l.unprotected(),
+		Succession: s.Succession}
 }
 
 // ProtectsRows reports whether the node's rows were in a private job, here or before a restore.
 func (l *Ledger) ProtectsRows() bool {
 	s := l.current()
-	return len(s.Jobs)+len(s.Days.Daily) > 0 || s.Spent != dp.Price{} || s.Estate.Guards()
+	return len(s.Jobs)+len(s.Days.Daily) > 0 || s.Spent != dp.Price{} || s.Succession.HasProtectedRows()
 }

@@ -52,20 +52,20 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 		return nil
 	}
 	t := b.totals()
-	s := &Spent{Epsilon: min(t.alone.Epsilon(p.DeltaOrDefault()), math.MaxFloat32),
+	s := &Spent{Epsilon: min(t.worstCase.Epsilon(p.DeltaOrDefault()), math.MaxFloat32),
 		Delta: p.DeltaOrDefault(),
 		Jobs:  b.countJobs(), Policy: policy.Policy(p)}
 	for _, name := range l.unprotected() {
-		if strings.HasPrefix(name, queryMark) {
+		if strings.HasPrefix(name, queryPrefix) {
 			s.Queries++
 		} else {
 			s.Unprotected++
 		}
 	}
-	if honest := min(t.honest.Epsilon(p.DeltaOrDefault()), math.MaxFloat32); honest < s.Epsilon {
+	if honest := min(t.honestPeers.Epsilon(p.DeltaOrDefault()), math.MaxFloat32); honest < s.Epsilon {
 		s.HonestPeers = honest
 	}
-	for _, period := range t.alone.Periods(p.DeltaOrDefault()) {
+	for _, period := range t.worstCase.Periods(p.DeltaOrDefault()) {
 		if s.Days == nil {
 			s.Days = &SpentDays{NewRows: min(b.Spent.Epsilon(p.DeltaOrDefault()), math.MaxFloat32)}
 		}
@@ -82,7 +82,7 @@ func (l *Ledger) Spent(p policy.Rules) *Spent {
 
 // countJobs includes the jobs that only the log knows of.
 func (b ledgerState) countJobs() int {
-	names := slices.Clone(b.Estate.Entered)
+	names := slices.Clone(b.Succession.Entered)
 	for key := range b.Jobs {
 		name, _, _ := strings.Cut(key, " ") // see AccountKey
 		names = append(names, name)
@@ -90,20 +90,20 @@ func (b ledgerState) countJobs() int {
 	return len(union(names, nil))
 }
 
-// queryMark precedes the name of a query among the unprotected jobs. No job's name has a blank.
-const queryMark = "query "
+// queryPrefix precedes the name of a query among the unprotected jobs. No job's name has a blank.
+const queryPrefix = "query "
 
 // unprotected returns the jobs to which the node has sent updates without noise.
 func (l *Ledger) unprotected() []string {
 	jobs := slices.Clone(l.current().Unprotected)
 	if l != nil && l.SentPlain != nil {
 		sent, queries := l.SentPlain(), []string(nil)
-		if l.Answered != nil {
-			queries = l.Answered()
+		if l.AnsweredQueries != nil {
+			queries = l.AnsweredQueries()
 		}
 		for _, job := range sent {
 			if slices.Contains(queries, job) {
-				job = queryMark + job
+				job = queryPrefix + job
 			}
 			if !slices.Contains(jobs, job) {
 				jobs = append(jobs, job)

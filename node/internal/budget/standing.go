@@ -26,7 +26,7 @@ type Held struct {
 
 // Standing returns nil if there is nothing to tell.
 func (k *Succession) Standing() *Standing {
-	e := k.Read().Estate
+	e := k.Read().Succession
 	if e.Successor == "" && len(e.Holds)+len(e.Lifted) == 0 {
 		return nil
 	}

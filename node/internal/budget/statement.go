@@ -19,7 +19,7 @@ type statement struct {
 	Key     []byte   `json:"key"`
 	Day     dp.Day   `json:"day"`
 	Guarded bool     `json:"guarded"` // the node had a policy, or rows that were in a private job
-	Ledger  Portable `json:"books"`
+	Ledger  Snapshot `json:"books"`
 
 	final *audit.Succeeded // its signature is not checked yet
 }
@@ -34,7 +34,7 @@ func (s statement) encode(cluster string, key ed25519.PrivateKey) ([]byte, error
 		return nil, err
 	}
 	var final []byte
-	if e := s.Ledger.Estate; e.Successor != "" {
+	if e := s.Ledger.Succession; e.Successor != "" {
 		r := &audit.Succeeded{TimeMS: e.RetiredMS, Ledger: sha256.Sum256(body),
 			Succession: audit.Succession{Node: e.Successor, From: s.Node, Basis: audit.BasisFinal}}
 		r.Sign(cluster, key)
@@ -72,15 +72,15 @@ func decodeClaim(b []byte) *audit.Succeeded {
 }
 
 // checkFinal refuses a statement unless its node has retired in favour of an heir.
-func (s statement) checkFinal(cluster, heir string) error {
+func (s statement) checkFinal(cluster, successor string) error {
 	switch {
 	case s.final == nil:
 		return errors.New("it is not final: choir node retire on the old machine writes one")
 	case !s.final.SignedBy(cluster, s.Key):
 		return fmt.Errorf("node %.64q has not signed it in this federation", s.Node)
-	case s.final.Node != heir:
+	case s.final.Node != successor:
 		return fmt.Errorf("node %.64q has passed its ledger to %.64q, and this is node %s", s.Node,
-			s.final.Node, heir)
+			s.final.Node, successor)
 	}
 	return nil
 }

@@ -21,9 +21,9 @@ type Succession struct {
 	Policy        bool // the owner's policy demands privacy
 	Now           func() time.Time
 
-	Read func() Portable
+	Read func() Snapshot
 	// Change saves what edit makes of the ledger, unless it fails. No charge comes in between.
-	Change func(edit func(*Portable) error) error
+	Change func(edit func(*Snapshot) error) error
 	Wake   chan struct{} // of capacity 1: there is a new claim; nil if the node does not run
 }
 
@@ -32,20 +32,20 @@ func (k *Succession) public() []byte { return k.Key.Public().(ed25519.PublicKey)
 // Export returns the ledger for a backup. After Retire it is the final ledger.
 func (k *Succession) Export() ([]byte, error) {
 	b := k.Read()
-	return statement{Node: k.Node, Key: k.public(), Day: dp.DayOf(k.Now()), Guarded: k.guarded(b),
+	return statement{Node: k.Node, Key: k.public(), Day: dp.DayOf(k.Now()), Guarded: k.isProtected(b),
 		Ledger: b}.encode(k.Cluster, k.Key)
 }
 
-// guarded reports whether the node has a policy, or rows that were in a private job.
-func (k *Succession) guarded(b Portable) bool {
-	return k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} || b.Estate.Guards()
+// isProtected reports whether the node has a policy, or rows that were in a private job.
+func (k *Succession) isProtected(b Snapshot) bool {
+	return k.Policy || len(b.Jobs) > 0 || b.Alone.Most() != dp.Price{} || b.Succession.HasProtectedRows()
 }
 
 // Retire ends the node's part in private jobs for ever, and returns its final ledger. A second
 // call returns that again.
 func (k *Succession) Retire(successor string) ([]byte, error) {
-	err := k.Change(func(b *Portable) error {
-		switch e := &b.Estate; {
+	err := k.Change(func(b *Snapshot) error {
+		switch e := &b.Succession; {
 		case successor == "" || successor == k.Node:
 			return errors.New("its successor needs a name of its own")
 		case e.loss() != nil: // its successor would take an empty ledger for the final one
@@ -64,11 +64,11 @@ func (k *Succession) Retire(successor string) ([]byte, error) {
 	return k.Export()
 }
 
-// MayKeep says why the rows cannot stay for a later node, or returns nil.
-func (k *Succession) MayKeep() error {
-	if heir := k.Read().Estate.Successor; heir != "" {
+// CheckKeep says why the rows cannot stay for a later node, or returns nil.
+func (k *Succession) CheckKeep() error {
+	if successor := k.Read().Succession.Successor; successor != "" {
 		return fmt.Errorf("this node has passed the privacy budget of its rows to %s; move the rows "+
-			"there by choir data backup, and then leave without --keep-rows", heir)
+			"there by choir data backup, and then leave without --keep-rows", successor)
 	}
 	return nil
 }
@@ -76,14 +76,14 @@ func (k *Succession) MayKeep() error {
 // Keep leaves the ledger to the next node in this directory, which will succeed this one. This node
 // pays for nothing afterwards.
 func (k *Succession) Keep() error {
-	return k.Change(func(b *Portable) error {
-		e := &b.Estate
+	return k.Change(func(b *Snapshot) error {
+		e := &b.Succession
 		e.Holds = slices.Clone(e.Holds)
 		for i := range e.Holds { // a claim names its heir, so the next node makes its own
 			e.Holds[i].Claim, e.Holds[i].Refused = nil, ""
 		}
-		own := find(e.Holds, k.public()) // if there is one, the ledger may be an older copy
-		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.guarded(*b),
+		own := findHold(e.Holds, k.public()) // if there is one, the ledger may be an older copy
+		e.hold(Hold{Node: k.Node, Key: k.public(), Until: dp.DayOf(k.Now()), Quiet: !k.isProtected(*b),
 			Kept: own < 0 || e.Holds[own].Kept})
 		return nil
 	})
@@ -97,7 +97,7 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 			return fmt.Errorf("the backup's privacy ledger: %w", err)
 		}
 	}
-	return k.change(func(b *Portable) error {
+	return k.change(func(b *Snapshot) error {
 		h := Hold{Node: s.Node, Key: s.Key, Until: max(s.Day, dp.DayOf(k.Now())),
 			Quiet: !s.Guarded && !k.Policy}
 		switch {
@@ -105,7 +105,7 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 			if b.covers(s.Ledger) {
 				return nil
 			}
-			was, e := s.Ledger.Estate, &b.Estate
+			was, e := s.Ledger.Succession, &b.Succession
 			e.Serial, e.Successor = max(e.Serial, was.Serial), cmp.Or(e.Successor, was.Successor)
 			e.RetiredMS, e.Lifted = cmp.Or(e.RetiredMS, was.RetiredMS), slices.Concat(e.Lifted, was.Lifted)
 		case s.final != nil:
@@ -116,30 +116,30 @@ func (k *Succession) Inherit(exported []byte) (err error) {
 			}
 		}
 		k.takeOver(b, s.Ledger)
-		b.Estate.hold(h)
+		b.Succession.hold(h)
 		return nil
 	})
 }
 
 // takeOver raises the ledger to another node's, and takes over its open holds.
-func (k *Succession) takeOver(b *Portable, theirs Portable) {
-	b.raise(theirs)
-	for _, h := range theirs.Estate.Foreign {
-		b.Estate.Foreign = append(without(b.Estate.Foreign, h.Key), h)
+func (k *Succession) takeOver(b *Snapshot, theirs Snapshot) {
+	b.mergeMax(theirs)
+	for _, h := range theirs.Succession.Foreign {
+		b.Succession.Foreign = append(withoutHold(b.Succession.Foreign, h.Key), h)
 	}
-	for _, h := range theirs.Estate.Holds {
+	for _, h := range theirs.Succession.Holds {
 		if !bytes.Equal(h.Key, k.public()) {
-			b.Estate.hold(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Quiet: h.Quiet && !k.Policy})
+			b.Succession.hold(Hold{Node: h.Node, Key: h.Key, Until: h.Until, Quiet: h.Quiet && !k.Policy})
 		}
 	}
 }
 
 // claim notes what to ask of the coordinators about the hold of a key, if there is one.
-func (k *Succession) claim(b *Portable, key []byte, r *audit.Succeeded) {
-	if i := find(b.Estate.Holds, key); i >= 0 {
-		h := b.Estate.Holds[i]
+func (k *Succession) claim(b *Snapshot, key []byte, r *audit.Succeeded) {
+	if i := findHold(b.Succession.Holds, key); i >= 0 {
+		h := b.Succession.Holds[i]
 		h.Claim, h.Refused = audit.Encode(r), ""
-		b.Estate.put(h)
+		b.Succession.put(h)
 	}
 }
 
@@ -150,11 +150,11 @@ func (k *Succession) TakeFinal(final []byte) error {
 		err = s.checkFinal(k.Cluster, k.Node)
 	}
 	if err == nil {
-		err = k.change(func(b *Portable) error {
+		err = k.change(func(b *Snapshot) error {
 			key := s.Key
-			if find(b.Estate.Holds, key) < 0 && find(b.Estate.Lifted, key) < 0 {
+			if findHold(b.Succession.Holds, key) < 0 && findHold(b.Succession.Lifted, key) < 0 {
 				key = nil
-				if find(b.Estate.Holds, nil) < 0 { // of a backup that names no node
+				if findHold(b.Succession.Holds, nil) < 0 { // of a backup that names no node
 					return fmt.Errorf("no backup by its key, of a node %.64q, was restored here", s.Node)
 				}
 			}
@@ -172,10 +172,10 @@ func (k *Succession) TakeFinal(final []byte) error {
 // TrustLog lets the audit log say what the restored rows have spent. from names the node of a
 // backup that does not say; otherwise it may be empty, for all holds.
 func (k *Succession) TrustLog(from string) error {
-	return k.change(func(b *Portable) error {
-		holds := b.Estate.Holds
+	return k.change(func(b *Snapshot) error {
+		holds := b.Succession.Holds
 		named := slices.ContainsFunc(holds, func(h Hold) bool { return h.Node == from })
-		unknown := find(holds, nil) >= 0
+		unknown := findHold(holds, nil) >= 0
 		switch {
 		case from == "" && unknown:
 			return errors.New("the backup does not say which node made it; name that node with --from")
@@ -195,7 +195,7 @@ func (k *Succession) TrustLog(from string) error {
 }
 
 // change is Change for edits that may leave a claim.
-func (k *Succession) change(edit func(*Portable) error) error {
+func (k *Succession) change(edit func(*Snapshot) error) error {
 	err := k.Change(edit)
 	select {
 	case k.Wake <- struct{}{}:

@@ -14,11 +14,11 @@ import (
 )
 
 // successionOf returns a node with a new key that uses some ledger.
-func successionOf(name string, b *Portable) *Succession {
+func successionOf(name string, b *Snapshot) *Succession {
 	_, key, _ := ed25519.GenerateKey(nil)
 	return &Succession{Node: name, Key: key, Now: func() time.Time { return time.Unix(1e9, 0) },
-		Read:   func() Portable { return *b },
-		Change: func(edit func(*Portable) error) error { return edit(b) }}
+		Read:   func() Snapshot { return *b },
+		Change: func(edit func(*Snapshot) error) error { return edit(b) }}
 }
 
 func TestKeptRowsWaitForTheCoordinators(t *testing.T) {
@@ -33,10 +33,10 @@ func TestKeptRowsWaitForTheCoordinators(t *testing.T) {
 		{"another federation", codes.NotFound, false, true},
 		{"the ledger was older than a backup", codes.OK, true, false},
 	} {
-		b := &Portable{Alone: dp.Account{Base: dp.Gaussian(2, 1)}}
+		b := &Snapshot{Alone: dp.Account{Base: dp.Gaussian(2, 1)}}
 		old, spent := successionOf("old", b), b.Alone.Most()
 		if c.older {
-			b.Estate.hold(Hold{Node: "old", Key: old.public()})
+			b.Succession.hold(Hold{Node: "old", Key: old.public()})
 		}
 		if err := old.Keep(); err != nil {
 			t.Fatal(err)
@@ -49,7 +49,7 @@ func TestKeptRowsWaitForTheCoordinators(t *testing.T) {
 					}
 					return &choirv1.SucceedReply{Spent: []byte("{}")}, nil
 				})
-			refusal, _ := b.Estate.Refuses(dp.Window{})
+			refusal, _ := b.Succession.RefusalReason(dp.Window{})
 			if err != nil || (refusal == "") != (c.free && k != old) || b.Alone.Most() != spent {
 				t.Errorf("%s, node %s: %v, refusal %q, epsilon %v", c.what, k.Node, err, refusal,
 					b.Alone.Epsilon(1e-5))

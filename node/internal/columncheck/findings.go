@@ -26,10 +26,10 @@ type Findings struct {
 
 // Lines words the findings for the node's owner, with their cures.
 func (f Findings) Lines() (lines []string) {
-	for _, odd := range f.Odd[:min(len(f.Odd), schemafit.MostNamed)] {
+	for _, outlier := range f.Odd[:min(len(f.Odd), schemafit.MostNamed)] {
 		line := fmt.Sprintf("column %s of table %s does not fit job %s: %s; if they are in "+
 			"another unit, such as cents, remove their imports with choir data delete, and "+
-			"import them converted", odd.Column, f.Table, f.Job, odd.How)
+			"import them converted", outlier.Column, f.Table, f.Job, outlier.How)
 		if f.Told {
 			line += "; coordinators are told this"
 		}
@@ -45,7 +45,7 @@ func (f Findings) Lines() (lines []string) {
 }
 
 // inspect reads a table once.
-func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings, error) {
+func (j *trackedJob) inspect(ctx context.Context, rows *store.Snapshot) (Findings, error) {
 	type watched struct {
 		validate.UnitCheck
 		name  string
@@ -63,8 +63,8 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 	}
 	f := Findings{Job: j.Job, Table: table.Name,
 		Rows: int64(rows.Count(store.Train) + rows.Count(store.Validation))}
-	left, arrived := newLeftOut(table, j.schema), int64(0)
-	if len(numbers)+len(left.differing) == 0 {
+	left, arrived := newExclusionCounter(table, j.schema), int64(0)
+	if len(numbers)+len(left.mismatches) == 0 {
 		return f, nil
 	}
 	seen := 0
@@ -78,7 +78,7 @@ func (j *followed) inspect(ctx context.Context, rows *store.Snapshot) (Findings,
 		}
 		arrived = m.Arrived
 		if m.Part != store.Held {
-			left.see(row)
+			left.add(row)
 		}
 		if seen++; seen%1024 == 0 {
 			return ctx.Err()

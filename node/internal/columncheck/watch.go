@@ -2,7 +2,7 @@
 // schema leaves out and what lies beyond its statistics, and finds numbers in another unit than the
 // federation's.
 //
-// CountLeftOut and Beyond make the counts that a review sums over all nodes. A Watch keeps the
+// CountExcluded and RangeCounter make the counts that a review sums over all nodes. A Watch keeps the
 // findings about the node's own rows, for its owner. Nothing here changes what a job learns from.
 package columncheck
 
@@ -40,58 +40,58 @@ type Job struct {
 // Watch follows the latest job of each model, and looks at its table again when that changes. It
 // saves what it knows of the jobs, and no value of the rows. It is safe for concurrent use.
 type Watch struct {
-	tables *store.Tables
-	hides  func() bool
-	log    *slog.Logger
-	file   sealedfile.File
+	tables        *store.Tables
+	rowsProtected func() bool
+	log           *slog.Logger
+	file          sealedfile.File
 
-	running atomic.Bool // Run reads the large tables
-	asked   atomic.Bool // somebody wants findings, so Run looks even if the node rests
+	running   atomic.Bool // Run reads the large tables
+	requested atomic.Bool // somebody wants findings, so Run looks even if the node rests
 
 	mu   sync.Mutex // guards the fields below, and each job's findings
-	jobs []*followed
+	jobs []*trackedJob
 	sent map[string][]int64 // by job: the node's sums, until the statistics arrive
 }
 
-// followed is a job with one version of its statistics.
-type followed struct {
+// trackedJob is a job with one version of its statistics.
+type trackedJob struct {
 	Job, Model string
 	Plain      bool
 	Digest     [32]byte // of the schema and the statistics
 	Schema     json.RawMessage
-	Usual      map[string]usual  `json:",omitempty"`
-	OddSince   map[string]uint32 `json:",omitempty"` // by column: the day on which it was found odd
-	Ended      time.Time         `json:",omitzero"`  // when the node heard of the job's end
+	Usual      map[string]typicalBounds `json:",omitempty"`
+	OddSince   map[string]uint32        `json:",omitempty"` // by column: the day on which it was found odd
+	Ended      time.Time                `json:",omitzero"`  // when the node heard of the job's end
 
 	schema *schemas.Schema
 	found  Findings
 
-	looking  sync.Mutex   // held while the table is read, before Watch.mu; guards the fields below
+	scanning sync.Mutex   // held while the table is read, before Watch.mu; guards the fields below
 	table    *store.Store // that was read, at a revision
 	revision uint64
 	next     time.Time // when it may be read again
 }
 
 const (
-	file = "columns"
-	// versions is how many statistics of a model are kept: after a lost trial earlier ones return.
-	versions = 3
-	mostJobs = 64
-	mostTold = 16
-	look     = 5 * time.Second
+	stateFile = "columns"
+	// maxVersions is how many statistics of a model are kept: after a lost trial earlier ones return.
+	maxVersions   = 3
+	maxJobs       = 64
+	maxReported   = 16
+	checkInterval = 5 * time.Second
 	// A table that changes all the time is read for at most one part in so many of the time.
-	restPerRead = 100
-	// smallTable is the most values that a round or a status waits for.
-	smallTable = 200_000
-	// afterEnd is how long a job is followed after its end, while people look at what it made.
-	afterEnd = 7 * 24 * time.Hour
+	idlePerScan = 100
+	// smallTableValues is the most values that a round or a status waits for.
+	smallTableValues = 200_000
+	// retentionAfterEnd is how long a job is followed after its end, while people look at what it made.
+	retentionAfterEnd = 7 * 24 * time.Hour
 )
 
 // Open reads the jobs that were followed. hides reports whether the node's rows are protected.
 func Open(
-	dir string, box *seal.Box, tables *store.Tables, hides func() bool, log *slog.Logger,
+	dir string, box *seal.Box, tables *store.Tables, rowsProtected func() bool, log *slog.Logger,
 ) *Watch {
-	w := &Watch{tables: tables, hides: hides, log: log, file: sealedfile.In(dir, file, box),
+	w := &Watch{tables: tables, rowsProtected: rowsProtected, log: log, file: sealedfile.In(dir, stateFile, box),
 		sent: map[string][]int64{}}
 	err := w.file.ReadJSON(&w.jobs)
 	for _, j := range w.jobs {
@@ -104,17 +104,17 @@ func Open(
 			"error", err)
 		w.jobs = nil
 		if errors.Is(err, seal.ErrSealed) && os.Remove(w.file.Path) == nil {
-			sealedfile.RecordRepair(dir, file, "removed; the node compares its columns in the next round")
+			sealedfile.RecordRepair(dir, stateFile, "removed; the node compares its columns in the next round")
 		}
 	}
 	return w
 }
 
-// Sent takes the node's sums of a statistics round, so that it can tell its rows from the others.
-func (w *Watch) Sent(job string, sums []int64) {
+// RecordSums takes the node's sums of a statistics round, so that it can tell its rows from the others.
+func (w *Watch) RecordSums(job string, sums []int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.sent) >= mostJobs {
+	if len(w.sent) >= maxJobs {
 		clear(w.sent)
 	}
 	w.sent[job] = slices.Clone(sums)
@@ -129,19 +129,19 @@ func (w *Watch) Follow(ctx context.Context, job Job, stats *schemas.Statistics) 
 }
 
 // follow returns the job if it is new.
-func (w *Watch) follow(job Job, stats *schemas.Statistics) *followed {
-	j := &followed{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
+func (w *Watch) follow(job Job, stats *schemas.Statistics) *trackedJob {
+	j := &trackedJob{Job: job.Name, Model: job.Model, Plain: !job.Masked && !job.Private,
 		Schema: job.Schema.Encode(), schema: job.Schema}
 	if stats != nil {
 		j.Digest = sha256.Sum256(slices.Concat(j.Schema, stats.Encode()))
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	at := slices.IndexFunc(w.jobs, func(old *followed) bool {
+	at := slices.IndexFunc(w.jobs, func(old *trackedJob) bool {
 		return old.Model == j.Model && (stats == nil && old.Job == j.Job ||
 			stats != nil && old.Digest == j.Digest)
 	})
-	last := slices.IndexFunc(w.jobs, func(old *followed) bool { return old.Job == j.Job })
+	last := slices.IndexFunc(w.jobs, func(old *trackedJob) bool { return old.Job == j.Job })
 	if last >= 0 {
 		j.Usual, j.found, j.OddSince = w.jobs[last].Usual, w.jobs[last].found, w.jobs[last].OddSince
 	}
@@ -157,15 +157,15 @@ func (w *Watch) follow(job Job, stats *schemas.Statistics) *followed {
 		j.Usual = w.jobs[at].Usual
 	case stats != nil:
 		own, _ := schemas.NewStatistics(stats.Schema(), w.sent[j.Job]) // nil if it has sent none
-		j.Usual = renewed(j.Usual, stats, own, job.Private)
+		j.Usual = updateBounds(j.Usual, stats, own, job.Private)
 		delete(w.sent, j.Job)
 	}
 	kept := map[string]int{}
-	w.jobs = slices.DeleteFunc(slices.Insert(w.jobs, 0, j), func(one *followed) bool {
+	w.jobs = slices.DeleteFunc(slices.Insert(w.jobs, 0, j), func(one *trackedJob) bool {
 		kept[one.Model]++
-		return kept[one.Model] > versions
+		return kept[one.Model] > maxVersions
 	})
-	w.jobs = w.jobs[:min(len(w.jobs), mostJobs)]
+	w.jobs = w.jobs[:min(len(w.jobs), maxJobs)]
 	w.save(j.Job)
 	return j
 }
@@ -205,22 +205,22 @@ func (w *Watch) End(job string) {
 }
 
 // latest returns the latest job of each model, by name, unless it has ended long ago.
-func (w *Watch) latest() (all []*followed) {
+func (w *Watch) latest() (all []*trackedJob) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, j := range w.jobs {
-		if !slices.ContainsFunc(all, func(later *followed) bool { return later.Model == j.Model }) {
+		if !slices.ContainsFunc(all, func(later *trackedJob) bool { return later.Model == j.Model }) {
 			all = append(all, j)
 		}
 	}
 	all = slices.DeleteFunc(all,
-		func(j *followed) bool { return !j.Ended.IsZero() && time.Since(j.Ended) > afterEnd })
-	slices.SortStableFunc(all, func(a, b *followed) int { return strings.Compare(a.Job, b.Job) })
+		func(j *trackedJob) bool { return !j.Ended.IsZero() && time.Since(j.Ended) > retentionAfterEnd })
+	slices.SortStableFunc(all, func(a, b *trackedJob) int { return strings.Compare(a.Job, b.Job) })
 	return all
 }
 
 // isSmall reports whether a job's table is read in a moment.
-func (w *Watch) isSmall(j *followed) bool {
+func (w *Watch) isSmall(j *trackedJob) bool {
 	table, err := w.tables.For(j.schema)
 	if err != nil {
 		return true
@@ -231,13 +231,13 @@ func (w *Watch) isSmall(j *followed) bool {
 	for _, part := range store.Parts() {
 		n += rows.Count(part)
 	}
-	return n == 0 || n <= smallTable/rows.Schema().Values()
+	return n == 0 || n <= smallTableValues/rows.Schema().Values()
 }
 
 // refresh reads a job's table if it has changed, and logs what is new.
-func (w *Watch) refresh(ctx context.Context, j *followed) {
-	j.looking.Lock()
-	defer j.looking.Unlock()
+func (w *Watch) refresh(ctx context.Context, j *trackedJob) {
+	j.scanning.Lock()
+	defer j.scanning.Unlock()
 	var found Findings
 	var today uint32
 	if table, err := w.tables.For(j.schema); err == nil {
@@ -249,7 +249,7 @@ func (w *Watch) refresh(ctx context.Context, j *followed) {
 		if rows.Schema() != nil && store.Misfit(rows.Schema(), j.schema) == "" {
 			found, err = j.inspect(ctx, rows)
 		}
-		j.table, j.next = table, time.Now().Add(restAfter(time.Since(began)))
+		j.table, j.next = table, time.Now().Add(delayAfterScan(time.Since(began)))
 		if err != nil { // the status names damage; after an erasure the next look succeeds
 			if ctx.Err() == nil && rows.Err() == nil {
 				j.revision = rows.Revision()
@@ -262,11 +262,11 @@ func (w *Watch) refresh(ctx context.Context, j *followed) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.logNews(j.found, found)
+	w.logChanges(j.found, found)
 	j.found = found
 	since := map[string]uint32{}
-	for _, odd := range found.Odd {
-		since[odd.Column] = cmp.Or(j.OddSince[odd.Column], today)
+	for _, outlier := range found.Odd {
+		since[outlier.Column] = cmp.Or(j.OddSince[outlier.Column], today)
 	}
 	if !maps.Equal(since, j.OddSince) {
 		j.OddSince = since
@@ -274,12 +274,12 @@ func (w *Watch) refresh(ctx context.Context, j *followed) {
 	}
 }
 
-// restAfter is 0 for a table that is read in a moment, so that its status is always up to date.
-func restAfter(read time.Duration) time.Duration {
-	return restPerRead * max(read-100*time.Millisecond, 0)
+// delayAfterScan is 0 for a table that is read in a moment, so that its status is always up to date.
+func delayAfterScan(read time.Duration) time.Duration {
+	return idlePerScan * max(read-100*time.Millisecond, 0)
 }
 
-func (w *Watch) logNews(before, now Findings) {
+func (w *Watch) logChanges(before, now Findings) {
 	if slices.Equal(before.Odd, now.Odd) && len(before.LeftOut) == len(now.LeftOut) {
 		return
 	}
@@ -292,17 +292,17 @@ func (w *Watch) logNews(before, now Findings) {
 }
 
 // Run keeps the findings up to date until ctx ends, except while the node rests.
-func (w *Watch) Run(ctx context.Context, rests func() bool) {
+func (w *Watch) Run(ctx context.Context, paused func() bool) {
 	w.running.Store(true)
 	defer w.running.Store(false)
 	for ctx.Err() == nil {
-		asked := w.asked.Swap(false)
+		asked := w.requested.Swap(false)
 		for _, j := range w.latest() {
-			if asked || !rests() {
+			if asked || !paused() {
 				w.refresh(ctx, j)
 			}
 		}
-		_ = pause.For(ctx, look) // ctx ends the loop
+		_ = pause.For(ctx, checkInterval) // ctx ends the loop
 	}
 }
 
@@ -311,7 +311,7 @@ func (w *Watch) Run(ctx context.Context, rests func() bool) {
 func (w *Watch) Findings(ctx context.Context) []Findings {
 	for _, j := range w.latest() {
 		if w.running.Load() && !w.isSmall(j) {
-			w.asked.Store(true)
+			w.requested.Store(true)
 		} else {
 			w.refresh(ctx, j)
 		}
@@ -325,30 +325,30 @@ func (w *Watch) known() (all []Findings) {
 		f := j.found
 		w.mu.Unlock()
 		if len(f.Odd)+len(f.LeftOut) > 0 {
-			f.Told = len(f.Odd) > 0 && j.Plain && !w.hides()
+			f.Told = len(f.Odd) > 0 && j.Plain && !w.rowsProtected()
 			all = append(all, f)
 		}
 	}
 	return all
 }
 
-// Told returns what coordinators may hear. It reads no rows.
-func (w *Watch) Told() (all []*choirv1.OddColumn) {
+// Reportable returns what coordinators may hear. It reads no rows.
+func (w *Watch) Reportable() (all []*choirv1.OddColumn) {
 	for _, f := range w.known() {
-		for _, odd := range f.Odd {
-			if f.Told && len(all) < mostTold {
-				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: odd.Column, How: odd.How,
-					SinceDay: w.oddSince(f.Job, odd.Column)})
+		for _, outlier := range f.Odd {
+			if f.Told && len(all) < maxReported {
+				all = append(all, &choirv1.OddColumn{Job: f.Job, Column: outlier.Column, How: outlier.How,
+					SinceDay: w.outlierSince(f.Job, outlier.Column)})
 			}
 		}
 	}
 	return all
 }
 
-func (w *Watch) oddSince(job, column string) uint32 {
+func (w *Watch) outlierSince(job, column string) uint32 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if i := slices.IndexFunc(w.jobs, func(j *followed) bool { return j.Job == job }); i >= 0 {
+	if i := slices.IndexFunc(w.jobs, func(j *trackedJob) bool { return j.Job == job }); i >= 0 {
 		return w.jobs[i].OddSince[column]
 	}
 	return 0

@@ -31,7 +31,7 @@ type shop struct {
 }
 
 // named returns the shops that find their column odd, if all took part in the statistics.
-func named(r *rand.Rand, c source, inputs string, shops []shop) (odd []int) {
+func named(r *rand.Rand, c source, inputs string, shops []shop) (outlier []int) {
 	label := c
 	label.Name = "y"
 	schema := world{c, label}.schema(inputs)
@@ -45,18 +45,18 @@ func named(r *rand.Rand, c source, inputs string, shops []shop) (odd []int) {
 	}
 	stats := statisticsOf(schema, slices.Concat(rows...))
 	for i, own := range rows {
-		usual := usualSizes(stats, statisticsOf(schema, own), false)
+		usual := typicalMagnitudes(stats, statisticsOf(schema, own), false)
 		for k, column := range schema.Columns {
 			a := validate.UnitCheck{Typical: usual[column.Name]}
 			for _, row := range own {
 				a.Number(row[k])
 			}
 			if a.Check("") != nil {
-				odd = append(odd, i)
+				outlier = append(outlier, i)
 			}
 		}
 	}
-	return odd
+	return outlier
 }
 
 func TestWhoIsNamed(t *testing.T) {
@@ -65,9 +65,9 @@ func TestWhoIsNamed(t *testing.T) {
 	tail.LongTail = true
 	sound := slices.Repeat([]shop{{200, 1}}, 7)
 	for _, tt := range []struct {
-		name  string
-		shops []shop
-		odd   []int // once for the input, and once for the label
+		name    string
+		shops   []shop
+		outlier []int // once for the input, and once for the label
 	}{
 		{"cents", []shop{{1000, 1}, {400, 1}, {60, 100}}, []int{2, 2}},
 		{"cents beside one shop", []shop{{1400, 1}, {60, 100}}, []int{1, 1}},
@@ -85,8 +85,8 @@ func TestWhoIsNamed(t *testing.T) {
 		} {
 			for _, inputs := range allInputs {
 				got := named(rand.New(rand.NewPCG(3, 3)), c, inputs, tt.shops)
-				if !slices.Equal(got, tt.odd) {
-					t.Errorf("%s, %s, %s: shops %v, want %v", tt.name, c.Name, inputs, got, tt.odd)
+				if !slices.Equal(got, tt.outlier) {
+					t.Errorf("%s, %s, %s: shops %v, want %v", tt.name, c.Name, inputs, got, tt.outlier)
 				}
 			}
 		}
@@ -157,7 +157,7 @@ func TestNoiseNamesNobody(t *testing.T) {
 		for i := range sums {
 			sums[i] += int64(25 * r.NormFloat64() * (1 << 16))
 		}
-		usual := usualSizes(fedtest.Must(schemas.NoisedStatistics(schema, sums, 1500)), nil, true)
+		usual := typicalMagnitudes(fedtest.Must(schemas.NoisedStatistics(schema, sums, 1500)), nil, true)
 		for k, factor := range []float64{1, 1, 100} {
 			a := validate.UnitCheck{Typical: usual[w[min(k, 1)].Name]}
 			for _, row := range rows[:100] {
@@ -198,20 +198,20 @@ func TestAShopInCents(t *testing.T) {
 		stats := statisticsOf(schema, slices.Concat(own, others))
 
 		var log bytes.Buffer
-		hides := false
+		rowsProtected := false
 		open := func() *Watch {
-			return Open(dir, box, tables, func() bool { return hides },
+			return Open(dir, box, tables, func() bool { return rowsProtected },
 				slog.New(slog.NewTextHandler(&log, nil)))
 		}
 		w, job := open(), Job{Name: "daily", Model: "m", Schema: schema}
-		w.Sent(job.Name, schemas.Collect(schema, own))
+		w.RecordSums(job.Name, schemas.Collect(schema, own))
 		w.Follow(t.Context(), job, stats)
 		w.Follow(t.Context(), job, stats)
 		const how = "its numbers are about 100 times larger than in most of the federation's rows"
 		want := []Findings{{Job: "daily", Table: "baskets", Rows: 60, Told: true,
 			LeftOut: []schemafit.Column{{Name: "total", Values: 60}},
 			Odd:     []schemafit.Odd{{Column: "total", How: how}}}}
-		told := w.Told()
+		told := w.Reportable()
 		if len(told) != 1 || told[0].How != how || strings.Count(log.String(), how) != 1 {
 			t.Errorf("it tells %v, and logs %s", told, &log)
 		}
@@ -221,20 +221,20 @@ func TestAShopInCents(t *testing.T) {
 		}
 
 		for _, protected := range []Job{{Masked: true}, {Private: true}, {}} {
-			job.Masked, job.Private, hides = protected.Masked, protected.Private, protected == Job{}
+			job.Masked, job.Private, rowsProtected = protected.Masked, protected.Private, protected == Job{}
 			w.Follow(t.Context(), job, stats)
-			if got := w.Findings(t.Context()); len(got) != 1 || len(got[0].Odd) != 1 || w.Told() != nil {
-				t.Errorf("%+v: the owner sees %+v, and coordinators %v", protected, got, w.Told())
+			if got := w.Findings(t.Context()); len(got) != 1 || len(got[0].Odd) != 1 || w.Reportable() != nil {
+				t.Errorf("%+v: the owner sees %+v, and coordinators %v", protected, got, w.Reportable())
 			}
 		}
 
-		hides = false
+		rowsProtected = false
 		go w.Run(t.Context(), func() bool { return false })
 		fedtest.Must(table.Delete(table.List()[0].ID))
 		csv, _ = baskets(60, 1)
 		storetest.Import(t, table, store.Train, csv)
-		time.Sleep(2 * look)
-		if told := w.Told(); told != nil || w.Findings(t.Context()) != nil {
+		time.Sleep(2 * checkInterval)
+		if told := w.Reportable(); told != nil || w.Findings(t.Context()) != nil {
 			t.Errorf("after the correction it tells %v", told)
 		}
 	})
@@ -264,7 +264,7 @@ func TestLeftOut(t *testing.T) {
 	}
 	rows := table.Snapshot()
 	defer rows.Close()
-	if got, err := CountLeftOut(rows, job); err != nil || got.LeftOutRows != 2 ||
+	if got, err := CountExcluded(rows, job); err != nil || got.LeftOutRows != 2 ||
 		got.Columns[3].LeftOutRows != 2 || got.Columns[0].LeftOutValues != 1 {
 		t.Errorf("for the review: %+v, %v", got, err)
 	}
@@ -287,13 +287,13 @@ func TestOnlyTheBackgroundReadsALargeTable(t *testing.T) {
 		go w.Run(t.Context(), func() bool { return true })
 		time.Sleep(time.Second)
 		w.Follow(t.Context(), Job{Name: "daily", Schema: schema}, statisticsOf(schema, others))
-		if w.Told() != nil {
+		if w.Reportable() != nil {
 			t.Error("a round has read the table")
 		}
 		if w.Findings(t.Context()) != nil {
 			t.Error("the status has read the table")
 		}
-		time.Sleep(look)
+		time.Sleep(checkInterval)
 		if w.Findings(t.Context()) == nil {
 			t.Error("a resting node does not look when it is asked")
 		}

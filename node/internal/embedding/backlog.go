@@ -36,12 +36,12 @@ type Worker struct {
 	tables   *store.Tables
 	encoders Encoders
 	log      *slog.Logger
-	turn     chan struct{} // holds one element while a block is encoded, so that none is twice
+	sem      chan struct{} // holds one element while a block is encoded, so that none is twice
 }
 
 // New returns a worker for some tables.
 func New(tables *store.Tables, encoders Encoders, log *slog.Logger) *Worker {
-	return &Worker{tables: tables, encoders: encoders, log: log, turn: make(chan struct{}, 1)}
+	return &Worker{tables: tables, encoders: encoders, log: log, sem: make(chan struct{}, 1)}
 }
 
 // Want makes a table cache the vectors that a schema needs. It returns their encodings.
@@ -80,11 +80,11 @@ func IsWanted(table *store.Store, schema *schemas.Schema) bool {
 		func(e vectorcache.Encoding) bool { return !slices.ContainsFunc(cached, e.Same) })
 }
 
-// Small is the number of rows that a task encodes however long that takes.
-const Small = 2048
+// SmallBacklog is the number of rows that a task encodes however long that takes.
+const SmallBacklog = 2048
 
-// Left returns the number of rows that are still to be encoded for a schema.
-func Left(table *store.Store, schema *schemas.Schema) (rows int) {
+// Remaining returns the number of rows that are still to be encoded for a schema.
+func Remaining(table *store.Store, schema *schemas.Schema) (rows int) {
 	sn := table.Snapshot()
 	defer sn.Close()
 	for _, e := range needed(sn.Schema(), schema) {
@@ -94,13 +94,13 @@ func Left(table *store.Store, schema *schemas.Schema) (rows int) {
 	return rows
 }
 
-// ErrLong says that a backlog would take too long.
-var ErrLong = errors.New("too many texts are not encoded yet")
+// ErrBacklogTooLong says that a backlog would take too long.
+var ErrBacklogTooLong = errors.New("too many texts are not encoded yet")
 
-// Finish encodes what a schema needs of a table. It returns ErrLong as soon as its pace shows that
-// this takes longer than patience, unless only a Small backlog is left. What it has done stays.
+// Finish encodes what a schema needs of a table. It returns ErrBacklogTooLong as soon as its pace shows that
+// this takes longer than timeout, unless only a SmallBacklog is left. What it has done stays.
 func (w *Worker) Finish(
-	ctx context.Context, table *store.Store, schema *schemas.Schema, patience time.Duration,
+	ctx context.Context, table *store.Store, schema *schemas.Schema, timeout time.Duration,
 ) error {
 	wanted, err := Want(ctx, table, schema)
 	if err != nil {
@@ -111,14 +111,14 @@ func (w *Worker) Finish(
 			return err
 		}
 	}
-	start, all, done := time.Now(), Left(table, schema), 0
+	start, all, done := time.Now(), Remaining(table, schema), 0
 	for _, e := range wanted {
 		err := w.encodeTable(ctx, table, e, func(rows int) error {
 			done += rows
 			// The first rows also pay for loading the encoder.
-			if all-done > Small && done >= Small/8 &&
-				float64(time.Since(start))*float64(all)/float64(done) > float64(patience) {
-				return ErrLong
+			if all-done > SmallBacklog && done >= SmallBacklog/8 &&
+				float64(time.Since(start))*float64(all)/float64(done) > float64(timeout) {
+				return ErrBacklogTooLong
 			}
 			return nil
 		})
@@ -172,8 +172,8 @@ func (w *Worker) Encode(
 	ctx context.Context, sn *store.Snapshot, i int, rows *store.Batch, e vectorcache.Encoding,
 ) (vectorcache.Block, error) {
 	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
+	case w.sem <- struct{}{}:
+		defer func() { <-w.sem }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -17,29 +17,29 @@ import (
 )
 
 const (
-	lookEvery  = 5 * time.Second // for new rows and encodings
-	afterError = time.Minute
+	checkInterval = 5 * time.Second // for new rows and encodings
+	retryDelay    = time.Minute
 )
 
 // Run encodes the tables' texts while the schedule lets the node train, and drops the vectors of
 // encoders that the node has let go, until ctx ends.
 func (w *Worker) Run(ctx context.Context, when *schedule.Schedule) {
 	for ctx.Err() == nil {
-		wait := lookEvery
+		wait := checkInterval
 		tables, _ := w.tables.All() // the node's status names the others
 		for _, table := range tables {
-			err := w.tend(ctx, table, when)
+			err := w.syncTable(ctx, table, when)
 			if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrErased) &&
 				!errors.Is(err, schedule.ErrPaused) {
 				w.log.Warn("texts not encoded", "table", table.Schema().Name, "error", err)
-				wait = afterError
+				wait = retryDelay
 			}
 		}
 		_ = pause.For(ctx, wait) // ctx ends the loop
 	}
 }
 
-func (w *Worker) tend(ctx context.Context, table *store.Store, when *schedule.Schedule) error {
+func (w *Worker) syncTable(ctx context.Context, table *store.Store, when *schedule.Schedule) error {
 	err := table.ChangeEncodings(ctx, func(all []vectorcache.Encoding) []vectorcache.Encoding {
 		return slices.DeleteFunc(all, func(e vectorcache.Encoding) bool {
 			return !w.encoders.IsWanted(e.Digest) && !w.encoders.Have(e.Digest) ||
@@ -47,7 +47,7 @@ func (w *Worker) tend(ctx context.Context, table *store.Store, when *schedule.Sc
 		})
 	})
 	mayWork := func(int) error {
-		if when.Rests() != "" {
+		if when.PauseReason() != "" {
 			return schedule.ErrPaused
 		}
 		return nil

@@ -30,7 +30,7 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Deps are the collaborators of a Keeper.
+// Deps are the collaborators of a Cache.
 type Deps struct {
 	Copy func(context.Context, *transport.Copy) error
 	// Reserve counts an encoder's working memory against the node's, or refuses it. 0 bytes free it.
@@ -43,12 +43,12 @@ type Deps struct {
 	Log   *slog.Logger
 }
 
-// Keeper has a node's encoders. It is safe for concurrent use.
-type Keeper struct {
+// Cache has a node's encoders. It is safe for concurrent use.
+type Cache struct {
 	Deps
-	dir   string
-	notes partial.Dir   // has wantedFile
-	wake  chan struct{} // tells Run to look again; buffers one
+	dir      string
+	stateDir partial.Dir   // has wantedFile
+	wake     chan struct{} // tells Run to look again; buffers one
 
 	mu      sync.Mutex // guards the fields below, and those of the entries
 	wanted  map[Owner][]string
@@ -59,16 +59,16 @@ type Keeper struct {
 // entry is an encoder that is wanted, or has a file.
 type entry struct {
 	digest  string
-	loading sync.Mutex // held while the file is verified or mapped; taken before Keeper.mu
+	loading sync.Mutex // held while the file is verified or mapped; taken before Cache.mu
 
-	here     bool        // the file was whole when it got its name
-	verified os.FileInfo // of the file when its digest was last checked; nil if it was not
-	checked  time.Time   // when that was
-	scratch  int64       // bytes to encode one text; 0 before the first mapping
-	reserved bool
-	mapped   *mapping // nil while it is idle
-	used     time.Time
-	unwanted time.Time // since when nothing wants it; zero while something does
+	present       bool        // the file was whole when it got its name
+	verified      os.FileInfo // of the file when its digest was last checked; nil if it was not
+	checked       time.Time   // when that was
+	scratch       int64       // bytes to encode one text; 0 before the first mapping
+	reserved      bool
+	mapped        *mapping // nil while it is idle
+	used          time.Time
+	unwantedSince time.Time // since when nothing wants it; zero while something does
 
 	stop        context.CancelFunc // ends the download; nil without one
 	done, total int64              // bytes of the download
@@ -107,17 +107,17 @@ const (
 )
 
 // Open returns the keeper of the encoders in a node's directory. It reads none of them yet.
-func Open(dir string, box *seal.Box, deps Deps) *Keeper {
+func Open(dir string, box *seal.Box, deps Deps) *Cache {
 	dir = filepath.Join(dir, Dir)
-	k := &Keeper{Deps: deps, dir: dir, notes: partial.In(dir, box), wake: make(chan struct{}, 1),
+	k := &Cache{Deps: deps, dir: dir, stateDir: partial.In(dir, box), wake: make(chan struct{}, 1),
 		wanted: map[Owner][]string{}, entries: map[string]*entry{}, changed: make(chan struct{})}
-	for _, file := range k.notes.Files() {
+	for _, file := range k.stateDir.Files() {
 		if digest, part := strings.CutSuffix(file.Name(), partSuffix); isDigest(digest) {
 			e := k.entry(digest)
-			e.here = e.here || !part
+			e.present = e.present || !part
 		}
 	}
-	_ = json.Unmarshal(k.notes.Read(wantedFile), &k.wanted) // tasks and saved releases tell again
+	_ = json.Unmarshal(k.stateDir.Read(wantedFile), &k.wanted) // tasks and saved releases tell again
 	for _, digests := range k.wanted {
 		for _, digest := range digests {
 			k.entry(digest)
@@ -130,10 +130,10 @@ func isDigest(name string) bool {
 	return len(name) == 64 && strings.Trim(name, "0123456789abcdef") == ""
 }
 
-func (k *Keeper) path(e *entry) string { return filepath.Join(k.dir, e.digest) }
+func (k *Cache) path(e *entry) string { return filepath.Join(k.dir, e.digest) }
 
 // entry finds or adds an entry. k.mu must be held.
-func (k *Keeper) entry(digest string) *entry {
+func (k *Cache) entry(digest string) *entry {
 	if k.entries[digest] == nil {
 		k.entries[digest] = &entry{digest: digest}
 	}
@@ -141,7 +141,7 @@ func (k *Keeper) entry(digest string) *entry {
 }
 
 // Want says which encoders an owner needs from now on. Run fetches those that are missing.
-func (k *Keeper) Want(by Owner, digests ...string) {
+func (k *Cache) Want(by Owner, digests ...string) {
 	digests = slices.DeleteFunc(slices.Clone(digests), func(d string) bool { return !isDigest(d) })
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -153,36 +153,36 @@ func (k *Keeper) Want(by Owner, digests ...string) {
 		delete(k.wanted, by)
 	}
 	for _, digest := range digests {
-		k.entry(digest).unwanted = time.Time{}
+		k.entry(digest).unwantedSince = time.Time{}
 	}
 	if !isOffer(by) {
-		lasting := maps.Clone(k.wanted)
-		maps.DeleteFunc(lasting, func(o Owner, _ []string) bool { return isOffer(o) })
-		text, _ := json.Marshal(lasting) // strings always encode
-		k.notes.Write(wantedFile, 0, text)
+		persistent := maps.Clone(k.wanted)
+		maps.DeleteFunc(persistent, func(o Owner, _ []string) bool { return isOffer(o) })
+		text, _ := json.Marshal(persistent) // strings always encode
+		k.stateDir.Write(wantedFile, 0, text)
 	}
-	k.announce()
+	k.notify()
 }
 
 func isOffer(o Owner) bool { return strings.HasPrefix(string(o), offerPrefix) }
 
 // WantedBy returns the encoders that an owner needs. The caller must not change them.
-func (k *Keeper) WantedBy(o Owner) []string {
+func (k *Cache) WantedBy(o Owner) []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.wanted[o]
 }
 
 // Jobs returns the jobs that want an encoder.
-func (k *Keeper) Jobs() []string { return k.named(jobPrefix) }
+func (k *Cache) Jobs() []string { return k.namesWithPrefix(jobPrefix) }
 
 // Models returns the models whose releases want an encoder.
-func (k *Keeper) Models() []string { return k.named(releasePrefix) }
+func (k *Cache) Models() []string { return k.namesWithPrefix(releasePrefix) }
 
 // Offers returns the models whose offers want an encoder.
-func (k *Keeper) Offers() []string { return k.named(offerPrefix) }
+func (k *Cache) Offers() []string { return k.namesWithPrefix(offerPrefix) }
 
-func (k *Keeper) named(prefix string) (names []string) {
+func (k *Cache) namesWithPrefix(prefix string) (names []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for owner := range k.wanted {
@@ -194,7 +194,7 @@ func (k *Keeper) named(prefix string) (names []string) {
 }
 
 // owners returns who wants an encoder, sorted. k.mu must be held.
-func (k *Keeper) owners(digest string) (all []Owner) {
+func (k *Cache) owners(digest string) (all []Owner) {
 	for owner, digests := range k.wanted {
 		if slices.Contains(digests, digest) {
 			all = append(all, owner)
@@ -205,22 +205,22 @@ func (k *Keeper) owners(digest string) (all []Owner) {
 }
 
 // IsWanted reports whether a job or a release needs an encoder.
-func (k *Keeper) IsWanted(digest string) bool {
+func (k *Cache) IsWanted(digest string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return len(k.owners(digest)) > 0
 }
 
 // Have reports whether an encoder's file is here. Its next use may still find it damaged.
-func (k *Keeper) Have(digest string) bool {
+func (k *Cache) Have(digest string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.entries[digest] != nil && k.entries[digest].here
+	return k.entries[digest] != nil && k.entries[digest].present
 }
 
 // Changed returns a channel that is closed when an encoder comes, goes or fails to come, or when
 // another is wanted. A nil keeper never changes.
-func (k *Keeper) Changed() <-chan struct{} {
+func (k *Cache) Changed() <-chan struct{} {
 	if k == nil {
 		return nil
 	}
@@ -229,8 +229,8 @@ func (k *Keeper) Changed() <-chan struct{} {
 	return k.changed
 }
 
-// announce wakes all who wait for a change. k.mu must be held.
-func (k *Keeper) announce() {
+// notify wakes all who wait for a change. k.mu must be held.
+func (k *Cache) notify() {
 	close(k.changed)
 	k.changed = make(chan struct{})
 	select {
@@ -272,12 +272,12 @@ func (s Status) String() string {
 }
 
 // Status describes all encoders, sorted by digest.
-func (k *Keeper) Status() (all []Status) {
+func (k *Cache) Status() (all []Status) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, digest := range slices.Sorted(maps.Keys(k.entries)) {
 		e := k.entries[digest]
-		s := Status{Digest: digest, Bytes: e.total, Fetched: e.done, Ready: e.here,
+		s := Status{Digest: digest, Bytes: e.total, Fetched: e.done, Ready: e.present,
 			Mapped: e.mapped != nil, For: k.owners(digest)}
 		if info, err := os.Stat(k.path(e)); err == nil {
 			s.Bytes, s.Fetched = info.Size(), info.Size()

@@ -26,7 +26,7 @@ const question = "where is my parcel"
 
 // testKeeper is a keeper in virtual time, whose coordinator sends 1,000 bytes a second.
 type testKeeper struct {
-	*Keeper
+	*Cache
 	t      *testing.T
 	home   string
 	box    *seal.Box
@@ -56,7 +56,7 @@ func withKeeper(t *testing.T, test func(*testing.T, *testKeeper)) {
 }
 
 func (k *testKeeper) start() {
-	k.Keeper = Open(k.home, k.box, Deps{Copy: k.send, Reserve: k.count, Now: time.Now,
+	k.Cache = Open(k.home, k.box, Deps{Copy: k.send, Reserve: k.count, Now: time.Now,
 		Log: slog.New(slog.DiscardHandler)})
 	ctx, cancel := context.WithCancel(k.t.Context())
 	var wg sync.WaitGroup
@@ -69,7 +69,7 @@ func (k *testKeeper) start() {
 }
 
 func (k *testKeeper) send(ctx context.Context, c *transport.Copy) error {
-	for chunk := range slices.Chunk(k.file[c.Has:], 1000) {
+	for chunk := range slices.Chunk(k.file[c.Written:], 1000) {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -81,8 +81,8 @@ func (k *testKeeper) send(ctx context.Context, c *transport.Copy) error {
 			chunk = make([]byte, len(chunk))
 		}
 		k.guard.Unlock()
-		c.Has += int64(fedtest.Must(c.To.WriteAt(chunk, c.Has)))
-		if err := c.Progress(c.Has, int64(len(k.file))); err != nil {
+		c.Written += int64(fedtest.Must(c.To.WriteAt(chunk, c.Written)))
+		if err := c.Progress(c.Written, int64(len(k.file))); err != nil {
 			return err
 		}
 	}
@@ -138,21 +138,21 @@ func TestAnEncoderComesOnceAndGoes(t *testing.T) {
 		k.answers(1)
 		k.Want(Release("m"), k.digest)
 		k.Want(Job("a"))
-		k.pass(idleAfter - 2*lookEvery)
+		k.pass(idleTimeout - 2*checkInterval)
 		if !k.Status()[0].Mapped {
 			t.Error("the weights went early")
 		}
-		k.pass(2 * dropAfter)
+		k.pass(2 * unusedTTL)
 		if k.Check(k.digest) != nil || k.Status()[0].Mapped || k.reserved == 0 {
 			t.Errorf("an idle encoder is %+v, with %d bytes reserved", k.Status(), k.reserved)
 		}
 		k.answers(1)
 		k.Want(Release("m"))
-		k.pass(dropAfter - lookEvery)
+		k.pass(unusedTTL - checkInterval)
 		if !k.Have(k.digest) || k.reserved != 0 {
 			t.Errorf("an unwanted encoder is %+v, with %d bytes reserved", k.Status(), k.reserved)
 		}
-		k.pass(2 * lookEvery)
+		k.pass(2 * checkInterval)
 		if _, err := os.Stat(k.saved()); err == nil || k.Have(k.digest) {
 			t.Error("the file stays")
 		}
@@ -165,7 +165,7 @@ func TestADamagedFileIsFetchedAgain(t *testing.T) {
 		k.answers(1)
 
 		k.stop()
-		fedtest.Flip(t, k.saved())
+		fedtest.FlipBit(t, k.saved())
 		k.start()
 		k.answers(2)
 
@@ -173,11 +173,11 @@ func TestADamagedFileIsFetchedAgain(t *testing.T) {
 			return
 		}
 		was := fedtest.Must(os.Stat(k.saved())).ModTime()
-		fedtest.Flip(t, k.saved()) // as the disk would: unnoticed until the daily reading
+		fedtest.FlipBit(t, k.saved()) // as the disk would: unnoticed until the daily reading
 		if err := os.Chtimes(k.saved(), was, was); err != nil {
 			t.Fatal(err)
 		}
-		k.pass(verifyEvery + 2*lookEvery)
+		k.pass(verifyInterval + 2*checkInterval)
 		k.answers(3)
 
 		e, release, _ := k.Acquire(t.Context(), k.digest)

@@ -21,23 +21,23 @@ import (
 
 // Pauses after a download has failed. They double, since each try may cost the whole file.
 const (
-	firstPause = time.Second
-	lastPause  = time.Hour
+	minBackoff = time.Second
+	maxBackoff = time.Hour
 )
 
 // fetch downloads an encoder until it is here, or ctx ends.
-func (k *Keeper) fetch(ctx context.Context, e *entry) {
-	for wait := firstPause; ; wait = min(2*wait, lastPause) {
+func (k *Cache) fetch(ctx context.Context, e *entry) {
+	for wait := minBackoff; ; wait = min(2*wait, maxBackoff) {
 		info, err := k.download(ctx, e)
 		if err != nil && ctx.Err() != nil {
 			return
 		}
 		if diskspace.IsFull(err) {
-			err, wait = refusal.Because(err, reasons.EncoderDiskFull), min(wait, lookEvery)
+			err, wait = refusal.Because(err, reasons.EncoderDiskFull), min(wait, checkInterval)
 		}
 		k.mu.Lock()
-		e.here, e.verified, e.checked, e.failure = err == nil, info, k.Now(), err
-		k.announce()
+		e.present, e.verified, e.checked, e.failure = err == nil, info, k.Now(), err
+		k.notify()
 		k.mu.Unlock()
 		if err == nil {
 			k.Log.Info("encoder fetched", "digest", e.digest, "bytes", info.Size())
@@ -51,7 +51,7 @@ func (k *Keeper) fetch(ctx context.Context, e *entry) {
 }
 
 // download completes an encoder's unfinished file, verifies it, and gives it its name.
-func (k *Keeper) download(ctx context.Context, e *entry) (os.FileInfo, error) {
+func (k *Cache) download(ctx context.Context, e *entry) (os.FileInfo, error) {
 	if err := osfile.MkdirAll(k.dir); err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (k *Keeper) download(ctx context.Context, e *entry) (os.FileInfo, error) {
 	if err := k.copyRest(ctx, e, part); err != nil {
 		return nil, err
 	}
-	if _, err := hasDigest(part, e.digest); err != nil {
+	if _, err := verifyDigest(part, e.digest); err != nil {
 		return nil, errors.Join(err, os.Remove(part))
 	}
 	if err := osfile.Rename(part, k.path(e)); err != nil {
@@ -68,7 +68,7 @@ func (k *Keeper) download(ctx context.Context, e *entry) (os.FileInfo, error) {
 	return os.Stat(k.path(e))
 }
 
-func (k *Keeper) copyRest(ctx context.Context, e *entry, path string) error {
+func (k *Cache) copyRest(ctx context.Context, e *entry, path string) error {
 	f, err := osfile.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (k *Keeper) copyRest(ctx context.Context, e *entry, path string) error {
 	defer f.Close()
 	id, _ := hex.DecodeString(e.digest) // Want has checked it
 	c, admitted := &transport.Copy{ID: id, To: f}, false
-	if c.Has, err = f.Seek(0, io.SeekEnd); err != nil {
+	if c.Written, err = f.Seek(0, io.SeekEnd); err != nil {
 		return err
 	}
 	c.Progress = func(done, total int64) error {
@@ -98,13 +98,13 @@ func (k *Keeper) copyRest(ctx context.Context, e *entry, path string) error {
 	if err := k.Copy(ctx, c); err != nil {
 		return err
 	}
-	return errors.Join(f.Truncate(c.Has), f.Sync())
+	return errors.Join(f.Truncate(c.Written), f.Sync())
 }
 
-var errOtherDigest = errors.New("the file does not have its digest")
+var errDigestMismatch = errors.New("the file does not have its digest")
 
-// hasDigest reads a file, and returns what it was like before that.
-func hasDigest(path, digest string) (os.FileInfo, error) {
+// verifyDigest reads a file, and returns what it was like before that.
+func verifyDigest(path, digest string) (os.FileInfo, error) {
 	f, err := osfile.Open(path)
 	if err != nil {
 		return nil, err
@@ -124,14 +124,14 @@ func hasDigest(path, digest string) (os.FileInfo, error) {
 		leaves.Add(leaf)
 	}
 	if id := leaves.ID(); hex.EncodeToString(id[:]) != digest {
-		return nil, errOtherDigest
+		return nil, errDigestMismatch
 	}
 	return info, nil
 }
 
 // verify checks the digest of a file, and discards a damaged one. e.loading must be held.
-func (k *Keeper) verify(e *entry) error {
-	info, err := hasDigest(k.path(e), e.digest)
+func (k *Cache) verify(e *entry) error {
+	info, err := verifyDigest(k.path(e), e.digest)
 	if err != nil {
 		return k.discard(e, err)
 	}
@@ -146,20 +146,20 @@ func (k *Keeper) verify(e *entry) error {
 
 // discard removes a damaged file, so that Run fetches it again, and returns ErrMissing. e.loading
 // must be held.
-func (k *Keeper) discard(e *entry, why error) error {
+func (k *Cache) discard(e *entry, why error) error {
 	k.Log.Warn("an encoder's file is damaged; fetching it again", "file", k.path(e), "error", why)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e.unmap()
 	_ = os.Remove(k.path(e)) // the download replaces it, too
-	e.here, e.verified, e.done = false, nil, 0
-	k.announce()
+	e.present, e.verified, e.done = false, nil, 0
+	k.notify()
 	return ErrMissing
 }
 
 // Progress returns how many bytes of some encoders are here, and how many they have, as far as that
 // is known.
-func (k *Keeper) Progress(digests ...string) (done, total int64) {
+func (k *Cache) Progress(digests ...string) (done, total int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, digest := range digests {

@@ -10,17 +10,17 @@ import (
 )
 
 const (
-	lookEvery = time.Minute
-	idleAfter = 10 * time.Minute // without a text, until the weights are let go
-	// dropAfter is how long a file outlasts the last thing that wanted it. A job's release comes
+	checkInterval = time.Minute
+	idleTimeout   = 10 * time.Minute // without a text, until the weights are let go
+	// unusedTTL is how long a file outlasts the last thing that wanted it. A job's release comes
 	// after its end, and the next job often follows soon.
-	dropAfter   = time.Hour
-	verifyEvery = 24 * time.Hour
+	unusedTTL      = time.Hour
+	verifyInterval = 24 * time.Hour
 )
 
 // Run fetches the encoders that are wanted, lets idle ones go, and removes those that nothing
 // needs, until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Cache) Run(ctx context.Context) {
 	var downloads sync.WaitGroup
 	defer downloads.Wait()
 	for ctx.Err() == nil {
@@ -30,8 +30,8 @@ func (k *Keeper) Run(ctx context.Context) {
 		var later <-chan time.Time // most nodes have no encoder, and need no timer
 		for _, e := range entries {
 			k.verifyIfDue(e)
-			k.tend(ctx, e, &downloads)
-			later = time.After(lookEvery)
+			k.maintain(ctx, e, &downloads)
+			later = time.After(checkInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -42,16 +42,16 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 // verifyIfDue reads a wanted file after a start, and then daily. Predictions go on meanwhile.
-func (k *Keeper) verifyIfDue(e *entry) {
+func (k *Cache) verifyIfDue(e *entry) {
 	k.mu.Lock()
 	first := e.verified == nil
-	due := e.here && len(k.owners(e.digest)) > 0 && (first || k.Now().Sub(e.checked) >= verifyEvery)
+	due := e.present && len(k.owners(e.digest)) > 0 && (first || k.Now().Sub(e.checked) >= verifyInterval)
 	k.mu.Unlock()
 	if !due {
 		return
 	}
 	if !first {
-		if _, err := hasDigest(k.path(e), e.digest); err == nil {
+		if _, err := verifyDigest(k.path(e), e.digest); err == nil {
 			k.mu.Lock()
 			defer k.mu.Unlock()
 			e.checked = k.Now()
@@ -65,39 +65,39 @@ func (k *Keeper) verifyIfDue(e *entry) {
 	}
 }
 
-// tend does what is due for one encoder.
-func (k *Keeper) tend(ctx context.Context, e *entry, downloads *sync.WaitGroup) {
+// maintain does what is due for one encoder.
+func (k *Cache) maintain(ctx context.Context, e *entry, downloads *sync.WaitGroup) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, inUse := k.Now(), e.mapped != nil && e.mapped.users > 0
-	if !inUse && now.Sub(e.used) >= idleAfter {
+	if !inUse && now.Sub(e.used) >= idleTimeout {
 		e.unmap()
 	}
 	if len(k.owners(e.digest)) > 0 {
-		if !e.here && e.stop == nil {
+		if !e.present && e.stop == nil {
 			k.startDownload(ctx, e, downloads)
 		}
 		return
 	}
-	if e.unwanted.IsZero() {
-		e.unwanted = now
+	if e.unwantedSince.IsZero() {
+		e.unwantedSince = now
 	}
 	if e.reserved && !inUse {
 		_, e.reserved = k.Reserve(e.digest, 0), false // to free memory never fails
-		k.announce()
+		k.notify()
 	}
 	switch {
 	case e.stop != nil:
 		e.stop()
-	case !inUse && now.Sub(e.unwanted) >= dropAfter:
+	case !inUse && now.Sub(e.unwantedSince) >= unusedTTL:
 		k.drop(e)
 	}
 }
 
 // startDownload fetches an encoder in the background. k.mu must be held.
-func (k *Keeper) startDownload(ctx context.Context, e *entry, downloads *sync.WaitGroup) {
+func (k *Cache) startDownload(ctx context.Context, e *entry, downloads *sync.WaitGroup) {
 	ctx, e.stop = context.WithCancel(ctx)
 	downloads.Go(func() {
 		k.fetch(ctx, e)
@@ -105,24 +105,24 @@ func (k *Keeper) startDownload(ctx context.Context, e *entry, downloads *sync.Wa
 		defer k.mu.Unlock()
 		e.stop()
 		e.stop = nil
-		k.announce()
+		k.notify()
 	})
 }
 
 // drop removes an encoder that nothing needs. k.mu must be held.
-func (k *Keeper) drop(e *entry) {
+func (k *Cache) drop(e *entry) {
 	e.unmap()
 	_, _ = os.Remove(k.path(e)), os.Remove(k.path(e)+partSuffix) // the next start finds what stays
-	if e.here {
+	if e.present {
 		k.Log.Info("encoder removed, because nothing needs it", "digest", e.digest)
 	}
-	e.here = false
+	e.present = false
 	delete(k.entries, e.digest)
-	k.announce()
+	k.notify()
 }
 
 // Close lets all weights go. Those in use go when they are released.
-func (k *Keeper) Close() {
+func (k *Cache) Close() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, e := range k.entries {

@@ -21,7 +21,7 @@ import (
 // ErrMissing says that an encoder's file is not here. If it is wanted, it is on its way.
 var ErrMissing = usererr.WithKind(errors.New("the node does not have the encoder yet"), fs.ErrNotExist)
 
-// mapping is an open encoder. Keeper.mu guards users.
+// mapping is an open encoder. Cache.mu guards users.
 type mapping struct {
 	file                *mapfile.File
 	encoder             *textencoder.Encoder
@@ -32,7 +32,7 @@ type mapping struct {
 // Acquire returns an encoder until release is called. It waits for the download of one that is
 // wanted, and returns ErrMissing for any other. It fails if the download does, or if the node lacks
 // the memory. The encoder returns an empty vector if its file turns out to be damaged.
-func (k *Keeper) Acquire(
+func (k *Cache) Acquire(
 	ctx context.Context, digest string,
 ) (_ vectors.Encoder, release func(), _ error) {
 	for {
@@ -51,12 +51,12 @@ func (k *Keeper) Acquire(
 
 // Check returns nil if an encoder can be used now, and ErrMissing while it is on its way. It does
 // not wake an idle one.
-func (k *Keeper) Check(digest string) error {
+func (k *Cache) Check(digest string) error {
 	k.mu.Lock()
 	e := k.entries[digest]
-	known := e != nil && e.here && e.scratch > 0
+	known := e != nil && e.present && e.scratch > 0
 	k.mu.Unlock()
-	if known && k.isUntouched(e) {
+	if known && k.isUnmodified(e) {
 		return k.reserve(e)
 	}
 	_, release, err := k.use(digest, false)
@@ -66,9 +66,9 @@ func (k *Keeper) Check(digest string) error {
 	return err
 }
 
-// Put replaces the texts in the rows of a prediction by their vectors, and returns how many texts
+// EncodeRows replaces the texts in the rows of a prediction by their vectors, and returns how many texts
 // were cut. It waits for no download, and for no other work.
-func (k *Keeper) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
+func (k *Cache) EncodeRows(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	set := vectors.Set{}
 	for _, digest := range Digests(s) {
 		e, release, err := k.use(digest, true)
@@ -87,7 +87,7 @@ func (k *Keeper) Put(s *schemas.Schema, rows []schemas.Row) (cut int, _ error) {
 	return cut, err
 }
 
-func (k *Keeper) use(digest string, predicts bool) (_ vectors.Encoder, release func(), _ error) {
+func (k *Cache) use(digest string, predicts bool) (_ vectors.Encoder, release func(), _ error) {
 	k.mu.Lock()
 	e := k.entries[digest]
 	k.mu.Unlock()
@@ -98,7 +98,7 @@ func (k *Keeper) use(digest string, predicts bool) (_ vectors.Encoder, release f
 	if err != nil {
 		return nil, nil, err
 	}
-	h := &handle{keeper: k, entry: e, mapping: m, lanes: m.others}
+	h := &handle{cache: k, entry: e, mapping: m, lanes: m.others}
 	if predicts {
 		h.lanes = m.predictions
 	}
@@ -111,11 +111,11 @@ func (k *Keeper) use(digest string, predicts bool) (_ vectors.Encoder, release f
 }
 
 // load returns an entry's mapping with one more user.
-func (k *Keeper) load(e *entry) (*mapping, error) {
+func (k *Cache) load(e *entry) (*mapping, error) {
 	e.loading.Lock()
 	defer e.loading.Unlock()
 	k.mu.Lock()
-	here, failure := e.here, e.failure
+	here, failure := e.present, e.failure
 	k.mu.Unlock()
 	if !here {
 		if _, refused := errors.AsType[*refusal.Error](failure); refused {
@@ -123,7 +123,7 @@ func (k *Keeper) load(e *entry) (*mapping, error) {
 		}
 		return nil, ErrMissing
 	}
-	if !k.isUntouched(e) {
+	if !k.isUnmodified(e) {
 		if err := k.verify(e); err != nil {
 			return nil, err
 		}
@@ -145,8 +145,8 @@ func (k *Keeper) load(e *entry) (*mapping, error) {
 	return m, nil
 }
 
-// isUntouched reports whether a file looks as it did when it was verified.
-func (k *Keeper) isUntouched(e *entry) bool {
+// isUnmodified reports whether a file looks as it did when it was verified.
+func (k *Cache) isUnmodified(e *entry) bool {
 	info, err := os.Stat(k.path(e))
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -158,7 +158,7 @@ func isSame(a, b fs.FileInfo) bool {
 }
 
 // open maps a verified file.
-func (k *Keeper) open(e *entry) (m *mapping, err error) {
+func (k *Cache) open(e *entry) (m *mapping, err error) {
 	m = &mapping{users: 1, predictions: make(chan struct{}, k.lanes()),
 		others: make(chan struct{}, k.lanes())}
 	if m.file, err = mapfile.Open(k.path(e)); err != nil {
@@ -176,11 +176,11 @@ func (k *Keeper) open(e *entry) (m *mapping, err error) {
 	return m, nil
 }
 
-func (k *Keeper) lanes() int { return max(k.Lanes, 1) }
+func (k *Cache) lanes() int { return max(k.Lanes, 1) }
 
 // reserve counts an encoder's working memory for as long as it is wanted, so that no refusal
 // depends on whether it happens to be idle.
-func (k *Keeper) reserve(e *entry) error {
+func (k *Cache) reserve(e *entry) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if e.reserved || k.Reserve == nil {
@@ -191,7 +191,7 @@ func (k *Keeper) reserve(e *entry) error {
 	return err
 }
 
-func (k *Keeper) release(e *entry, m *mapping) {
+func (k *Cache) release(e *entry, m *mapping) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e.used = k.Now()
@@ -210,7 +210,7 @@ func (e *entry) unmap() {
 
 // handle is an encoder in one user's hands.
 type handle struct {
-	keeper  *Keeper
+	cache   *Cache
 	entry   *entry
 	mapping *mapping
 	lanes   chan struct{}
@@ -226,11 +226,11 @@ func (h *handle) Round(text string) (vector textvalue.Rounded, cut bool) {
 	}
 	h.entry.loading.Lock()
 	defer h.entry.loading.Unlock()
-	h.keeper.mu.Lock()
+	h.cache.mu.Lock()
 	current := h.entry.mapped == h.mapping
-	h.keeper.mu.Unlock()
+	h.cache.mu.Unlock()
 	if current {
-		_ = h.keeper.discard(h.entry, errUnreadable)
+		_ = h.cache.discard(h.entry, errUnreadable)
 	}
 	return nil, false
 }

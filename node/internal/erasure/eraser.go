@@ -171,21 +171,21 @@ func (r *Eraser) Sweep(ctx context.Context, how store.Sweep) (all []store.Expiry
 		all, failed = r.Tables.Expire(ctx, how)
 		return errors.Join(err, failed)
 	})
-	r.tell(before, all)
+	r.logExpiries(before, all)
 	return all, err
 }
 
-// tell logs destroyed rows, and tables that begin to hide rows.
-func (r *Eraser) tell(before, now []store.Expiry) {
-	hid := map[string]bool{}
+// logExpiries logs destroyed rows, and tables that begin to hide rows.
+func (r *Eraser) logExpiries(before, now []store.Expiry) {
+	wasHidden := map[string]bool{}
 	for _, e := range before {
-		hid[e.Table] = e.Hidden > 0
+		wasHidden[e.Table] = e.Hidden > 0
 	}
 	for _, e := range now {
 		if e.Destroyed > 0 {
 			r.Log.Info("expired rows were destroyed", "table", e.Table, "rows", e.Destroyed)
 		}
-		if e.Hidden > 0 && !hid[e.Table] {
+		if e.Hidden > 0 && !wasHidden[e.Table] {
 			r.Log.Warn("expired rows are hidden", "table", e.Table, "rows", e.Hidden, "reason", e.Why)
 		}
 	}
@@ -202,10 +202,10 @@ func (r *Eraser) Expiries() []store.Expiry {
 }
 
 const (
-	sweepEvery = time.Hour
-	look       = time.Minute // how often to check whether the clock has stepped
+	sweepInterval      = time.Hour
+	clockCheckInterval = time.Minute // how often to check whether the clock has stepped
 	// A sweep that finds rows makes a round start again, so it waits for the round, but not for ever.
-	patience = 6 * time.Hour
+	maxSweepDelay = 6 * time.Hour
 )
 
 // Delay makes sweeps wait as for a round, until done is called. A sweep would end a backup.
@@ -218,9 +218,9 @@ func (r *Eraser) Delay() (done func()) {
 // of the clock, until ctx ends or the returned function is called.
 func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var swept, said time.Time // the last sweep by running time, and by the node's time
+	var swept, sweptAtNodeTime time.Time // the last sweep by running time, and by the node's time
 	sweep := func() {
-		swept, said = time.Now(), r.Now().Round(0)
+		swept, sweptAtNodeTime = time.Now(), r.Now().Round(0)
 		if _, err := r.Sweep(ctx, store.Sweep{Destroy: true}); err != nil && ctx.Err() == nil {
 			r.Log.Error("rows were not forgotten", "error", err)
 		}
@@ -228,10 +228,10 @@ func (r *Eraser) Start(ctx context.Context) (stop func()) {
 	sweep()
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for pause.For(ctx, look) == nil {
+		for pause.For(ctx, clockCheckInterval) == nil {
 			ran := time.Since(swept)
-			stepped := (r.Now().Sub(said) - ran).Abs() > look
-			if ran >= patience || (ran >= sweepEvery || stepped) && !r.Busy() && r.delays.Load() == 0 {
+			stepped := (r.Now().Sub(sweptAtNodeTime) - ran).Abs() > clockCheckInterval
+			if ran >= maxSweepDelay || (ran >= sweepInterval || stepped) && !r.Busy() && r.delays.Load() == 0 {
 				sweep()
 			}
 		}

@@ -73,7 +73,7 @@ type Queue struct {
 	hiding sync.Mutex // held while the tables are told whom to hide
 
 	mu      sync.Mutex // guards the fields below
-	state   pendingOrders
+	state   queueState
 	counted time.Time     // up to when state.Ran counts; zero while the node does not run
 	saved   time.Duration // state.Ran on the disk; a crash loses up to an hour, which only delays
 	fresh   []string      // owners whose predictions may still be remembered
@@ -102,7 +102,7 @@ func (q *Queue) Complete(ctx context.Context) {
 	q.stale = true
 	q.mu.Unlock()
 	q.hiding.Unlock()
-	q.complain(ctx, q.hide(ctx))
+	q.logError(ctx, q.hide(ctx))
 }
 
 // now returns the running time. q.mu must be held.
@@ -115,15 +115,15 @@ func (q *Queue) now() time.Duration {
 }
 
 // change edits a copy of the state, saves it and then uses it.
-func (q *Queue) change(edit func(b *pendingOrders) error) error {
+func (q *Queue) change(edit func(b *queueState) error) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	next := pendingOrders{q.now(), slices.Clone(q.state.Entries), slices.Clip(q.state.Answers)}
+	next := queueState{q.now(), slices.Clone(q.state.Entries), slices.Clip(q.state.Answers)}
 	if err := edit(&next); err != nil {
 		return err
 	}
 	next.Entries = slices.DeleteFunc(next.Entries,
-		func(e entry) bool { return !e.waits() && e.Outcome == "" && !e.counts(next.Ran) })
+		func(e entry) bool { return !e.isPending() && e.Outcome == "" && !e.countsTowardLimit(next.Ran) })
 	recent := next.Ran < q.saved+time.Hour && !q.counted.IsZero()
 	if slices.Equal(next.Entries, q.state.Entries) && (recent || len(next.Entries) == 0) {
 		return nil
@@ -135,16 +135,16 @@ func (q *Queue) change(edit func(b *pendingOrders) error) error {
 	return nil
 }
 
-// Take is the handler of verified erasure orders. It reads no row, so that the node's next call to
+// Enqueue is the handler of verified erasure orders. It reads no row, so that the node's next call to
 // a coordinator comes at the same time whatever it holds.
-func (q *Queue) Take(_ context.Context, o *audit.Order, secret []byte) (outcome string, _ error) {
+func (q *Queue) Enqueue(_ context.Context, o *audit.Order, secret []byte) (outcome string, _ error) {
 	id, unreadable := ownerid.Unpack(secret)
-	err := q.change(func(b *pendingOrders) error {
-		i := slices.IndexFunc(b.Answers, func(a signed) bool { return a.Number == o.Number })
+	err := q.change(func(b *queueState) error {
+		i := slices.IndexFunc(b.Answers, func(a signedOutcome) bool { return a.Number == o.Number })
 		switch e := b.find(o.Number); {
 		case i >= 0:
 			return q.Confirm(o.Number, b.Answers[i].Outcome, b.Answers[i].Gaps)
-		case e != nil && !e.waits() && e.Outcome == "": // an older program has answered it
+		case e != nil && !e.isPending() && e.Outcome == "": // an older program has answered it
 			outcome = audit.OutcomeLost
 		case e != nil:
 		case unreadable != nil:
@@ -174,13 +174,13 @@ func (q *Queue) Start(ctx context.Context) (stop func()) {
 	q.mu.Lock()
 	q.counted, q.stale = time.Now(), true
 	q.mu.Unlock()
-	q.complain(ctx, q.hide(ctx))
+	q.logError(ctx, q.hide(ctx))
 	var wg sync.WaitGroup
 	wg.Go(func() { q.run(ctx) })
 	return func() {
 		cancel()
 		wg.Wait()
-		q.complain(context.Background(), q.change(func(*pendingOrders) error {
+		q.logError(context.Background(), q.change(func(*queueState) error {
 			q.counted = time.Time{}
 			return nil
 		}))
@@ -196,14 +196,14 @@ func (q *Queue) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-q.wake:
-			q.complain(ctx, q.hide(ctx))
+			q.logError(ctx, q.hide(ctx))
 		case <-next:
-			q.complain(ctx, errors.Join(q.answer(), q.destroy(ctx, false), q.hide(ctx)))
+			q.logError(ctx, errors.Join(q.confirmDue(), q.destroy(ctx, false), q.hide(ctx)))
 		}
 	}
 }
 
-func (q *Queue) complain(ctx context.Context, err error) {
+func (q *Queue) logError(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		q.Log.Error("ordered erasures are held up; the node tries again", "error", err)
 	}
@@ -217,7 +217,7 @@ func (q *Queue) hide(ctx context.Context) error {
 	q.mu.Lock()
 	var ids []string
 	for _, e := range q.state.Entries {
-		if e.waits() {
+		if e.isPending() {
 			ids = append(ids, e.Owner)
 		}
 	}
@@ -236,15 +236,15 @@ func (q *Queue) hide(ctx context.Context) error {
 	return err
 }
 
-// answer has the outcomes signed whose time has come.
-func (q *Queue) answer() (failed error) {
-	err := q.change(func(b *pendingOrders) error {
+// confirmDue has the outcomes signed whose time has come.
+func (q *Queue) confirmDue() (failed error) {
+	err := q.change(func(b *queueState) error {
 		for i := range b.Entries {
 			if e := &b.Entries[i]; e.Outcome != "" && e.Answer <= b.Ran {
 				if err := q.Confirm(e.Number, e.Outcome, e.Gaps); err != nil {
 					failed = cmp.Or(failed, err)
 				} else {
-					b.Answers = append(b.Answers, signed{e.Number, e.Outcome, e.Gaps})
+					b.Answers = append(b.Answers, signedOutcome{e.Number, e.Outcome, e.Gaps})
 					e.Outcome = ""
 				}
 			}
@@ -257,10 +257,10 @@ func (q *Queue) answer() (failed error) {
 // destroy carries out the orders that are due, or all.
 func (q *Queue) destroy(ctx context.Context, all bool) error {
 	var due []entry
-	failed := q.change(func(b *pendingOrders) error {
+	failed := q.change(func(b *queueState) error {
 		at := b.schedule(q.Config, b.Ran)
 		for i := range b.Entries {
-			if e := &b.Entries[i]; e.waits() && (all || at[e.Number] <= b.Ran) {
+			if e := &b.Entries[i]; e.isPending() && (all || at[e.Number] <= b.Ran) {
 				e.Begun = cmp.Or(e.Begun, max(b.Ran-b.Ran%slot, 1))
 				due = append(due, *e)
 			}
@@ -272,7 +272,7 @@ func (q *Queue) destroy(ctx context.Context, all bool) error {
 	}
 	for _, e := range due {
 		found, err := q.Rows.Erase(ctx, e.Owner)
-		failed = errors.Join(failed, err, q.change(func(b *pendingOrders) error {
+		failed = errors.Join(failed, err, q.change(func(b *queueState) error {
 			b.find(e.Number).finish(found, err, b.Ran)
 			q.stale = true
 			return nil
@@ -300,14 +300,14 @@ func (q *Queue) Finish(ctx context.Context) error { return q.destroy(ctx, true) 
 
 // Cancel refuses waiting orders, all or none of them. Their rows come back into use.
 func (q *Queue) Cancel(ctx context.Context, numbers []uint64) error {
-	err := q.change(func(b *pendingOrders) error {
+	err := q.change(func(b *queueState) error {
 		for _, number := range slices.Compact(slices.Sorted(slices.Values(numbers))) {
 			e := b.find(number)
 			switch {
 			case e != nil && e.Begun > 0:
 				return fmt.Errorf("order %d has begun to destroy rows; to undo it, use choir data "+
 					"lift --earlier and import them again", number)
-			case e == nil || !e.waits():
+			case e == nil || !e.isPending():
 				return fmt.Errorf("no erasure order %d waits here; choir node erasures lists them", number)
 			}
 			e.Owner, e.Outcome, q.stale = "", audit.OutcomeCancelled, true
@@ -317,7 +317,7 @@ func (q *Queue) Cancel(ctx context.Context, numbers []uint64) error {
 	if err != nil {
 		return fmt.Errorf("nothing was cancelled: %w", err)
 	}
-	return errors.Join(q.hide(context.WithoutCancel(ctx)), q.answer())
+	return errors.Join(q.hide(context.WithoutCancel(ctx)), q.confirmDue())
 }
 
 // Pending is an erasure that an officer has ordered, and whose rows are not destroyed yet.
@@ -334,8 +334,8 @@ type Pending struct {
 	Failure     string `json:"failure,omitempty"`    // why the rows could not be destroyed
 }
 
-// left returns the running time until the first slot in which an order is due.
-func (e entry) left(due, now time.Duration) time.Duration {
+// timeLeft returns the running time until the first slot in which an order is due.
+func (e entry) timeLeft(due, now time.Duration) time.Duration {
 	if e.Begun > 0 {
 		return 0
 	}
@@ -349,11 +349,11 @@ func (q *Queue) Pending(withIDs bool) []Pending {
 	all, now := []Pending{}, q.now()
 	at := q.state.schedule(q.Config, now)
 	for _, e := range q.state.Entries {
-		if !e.waits() {
+		if !e.isPending() {
 			continue
 		}
 		p := Pending{Order: e.Number, Officer: e.By, Time: time.UnixMilli(e.TimeMS).UTC(),
-			Reason: e.Reason, SecondsLeft: int64(e.left(at[e.Number], now) / time.Second),
+			Reason: e.Reason, SecondsLeft: int64(e.timeLeft(at[e.Number], now) / time.Second),
 			OverLimit: at[e.Number] > max(now, e.Arrived+q.Config.Delay), Failure: e.failure,
 			Begun: e.Begun > 0}
 		if withIDs {

@@ -103,7 +103,7 @@ func (s *shop) set(takes time.Duration, fails error) {
 
 func (s *shop) order(number uint64, id string) {
 	secret, _ := ownerid.Pack(id)
-	if got, err := s.Take(s.t.Context(), &audit.Order{Number: number}, secret); got != "" ||
+	if got, err := s.Enqueue(s.t.Context(), &audit.Order{Number: number}, secret); got != "" ||
 		err != nil {
 		s.t.Fatal(got, err)
 	}
@@ -193,7 +193,7 @@ func TestAFailedErasureIsNotConfirmed(t *testing.T) {
 		}
 		s.set(0, nil)
 		s.after(time.Hour, "", "erase anna at 1h5m0s, done 1 at 1h10m0s")
-		if got, err := s.Take(t.Context(), &audit.Order{Number: 2}, nil); got != audit.OutcomeLost {
+		if got, err := s.Enqueue(t.Context(), &audit.Order{Number: 2}, nil); got != audit.OutcomeLost {
 			t.Errorf("without the id: %q, %v", got, err)
 		}
 	})
@@ -204,7 +204,7 @@ func TestPredictionsAreForgottenAfterAFailureToHide(t *testing.T) {
 	inShop(t, Config{}, func(s *shop) {
 		secret, _ := ownerid.Pack("anna")
 		s.cannotHide = errors.New("the table is busy")
-		if _, err := s.Take(t.Context(), &audit.Order{Number: 1}, secret); err != nil {
+		if _, err := s.Enqueue(t.Context(), &audit.Order{Number: 1}, secret); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()

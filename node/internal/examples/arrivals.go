@@ -26,7 +26,7 @@ func (m Mark) Compare(o Mark) int {
 // LastArrival returns the mark of the row that came last.
 func (r *Reader) LastArrival() (last Mark, _ error) {
 	for block, version := range r.order.blocks {
-		rows := r.countIn(block, both) + r.countIn(block, store.Held)
+		rows := r.countIn(block, trainAndValidation) + r.countIn(block, store.Held)
 		if rows == 0 {
 			continue
 		}
@@ -45,29 +45,29 @@ func (r *Reader) LastArrival() (last Mark, _ error) {
 // all, or the newest if there are more than most. A row that replaces another is not new. has is as
 // in Validation.
 func (r *Reader) Arrivals(
-	after Mark, before time.Time, most int, do func(rows []schemas.Row, has [][]int32) error,
+	after Mark, before time.Time, maxRows int, do func(rows []schemas.Row, has [][]int32) error,
 ) error {
-	f := filter{part: both, from: earliest, first: after.Arrived, firstPlace: after.Place + 1,
+	f := filter{part: trainAndValidation, from: earliest, first: after.Arrived, firstPosition: after.Place + 1,
 		until: before.Unix() - 1}
-	s, err := r.newest(f, most)
+	s, err := r.newest(f, maxRows)
 	if err != nil || s.n == 0 {
 		return err
 	}
 	return s.each(true, do)
 }
 
-// Layout is what readers have learnt of the order of a table's blocks. It holds no values. The zero
+// OrderCache is what readers have learnt of the order of a table's blocks. It holds no values. The zero
 // value is empty.
-type Layout struct {
+type OrderCache struct {
 	table *store.Store
 	from  *store.Snapshot // closed; its Err tells whether rows have gone since
-	order *order
+	order *timeOrder
 }
 
-// Follow is Aside for a caller that comes back. The reader keeps in a layout what it learns, so the
+// Incremental is Background for a caller that comes back. The reader keeps in a layout what it learns, so the
 // next one reads only the blocks that have changed.
-func (p *Pool) Follow(table *store.Store, schema *schemas.Schema, l *Layout) (*Reader, error) {
-	r, err := p.Aside(table, schema)
+func (p *Pool) Incremental(table *store.Store, schema *schemas.Schema, l *OrderCache) (*Reader, error) {
+	r, err := p.Background(table, schema)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (p *Pool) Follow(table *store.Store, schema *schemas.Schema, l *Layout) (*R
 		r.order = l.order
 		r.order.follow(r.snapshot)
 	}
-	*l = Layout{table, r.snapshot, r.order}
+	*l = OrderCache{table, r.snapshot, r.order}
 	return r, nil
 }
 
@@ -84,9 +84,9 @@ type Stored struct{ s *rows }
 
 // StoredAfter returns the rows that came after a mark: all, or the newest if there are more than
 // most.
-func (r *Reader) StoredAfter(after Mark, most int) (Stored, error) {
-	s, err := r.newest(filter{part: both, from: earliest, first: after.Arrived,
-		firstPlace: after.Place + 1, until: always, raw: true}, most)
+func (r *Reader) StoredAfter(after Mark, maxRows int) (Stored, error) {
+	s, err := r.newest(filter{part: trainAndValidation, from: earliest, first: after.Arrived,
+		firstPosition: after.Place + 1, until: noDeadline, raw: true}, maxRows)
 	return Stored{s}, err
 }
 
@@ -96,7 +96,7 @@ func (r *Reader) StoredUntil(last Mark) (Stored, error) {
 	if err != nil {
 		return Stored{}, err
 	}
-	s, err := r.count(filter{part: both, from: from, until: last.Arrived, raw: true})
+	s, err := r.count(filter{part: trainAndValidation, from: from, until: last.Arrived, raw: true})
 	return Stored{s}, err
 }
 
@@ -118,10 +118,10 @@ func (s Stored) Each(pause func() error, do func(schemas.Row)) error {
 }
 
 // newest is count for at most so many of the newest rows.
-func (r *Reader) newest(f filter, most int) (*rows, error) {
+func (r *Reader) newest(f filter, maxRows int) (*rows, error) {
 	s, err := r.count(f)
-	if err == nil && s.n > most {
-		if f.from, err = s.nth(most); err == nil {
+	if err == nil && s.n > maxRows {
+		if f.from, err = s.nth(maxRows); err == nil {
 			s, err = r.count(f)
 		}
 	}

@@ -12,14 +12,14 @@ func TestEachRowArrivesOnce(t *testing.T) {
 	inYear2027(t, func(t *testing.T) {
 		d := newDiary(t, keyColumn)
 		var mark Mark
-		var layout Layout
-		want := func(what string, most int, want []int) {
+		var layout OrderCache
+		want := func(what string, maxRows int, want []int) {
 			t.Helper()
-			r, err := d.pool.Follow(d.table, d.table.Schema(), &layout)
+			r, err := d.pool.Incremental(d.table, d.table.Schema(), &layout)
 			check(t, err)
 			defer r.Close()
 			var got []int
-			check(t, r.Arrivals(mark, time.Now().Add(time.Hour), most,
+			check(t, r.Arrivals(mark, time.Now().Add(time.Hour), maxRows,
 				func(rows []schemas.Row, _ [][]int32) error {
 					for _, row := range rows {
 						got = append(got, int(row[0]))

@@ -20,96 +20,96 @@ import (
 
 const (
 	mib = 1 << 20
-	// LeastMemory is the smallest budget: the program, a small model, and some megabytes of rows.
-	LeastMemory = 48 * mib
-	// program is what a node needs without rows and models, with room for its garbage.
-	program = 32 * mib
-	// leastRows is the part of that room which rows keep, however large the models are.
-	leastRows = 20 * mib
-	// outsideGo is the memory of a node that Go's runtime does not count, and a margin.
-	outsideGo = 12 * mib
-	// unknownMachine is the budget where the system does not say how much memory it has. A process
+	// MinMemory is the smallest budget: the program, a small model, and some megabytes of rows.
+	MinMemory = 48 * mib
+	// programMemory is what a node needs without rows and models, with room for its garbage.
+	programMemory = 32 * mib
+	// minRowMemory is the part of that room which rows keep, however large the models are.
+	minRowMemory = 20 * mib
+	// nonGoMemory is the memory of a node that Go's runtime does not count, and a margin.
+	nonGoMemory = 12 * mib
+	// fallbackMemory is the budget where the system does not say how much memory it has. A process
 	// with 32 bits has no more by default, because it must also map its store.
-	unknownMachine = 1 << 30
+	fallbackMemory = 1 << 30
 
-	// UsualRows is the default limit of rows in a round.
-	UsualRows = fedavg.MaxExamples
+	// DefaultMaxRows is the default limit of rows in a round.
+	DefaultMaxRows = fedavg.MaxExamples
 )
 
 // Budget bounds what a node's rounds and comparisons use, over all its tables and jobs.
 type Budget struct {
-	Memory int64 // bytes of the whole process
-	Named  bool  // whether the owner chose Memory; if not, what cannot stream may exceed it
-	Rows   int   // most rows of a part in a round
+	Memory   int64 // bytes of the whole process
+	Explicit bool  // whether the owner chose Memory; if not, what cannot stream may exceed it
+	MaxRows  int   // most rows of a part in a round
 }
 
 // NewBudget returns the budget for a size such as "64MiB" and a number of rows. An empty size is
-// half of the machine's or container's memory, and 0 rows are UsualRows.
+// half of the machine's or container's memory, and 0 rows are DefaultMaxRows.
 func NewBudget(size string, rows int) (b Budget, err error) {
-	b = Budget{Named: size != "", Rows: cmp.Or(rows, UsualRows)}
-	if b.Named {
+	b = Budget{Explicit: size != "", MaxRows: cmp.Or(rows, DefaultMaxRows)}
+	if b.Explicit {
 		b.Memory, err = parseSize(size)
 		return b, err
 	}
 	all, known := memory.Available()
-	b.Memory = max(all/2, LeastMemory)
+	b.Memory = max(all/2, MinMemory)
 	if !known {
-		b.Memory = unknownMachine
+		b.Memory = fallbackMemory
 	}
 	if strconv.IntSize == 32 {
-		b.Memory = min(b.Memory, unknownMachine)
+		b.Memory = min(b.Memory, fallbackMemory)
 	}
 	return b, nil
 }
 
 func parseSize(text string) (int64, error) {
 	size, err := memory.ParseSize(text)
-	if err == nil && size < LeastMemory {
+	if err == nil && size < MinMemory {
 		return 0, fmt.Errorf("want at least %s, which the program and a small model need",
-			memory.Size(LeastMemory))
+			memory.Size(MinMemory))
 	}
 	return size, err
 }
 
 // SoftLimit is the limit for Go's runtime that keeps the process within the budget.
-func (b Budget) SoftLimit() int64 { return b.Memory - outsideGo }
+func (b Budget) SoftLimit() int64 { return b.Memory - nonGoMemory }
 
 // forRows is the most memory for rows and examples. Rounds, which run one at a time, get three
 // quarters. The node's comparisons, which may run beside a round, get the rest.
-func (b Budget) forRows() int64 { return (b.Memory - program) / 8 * 5 }
+func (b Budget) forRows() int64 { return (b.Memory - programMemory) / 8 * 5 }
 
-// ForAdapting is the most memory that the training of a personal model claims.
-func (b Budget) ForAdapting() int64 { return b.forModels() / 4 }
+// ForPersonalization is the most memory that the training of a personal model claims.
+func (b Budget) ForPersonalization() int64 { return b.forModels() / 4 }
 
-// ShortError says that something cannot stream, and does not fit into the budget.
-type ShortError struct {
+// MemoryError says that something cannot stream, and does not fit into the budget.
+type MemoryError struct {
 	text string
-	// Figures are what others may know. They are empty if they follow from the node's rows.
-	Figures string
+	// Public are what others may know. They are empty if they follow from the node's rows.
+	Public string
 }
 
-func (e *ShortError) Error() string { return e.text }
+func (e *MemoryError) Error() string { return e.text }
 
-// short returns the error for something that needs so many bytes, and would fit a budget of enough.
-func (b Budget) short(what string, need, enough int64, otherwise string) *ShortError {
-	if !b.Named {
-		return &ShortError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
+// memoryError returns the error for something that needs so many bytes, and would fit a budget of enough.
+func (b Budget) memoryError(what string, need, enough int64, otherwise string) *MemoryError {
+	if !b.Explicit {
+		return &MemoryError{text: fmt.Sprintf("%s: about %s, too much for this machine; %s", what,
 			memory.Size(need), otherwise)}
 	}
-	return &ShortError{text: fmt.Sprintf("%s: about %s; with the program and its other work that "+
+	return &MemoryError{text: fmt.Sprintf("%s: about %s; with the program and its other work that "+
 		"is %s, too much for this node's memory of %s; set memory: %[3]s in its configuration, "+
 		"or %[5]s", what, memory.Size(need), memory.Size(enough), memory.Size(b.Memory), otherwise)}
 }
 
 // forModels is the memory for all models together: served, loading and in training.
-func (b Budget) forModels() int64 { return (b.Memory - program) / 16 * 11 }
+func (b Budget) forModels() int64 { return (b.Memory - programMemory) / 16 * 11 }
 
-// enoughFor returns the least memory whose share for models is so many bytes.
-func enoughFor(models int64) int64 { return program + (models/11+1)*16 }
+// minMemoryFor returns the least memory whose share for models is so many bytes.
+func minMemoryFor(models int64) int64 { return programMemory + (models/11+1)*16 }
 
 // rowsBeside is forRows while models take so many bytes.
 func (b Budget) rowsBeside(models int64) int64 {
-	return min(b.forRows(), leastRows+max(b.forModels()-models, 0))
+	return min(b.forRows(), minRowMemory+max(b.forModels()-models, 0))
 }
 
 // checkModel refuses work on a model that takes so many bytes, while others are held for masked
@@ -123,35 +123,35 @@ func (b Budget) checkModel(bytes, held, served int64) error {
 	if served > 0 && bytes-served <= b.forModels() {
 		what += ", with " + memory.Size(served) + " for the models that the node serves"
 	}
-	enough, has := enoughFor(bytes), b.Memory
-	if fits, most := memory.Fits(program + bytes); !fits { // no setting helps
-		b.Named, enough, has = false, program+bytes, most
-		what += " (the node can get " + memory.Size(most) + ", and the program takes " +
-			memory.Size(program) + ")"
-	} else if !b.Named || bytes <= b.forModels() {
+	enough, has := minMemoryFor(bytes), b.Memory
+	if fits, available := memory.Fits(programMemory + bytes); !fits { // no setting helps
+		b.Explicit, enough, has = false, programMemory+bytes, available
+		what += " (the node can get " + memory.Size(available) + ", and the program takes " +
+			memory.Size(programMemory) + ")"
+	} else if !b.Explicit || bytes <= b.forModels() {
 		return nil
 	}
-	short := b.short(what, bytes, enough, "train a smaller model")
-	short.Figures = figures(enough, has)
+	short := b.memoryError(what, bytes, enough, "train a smaller model")
+	short.Public = formatShortage(enough, has)
 	return short
 }
 
-func figures(enough, has int64) string {
+func formatShortage(enough, has int64) string {
 	return fmt.Sprintf("it needs about %s and has %s", memory.Size(enough), memory.Size(has))
 }
 
 // HistoryRows is the number of a table's newest rows from which predictions know what customers
 // have; 0 means all. Several recommenders share it.
 func (b Budget) HistoryRows() int {
-	if !b.Named {
+	if !b.Explicit {
 		return 0
 	}
-	return int(min(b.forRows()/2/heldBytes, allRows))
+	return int(min(b.forRows()/2/holdingBytes, allRows))
 }
 
-// RememberedBytes is the memory for predictions that wait for feedback; 0 means no limit.
-func (b Budget) RememberedBytes() int64 {
-	if !b.Named {
+// RecentPredictionBytes is the memory for predictions that wait for feedback; 0 means no limit.
+func (b Budget) RecentPredictionBytes() int64 {
+	if !b.Explicit {
 		return 0
 	}
 	return b.forRows() / 4
@@ -160,11 +160,11 @@ func (b Budget) RememberedBytes() int64 {
 // RequestBytes is the memory for the requests that the prediction server works on; 0 means no
 // limit.
 func (b Budget) RequestBytes() int64 {
-	if !b.Named {
+	if !b.Explicit {
 		return 0
 	}
 	return b.forRows() / 4
 }
 
-// heldBytes is what data.Holdings needs for a row, if an owner has about five.
-const heldBytes = 40
+// holdingBytes is what data.Holdings needs for a row, if an owner has about five.
+const holdingBytes = 40

@@ -14,31 +14,31 @@ import (
 func (r *Reader) Coarse() { r.coarse = true }
 
 // cellRows are the rows in a cell. Larger cells would blur a change that small shops saw yesterday.
-var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, both: 50}
+var cellRows = map[store.Part]int{store.Train: 40, store.Validation: 10, trainAndValidation: 50}
 
 // inCells returns how many of all rows a coarse reader takes, if it wants so many of the newest.
 // If no cut lies between least and most, it takes most, whatever it wants.
-func inCells(part store.Part, all, wanted, least, most int) int {
+func inCells(part store.Part, all, wanted, minRows, maxRows int) int {
 	cell := cellRows[part]
-	least = max(least, cell)
-	n := all - max(all-max(wanted, least), 0)/cell*cell
-	if n <= most {
+	minRows = max(minRows, cell)
+	n := all - max(all-max(wanted, minRows), 0)/cell*cell
+	if n <= maxRows {
 		return n
 	}
-	if n -= (n - most + cell - 1) / cell * cell; n < least {
-		return most
+	if n -= (n - maxRows + cell - 1) / cell * cell; n < minRows {
+		return maxRows
 	}
 	return n
 }
 
 // inCells returns the newest rows of a part that a coarse reader takes in place of s.
-func (s *rows) inCells(least, most int) (*rows, error) {
-	f := filter{part: s.part, from: earliest, until: always}
+func (s *rows) inCells(minRows, maxRows int) (*rows, error) {
+	f := filter{part: s.part, from: earliest, until: noDeadline}
 	all, err := s.count(f)
 	if err != nil {
 		return nil, err
 	}
-	n := inCells(s.part, all.n, s.n, least, most)
+	n := inCells(s.part, all.n, s.n, minRows, maxRows)
 	if n == all.n {
 		return all, nil
 	}
@@ -57,7 +57,7 @@ func coarseBandEnd(part store.Part, all, band int) int {
 
 // coarseBandStarts is bandStarts for the validation rows of a coarse reader. It is always exact.
 func (r *Reader) coarseBandStarts() ([]stamp, error) {
-	all, err := r.count(filter{part: store.Validation, from: earliest, until: always})
+	all, err := r.count(filter{part: store.Validation, from: earliest, until: noDeadline})
 	if err != nil {
 		return nil, err
 	}
@@ -78,9 +78,9 @@ func (r *Reader) coarseBandStarts() ([]stamp, error) {
 // coarseAges returns the ages of so many rows, of which some are new. Rows count as new by whole
 // cells, or else the times of windows would tell when each row arrived.
 func coarseAges(all, recent int) (a Ages) {
-	newer, cell := 0, cellRows[both]
+	newer, cell := 0, cellRows[trainAndValidation]
 	for band := range a.Bands {
-		end := coarseBandEnd(both, all, band)
+		end := coarseBandEnd(trainAndValidation, all, band)
 		a.Bands[band], newer = int64(end-newer), end
 	}
 	a.New = int64((all/cell - (all-recent)/cell) * cell)

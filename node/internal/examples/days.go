@@ -14,8 +14,8 @@ import (
 var ErrNoKey = errors.New("a job with a window needs a key, or a row that is exported again " +
 	"would get a new budget; give a column of the table key: true, and import the rows again")
 
-// days chooses the rows whose keys first reached the node within a window.
-type days struct {
+// dayFilter chooses the rows whose keys first reached the node within a window.
+type dayFilter struct {
 	place   protect.Places
 	keys    *schemas.Keys
 	user    int  // place of the user in a job's row; -1 if each row is a unit
@@ -25,7 +25,7 @@ type days struct {
 // rowsIn returns the rows of a private job within a window. Rows from before the table had its key
 // are left out: a refusal would tell of them.
 func (r *Reader) rowsIn(place protect.Places, user string) (*rows, error) {
-	d := &days{place: place, keys: schemas.NewKeys(r.snapshot.Schema()), user: -1}
+	d := &dayFilter{place: place, keys: schemas.NewKeys(r.snapshot.Schema()), user: -1}
 	if d.keys == nil {
 		return nil, ErrNoKey
 	}
@@ -33,7 +33,7 @@ func (r *Reader) rowsIn(place protect.Places, user string) (*rows, error) {
 		d.user, _ = r.schema.Place(user)
 	}
 	s := &rows{Reader: r, days: d, selection: selection{
-		filter: filter{from: earliest, until: always}, counts: make([]int32, r.snapshot.Blocks())}}
+		filter: filter{from: earliest, until: noDeadline}, counts: make([]int32, r.snapshot.Blocks())}}
 	for i := range s.counts {
 		if err := s.read(i, func(schemas.Row, bool) { s.counts[i]++ }); err != nil {
 			return nil, err
@@ -44,8 +44,8 @@ func (r *Reader) rowsIn(place protect.Places, user string) (*rows, error) {
 	return s, nil
 }
 
-// hold reports whether a row of the table is in the window.
-func (d *days) hold(row schemas.Row, m *store.Meta) bool {
+// contains reports whether a row of the table is in the window.
+func (d *dayFilter) contains(row schemas.Row, m *store.Meta) bool {
 	if d.place(time.Unix(m.FirstSeen, 0)) < 0 {
 		return false
 	}
@@ -59,7 +59,7 @@ func (d *days) hold(row schemas.Row, m *store.Meta) bool {
 //
 // Ids are integers below 2^51. The mantissa keeps the id and the exponent takes the day, so no two
 // pairs meet. Models do not read the column.
-func (d *days) split(row schemas.Row, m *store.Meta) {
+func (d *dayFilter) split(row schemas.Row, m *store.Meta) {
 	if d.user >= 0 {
 		row[d.user] = math.Ldexp(0x1.8p52+row[d.user], d.place(time.Unix(m.FirstSeen, 0)))
 	}

@@ -44,7 +44,7 @@ func unitsOf(t *testing.T, leftOut int, room int64) (units []string) {
 	p, err := r.Private(fedavg.Privacy{User: "user"},
 		protect.PlacesIn(dp.Window{From: today - 2, To: today + 1}))
 	check(t, err)
-	check(t, eachUsers(p.users(1), func(rows []schemas.Row) {
+	check(t, eachUserWindow(p.users(1), func(rows []schemas.Row) {
 		for _, unit := range p.schema.Users(rows, "user") {
 			text := ""
 			for _, i := range unit {

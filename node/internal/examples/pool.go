@@ -19,26 +19,26 @@ type Pool struct {
 
 	budget Budget
 
-	turn  chan struct{} // holds one element while a claim waits; the others queue for it
+	sem   chan struct{} // holds one element while a claim waits; the others queue for it
 	freed chan struct{} // signals that a claim has ended; buffers one
 
 	mu     sync.Mutex // guards the fields below, and the bytes of kept examples
-	kept   map[*store.Store]*kept
+	caches map[*store.Store]*tableCache
 	served map[string]int64 // bytes, by model
 	claims []*claim
 }
 
-// kept are the examples of a table, for one schema with statistics.
-type kept struct {
+// tableCache are the examples of a table, for one schema with statistics.
+type tableCache struct {
 	key      string
 	revision uint64
 	changes  bool // whether the table changed since the last training with this key
-	sets     map[store.Part]*set
+	sets     map[store.Part]*exampleSet
 	cache    fedavg.Cache // of the training examples
 	streamed bool         // whether the cache is a source's, which outlasts changes of the rows
 	tallied  bool         // whether bytes include that cache
 
-	order *order // outlasts changes of the key and the rows
+	order *timeOrder // outlasts changes of the key and the rows
 
 	bytes int64
 	stop  func() bool // ends the wait for an erasure
@@ -46,8 +46,8 @@ type kept struct {
 
 // NewPool returns a pool without examples.
 func NewPool(b Budget) *Pool {
-	return &Pool{budget: b, kept: map[*store.Store]*kept{}, served: map[string]int64{},
-		turn: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
+	return &Pool{budget: b, caches: map[*store.Store]*tableCache{}, served: map[string]int64{},
+		sem: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
 }
 
 // Budget returns the pool's budget.
@@ -57,7 +57,7 @@ func (p *Pool) Budget() Budget { return p.budget }
 func (p *Pool) Bytes() (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, k := range p.kept {
+	for _, k := range p.caches {
 		bytes += k.bytes
 	}
 	return bytes
@@ -71,27 +71,27 @@ func (p *Pool) Round(table *store.Store, schema *schemas.Schema) (*Reader, error
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if k := p.kept[table]; k != nil && k.stop() {
-		r.kept, r.order = k, k.order
+	if k := p.caches[table]; k != nil && k.stop() {
+		r.cache, r.order = k, k.order
 		r.order.follow(r.snapshot)
 	}
-	k := r.kept
+	k := r.cache
 	k.order = r.order
-	p.kept[table] = k
+	p.caches[table] = k
 	k.stop = r.snapshot.AfterErase(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.kept[table] == k {
-			delete(p.kept, table)
+		if p.caches[table] == k {
+			delete(p.caches, table)
 		}
 	})
 	r.shared = true
 	return r, nil
 }
 
-// Aside is Round for the node's own comparisons. The reader has a smaller share of the budget, and
+// Background is Round for the node's own comparisons. The reader has a smaller share of the budget, and
 // the pool keeps nothing of it.
-func (p *Pool) Aside(table *store.Store, schema *schemas.Schema) (*Reader, error) {
+func (p *Pool) Background(table *store.Store, schema *schemas.Schema) (*Reader, error) {
 	return p.reader(table, schema, p.forRows()/4)
 }
 
@@ -101,25 +101,25 @@ func (r *Reader) reserve(stay, passing int64) {
 	p := r.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r.kept.bytes += stay
+	r.cache.bytes += stay
 	all := passing
-	for _, k := range p.kept {
+	for _, k := range p.caches {
 		all += k.bytes
 	}
-	for table, k := range p.kept {
-		if r.shared && all > r.room && k != r.kept {
+	for table, k := range p.caches {
+		if r.shared && all > r.maxBytes && k != r.cache {
 			all -= k.bytes
 			k.stop()
-			delete(p.kept, table)
+			delete(p.caches, table)
 		}
 	}
 }
 
-// keptFor returns what is kept for the reader's rows with these statistics.
-func (r *Reader) keptFor(stats *schemas.Statistics) *kept {
+// cacheFor returns what is kept for the reader's rows with these statistics.
+func (r *Reader) cacheFor(stats *schemas.Statistics) *tableCache {
 	key := string(r.digest[:]) + string(stats.Encode()) +
-		fmt.Sprint(r.limits, r.least, r.train, r.judge, r.arrived, r.also.digest, r.unread, r.coarse)
-	k, revision := r.kept, r.snapshot.Revision()
+		fmt.Sprint(r.limits, r.minRows, r.train, r.eval, r.arrived, r.second.digest, r.excludeTrained, r.coarse)
+	k, revision := r.cache, r.snapshot.Revision()
 	if key == k.key && revision == k.revision {
 		return k
 	}
@@ -134,8 +134,8 @@ func (r *Reader) keptFor(stats *schemas.Statistics) *kept {
 
 // release drops what is kept of the reader's table.
 func (r *Reader) release() {
-	k := r.kept
-	k.key, k.sets, k.cache = "", map[store.Part]*set{}, fedavg.Cache{}
+	k := r.cache
+	k.key, k.sets, k.cache = "", map[store.Part]*exampleSet{}, fedavg.Cache{}
 	k.streamed, k.tallied = false, false
 	r.pool.mu.Lock()
 	defer r.pool.mu.Unlock()

@@ -10,19 +10,19 @@ import (
 // Private has the rows of a private job. Their number and size decide only how they are read, and
 // never whether: nothing here fails for lack of memory, and no limit of rows applies.
 //
-// A user counts with the first MostOfUser rows. That number follows from the budget and the schema,
+// A user counts with the first MaxRowsPerUser rows. That number follows from the budget and the schema,
 // so what a user adds still depends on nobody else's rows. Rows that are read at once are no more,
 // so the rule holds for them, too.
 type Private struct {
 	*rows
-	privacy fedavg.Privacy
-	most    int
+	privacy    fedavg.Privacy
+	maxPerUser int
 }
 
-// MostOfUser is the number of a user's rows that a private job of a schema uses.
-func (r *Reader) MostOfUser() int {
-	each := r.rowBytes() + ownedBytes + 4*int64(r.schema.Features()) + 4
-	return int(min(max(r.room/8*7/each, 1), 1<<30))
+// MaxRowsPerUser is the number of a user's rows that a private job of a schema uses.
+func (r *Reader) MaxRowsPerUser() int {
+	each := r.rowBytes() + ownerRowBytes + 4*int64(r.schema.Features()) + 4
+	return int(min(max(r.maxBytes/8*7/each, 1), 1<<30))
 }
 
 // Private returns the rows of a private job that are of some days. The error wraps
@@ -33,7 +33,7 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err
 	}
 	var s *rows
 	if days == nil {
-		s, err = r.count(filter{from: earliest, until: always})
+		s, err = r.count(filter{from: earliest, until: noDeadline})
 	} else {
 		s, err = r.rowsIn(days, p.User)
 	}
@@ -41,20 +41,20 @@ func (r *Reader) Private(p fedavg.Privacy, days protect.Places) (_ *Private, err
 		return nil, err
 	}
 	r.release()
-	r.reserve(0, min(r.room, r.room/int64(r.MostOfUser())*int64(s.n)))
-	return &Private{s, p, r.MostOfUser()}, nil
+	r.reserve(0, min(r.maxBytes, r.maxBytes/int64(r.MaxRowsPerUser())*int64(s.n)))
+	return &Private{s, p, r.MaxRowsPerUser()}, nil
 }
 
 // users returns windows of whole users, for about a share of them.
-func (p *Private) users(share float64) *owners {
+func (p *Private) users(share float64) *ownerReader {
 	place, _ := p.schema.Place(p.privacy.User)
-	o := p.byOwner(place, min(p.most, p.n), share*float64(p.n))
-	o.cut = true
+	o := p.byOwner(place, min(p.maxPerUser, p.n), share*float64(p.n))
+	o.truncate = true
 	return o
 }
 
-// eachUsers calls do for each window of a pass.
-func eachUsers(o *owners, do func([]schemas.Row)) error {
+// eachUserWindow calls do for each window of a pass.
+func eachUserWindow(o *ownerReader, do func([]schemas.Row)) error {
 	for o.begin(0); !o.done; {
 		if err := o.fill(); err != nil {
 			return err
@@ -65,50 +65,50 @@ func eachUsers(o *owners, do func([]schemas.Row)) error {
 }
 
 // Enter returns the node's noised count and statistics.
-func (p *Private) Enter(chance protect.RandSource) (protect.Entry, error) {
+func (p *Private) Enter(rng protect.RandSource) (protect.Entry, error) {
 	sums, err := protect.NewSums(p.privacy, p.schema), error(nil)
 	if p.privacy.User != "" {
-		err = eachUsers(p.users(1), sums.Add)
+		err = eachUserWindow(p.users(1), sums.Add)
 	} else {
-		err = p.inOrder(p.fit(p.passing()), func(rows []schemas.Row) error { sums.Add(rows); return nil })
+		err = p.inOrder(p.rowsThatFit(p.scanBytes()), func(rows []schemas.Row) error { sums.Add(rows); return nil })
 	}
 	if err != nil {
 		return protect.Entry{}, err
 	}
-	return sums.Enter(chance), nil
+	return sums.Enter(rng), nil
 }
 
 // Count returns the noised number of units for a round of a job with a window.
-func (p *Private) Count(round uint64, chance protect.RandSource) (_ protect.Entry, err error) {
+func (p *Private) Count(round uint64, rng protect.RandSource) (_ protect.Entry, err error) {
 	units := p.n
 	if user := p.privacy.User; user != "" {
 		units = 0
-		err = eachUsers(p.users(1), func(rows []schemas.Row) { units += len(p.schema.Users(rows, user)) })
+		err = eachUserWindow(p.users(1), func(rows []schemas.Row) { units += len(p.schema.Users(rows, user)) })
 	}
-	return protect.Count(p.privacy, units, round, chance), err
+	return protect.Count(p.privacy, units, round, rng), err
 }
 
 // Train makes the work that of DP-SGD on these rows.
 func (p *Private) Train(
 	e protect.Entry, a *fedavg.Algorithm, stats *schemas.Statistics, work *fedavg.Work,
-	chance protect.RandSource,
+	rng protect.RandSource,
 ) error {
 	user := p.privacy.User
-	if p.n <= p.most {
+	if p.n <= p.maxPerUser {
 		var all []schemas.Row
 		var err error
 		if user != "" {
-			err = eachUsers(p.users(1), func(rows []schemas.Row) { all = rows }) // in one window
+			err = eachUserWindow(p.users(1), func(rows []schemas.Row) { all = rows }) // in one window
 		} else {
 			err = p.inOrder(p.n, func(rows []schemas.Row) error { all = rows; return nil })
 		}
 		work.X, work.Y = stats.Matrix(all)
-		e.Train(work, a, p.schema.Users(all, user), chance)
+		e.Train(work, a, p.schema.Users(all, user), rng)
 		return err
 	}
-	e.Train(work, a, nil, chance)
+	e.Train(work, a, nil, rng)
 	if user != "" {
-		work.Private.Draw = p.drawUsers(stats, protect.SampleUsers(p.privacy, work.Round, chance))
+		work.Private.Draw = p.drawUsers(stats, protect.SampleUsers(p.privacy, work.Round, rng))
 	} else {
 		work.Private.Draw = p.drawRows(stats, work.Private.Sample)
 	}
@@ -140,7 +140,7 @@ func (p *Private) drawRows(stats *schemas.Statistics, sample func(int) []int32) 
 			if err := p.read(block, func(row schemas.Row, _ bool) {
 				if at++; len(drawn) > 0 && drawn[0] == at {
 					drawn = drawn[1:]
-					if w.add(p.withVectors(row)) && p.unencoded == nil {
+					if w.add(p.withVectors(row)) && p.encodeErr == nil {
 						flush()
 					}
 				}
@@ -158,10 +158,10 @@ func (p *Private) drawUsers(
 	stats *schemas.Statistics, sample func() func(uint64) bool,
 ) func(adder) error {
 	o, width := p.users(p.privacy.SampleRate), stats.Schema().Features()
-	x, y := make([]float32, p.most*width), make([]float32, p.most)
+	x, y := make([]float32, p.maxPerUser*width), make([]float32, p.maxPerUser)
 	return func(add adder) error {
 		o.pick = sample()
-		return eachUsers(o, func(rows []schemas.Row) {
+		return eachUserWindow(o, func(rows []schemas.Row) {
 			n := len(rows)
 			stats.RowFeatures(rows, x[:n*width])
 			stats.RowLabels(rows, y[:n])

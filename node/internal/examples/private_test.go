@@ -13,7 +13,7 @@ import (
 	"choir.example/node/store"
 )
 
-var chance = protect.Seeded(1, "node")
+var rng = protect.Seeded(1, "node")
 
 // privateLesson returns a private job, and its entry by all rows at once.
 func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, protect.Entry) {
@@ -24,14 +24,14 @@ func privateLesson(t *testing.T, table *store.Store, user string) (*lesson, prot
 		Architecture: model.Architecture{Name: model.WideDeepName, Hidden: []int{4}}})
 	rows, err := table.PrivateRows(l.Schema)
 	check(t, err)
-	return l, protect.EnterRows(p, l.Schema, rows, chance)
+	return l, protect.EnterRows(p, l.Schema, rows, rng)
 }
 
 func (l *lesson) privateWork(room int64, e protect.Entry) (*Private, fedavg.Work) {
 	rows, err := l.reader(poolOf(room)).Private(l.Privacy, nil)
 	check(l.t, err)
 	w := fedavg.Work{Global: l.params, Round: 1}
-	check(l.t, rows.Train(e, l.Algorithm, l.stats, &w, chance))
+	check(l.t, rows.Train(e, l.Algorithm, l.stats, &w, rng))
 	return rows, w
 }
 
@@ -41,11 +41,11 @@ func TestPrivateRowsStream(t *testing.T) {
 	for _, user := range []string{"", "user"} {
 		l, entry := privateLesson(t, table, user)
 		whole := l.work(nil, 1)
-		entry.Train(&whole, l.Algorithm, l.Schema.Users(l.rows(store.Train), user), chance)
+		entry.Train(&whole, l.Algorithm, l.Schema.Users(l.rows(store.Train), user), rng)
 		want := l.update(whole).Vectors[0]
 		for _, room := range []int64{plenty, 30_000} {
 			rows, w := l.privateWork(room, entry)
-			if got, err := rows.Enter(chance); err != nil || !reflect.DeepEqual(got, entry) {
+			if got, err := rows.Enter(rng); err != nil || !reflect.DeepEqual(got, entry) {
 				t.Errorf("user %q in %d bytes: entry %v (%v), want %v", user, room, got, err, entry)
 			}
 			streams, got := w.Private.Draw != nil, l.update(w).Vectors[0]
@@ -117,7 +117,7 @@ func TestLargeUserIsCutSilently(t *testing.T) {
 	rows, err := r.Private(p, nil)
 	check(t, err)
 	got, want := map[float64]int{}, map[float64]int{}
-	check(t, eachUsers(rows.users(1), func(rows []schemas.Row) {
+	check(t, eachUserWindow(rows.users(1), func(rows []schemas.Row) {
 		for _, user := range table.Schema().Users(rows, "user") {
 			got[rows[user[0]][0]] = len(user)
 		}
@@ -125,7 +125,7 @@ func TestLargeUserIsCutSilently(t *testing.T) {
 	all, err := table.PrivateRows(table.Schema())
 	check(t, err)
 	for _, row := range all {
-		want[row[0]] = min(want[row[0]]+1, r.MostOfUser())
+		want[row[0]] = min(want[row[0]]+1, r.MaxRowsPerUser())
 	}
 	if want[1] >= 200 || !reflect.DeepEqual(got, want) {
 		t.Errorf("rows by user: %v, want %v", got, want)

@@ -20,8 +20,8 @@ import (
 	"choir.example/node/store"
 )
 
-// ErrNone says that a table has no training rows.
-var ErrNone = errors.New("there are no training rows")
+// ErrNoRows says that a table has no training rows.
+var ErrNoRows = errors.New("there are no training rows")
 
 // Reader reads one snapshot of a table, in terms of a schema. How it holds examples follows from
 // the budget and the rows alone, so a seed gives the same model whatever else the node does. It is
@@ -32,26 +32,26 @@ type Reader struct {
 	snapshot *store.Snapshot
 	schema   *schemas.Schema
 	conversion
-	also    conversion // see Common
-	values  int        // of a row
-	gathers bool
-	room    int64 // bytes
-	kept    *kept
-	shared  bool               // whether kept is the pool's
-	limits  map[store.Part]int // see Limit
-	least   map[store.Part]int // see AtLeast
+	second   conversion // see Intersect
+	values   int        // of a row
+	gathers  bool
+	maxBytes int64 // bytes
+	cache    *tableCache
+	shared   bool               // whether kept is the pool's
+	limits   map[store.Part]int // see Limit
+	minRows  map[store.Part]int // see SetMinRows
 
-	train, judge review.Window
-	since        int64 // see NewSince
-	arrived      int64 // see ArrivedSince
-	unread       bool  // see Unread
-	coarse       bool  // see Coarse
-	order        *order
-	bands        []stamp // see bandStarts
+	train, eval    review.Window
+	since          int64 // see NewSince
+	arrived        int64 // see ArrivedSince
+	excludeTrained bool  // see ExcludeTrained
+	coarse         bool  // see Coarse
+	order          *timeOrder
+	bands          []stamp // see bandStarts
 
 	batch store.Batch
 
-	encoded []encoded
+	encoded []encodedColumn
 	watched func() context.Context // returns that of Watch, which ends encoding; may be nil
 }
 
@@ -65,17 +65,17 @@ type conversion struct {
 // isLossy reports whether the schema may leave out rows.
 func (c *conversion) isLossy() bool { return c.terms != nil && !c.terms.Keep() }
 
-// set has the examples of a part: as features, or else as rows, or else not at all.
-type set struct {
-	x, y []float32
-	has  [][]int32 // see task.LeaveOut
-	rows []schemas.Row
+// exampleSet has the examples of a part: as features, or else as rows, or else not at all.
+type exampleSet struct {
+	x, y       []float32
+	ownedItems [][]int32 // see task.LeaveOut
+	rows       []schemas.Row
 }
 
 // reader takes a snapshot of a table.
 func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*Reader, error) {
 	sn := table.Snapshot()
-	r := &Reader{pool: p, table: table, snapshot: sn, room: room, order: &order{}}
+	r := &Reader{pool: p, table: table, snapshot: sn, maxBytes: room, order: &timeOrder{}}
 	r, err := r.As(schema)
 	if err != nil {
 		sn.Close()
@@ -89,10 +89,10 @@ func (p *Pool) reader(table *store.Store, schema *schemas.Schema, room int64) (*
 // closes both.
 func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	other := &Reader{pool: r.pool, snapshot: r.snapshot, schema: schema, values: schema.Values(),
-		gathers: schema.Gathers(), room: r.room, kept: &kept{},
-		least: maps.Clone(r.least), train: r.train, judge: r.judge, unread: r.unread,
+		gathers: schema.Gathers(), maxBytes: r.maxBytes, cache: &tableCache{},
+		minRows: maps.Clone(r.minRows), train: r.train, eval: r.eval, excludeTrained: r.excludeTrained,
 		since: r.since, arrived: r.arrived, coarse: r.coarse, order: r.order,
-		table: r.table, encoded: encodedIn(schema), watched: r.watched}
+		table: r.table, encoded: encodedColumns(schema), watched: r.watched}
 	other.digest = schema.Digest()
 	switch own := r.snapshot.Schema(); {
 	case own == nil:
@@ -107,8 +107,8 @@ func (r *Reader) As(schema *schemas.Schema) (*Reader, error) {
 	return other, nil
 }
 
-// Common makes two readers of a snapshot use only the rows that both of their schemas keep.
-func (r *Reader) Common(other *Reader) { r.also, other.also = other.conversion, r.conversion }
+// Intersect makes two readers of a snapshot use only the rows that both of their schemas keep.
+func (r *Reader) Intersect(other *Reader) { r.second, other.second = other.conversion, r.conversion }
 
 // Close ends the snapshot.
 func (r *Reader) Close() { r.snapshot.Close() }
@@ -134,7 +134,7 @@ func (r *Reader) Watch(ctx context.Context) (_ context.Context, stop func()) {
 
 // Count returns how many rows of a part a round uses.
 func (r *Reader) Count(part store.Part) (int, error) {
-	s, err := r.rowsOf(part, r.windowOf(part), r.most(part))
+	s, err := r.rowsOf(part, r.windowOf(part), r.rowLimit(part))
 	if err != nil {
 		return 0, err
 	}
@@ -142,14 +142,14 @@ func (r *Reader) Count(part store.Part) (int, error) {
 }
 
 // Limit makes the round use only the newest rows of a part, at most so many.
-func (r *Reader) Limit(part store.Part, most int) {
+func (r *Reader) Limit(part store.Part, maxRows int) {
 	if r.limits == nil {
 		r.limits = map[store.Part]int{}
 	}
-	r.limits[part] = min(most, r.most(part))
+	r.limits[part] = min(maxRows, r.rowLimit(part))
 }
 
-func (r *Reader) most(part store.Part) int {
+func (r *Reader) rowLimit(part store.Part) int {
 	return cmp.Or(r.limits[part], r.pool.budget.Limit(r.schema, part))
 }
 
@@ -157,14 +157,14 @@ func (r *Reader) windowOf(part store.Part) review.Window {
 	if part == store.Train {
 		return r.train
 	}
-	return r.judge
+	return r.eval
 }
 
 // used returns the rows of a part that a round uses.
 func (r *Reader) used(part store.Part) (*rows, error) {
-	s, err := r.rowsOf(part, r.windowOf(part), r.most(part))
+	s, err := r.rowsOf(part, r.windowOf(part), r.rowLimit(part))
 	if err == nil && part == store.Train && s.n == 0 {
-		err = ErrNone
+		err = ErrNoRows
 	}
 	return s, err
 }
@@ -172,22 +172,22 @@ func (r *Reader) used(part store.Part) (*rows, error) {
 // Statistics sums up the first training rows, at most so many. Of more rows than the usual limit,
 // and in a run with a window, it takes every few, because the first may be those of one year or one
 // class.
-func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) {
+func (r *Reader) Statistics(maxRows int64) (sums []int64, summed int64, err error) {
 	s, err := r.used(store.Train)
 	if err != nil {
 		return nil, 0, err
 	}
 	all, at := int64(s.n), int64(0)
-	most = min(most, all)
-	windowed := cmp.Or(r.train, r.judge) != review.Window{}
-	if all <= UsualRows && !windowed || r.schema.LabelColumn().Kind == schemas.ID {
-		all = most
+	maxRows = min(maxRows, all)
+	windowed := cmp.Or(r.train, r.eval) != review.Window{}
+	if all <= DefaultMaxRows && !windowed || r.schema.LabelColumn().Kind == schemas.ID {
+		all = maxRows
 	}
 	sums, s.asTexts = make([]int64, r.schema.StatLen()), true
-	err = s.inOrder(r.fit(min(r.room/8, inOrderBytes)), func(rows []schemas.Row) error {
+	err = s.inOrder(r.rowsThatFit(min(r.maxBytes/8, inOrderBytes)), func(rows []schemas.Row) error {
 		taken := rows[:0]
 		for _, row := range rows {
-			if at++; summed < most && at*most/all > summed {
+			if at++; summed < maxRows && at*maxRows/all > summed {
 				taken, summed = append(taken, row), summed+1
 			}
 		}
@@ -202,14 +202,14 @@ func (r *Reader) Statistics(most int64) (sums []int64, summed int64, err error) 
 // Train gives a work the training examples and their cache. A tally reads examples in their order,
 // and keeps something about each.
 func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool) error {
-	k := r.keptFor(stats)
+	k := r.cacheFor(stats)
 	s, err := r.used(store.Train)
 	if err != nil {
 		return err
 	}
-	room, each := r.room/8*5, 4*int64(stats.Schema().Features())+8
+	room, each := r.maxBytes/8*5, 4*int64(stats.Schema().Features())+8
 	if r.gathers {
-		room = r.room / 8 * 3 // beside a window
+		room = r.maxBytes / 8 * 3 // beside a window
 	}
 	if tally {
 		each += each/2 + 16 + 4*int64(r.schema.Classes())
@@ -219,20 +219,20 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	switch {
 	case kept != nil:
 	case n*each <= room && !(tally && changes): // only a source's cache outlasts changes
-		r.reserve(n*each, r.passing())
+		r.reserve(n*each, r.scanBytes())
 		kept, err = s.matrix(stats, false)
 	case n*(r.rowBytes()+4) <= room && !tally:
-		r.reserve(n*(r.rowBytes()+4), r.passing())
+		r.reserve(n*(r.rowBytes()+4), r.scanBytes())
 		kept, err = s.copied()
 	default:
 		if !k.streamed {
 			k.cache, k.streamed = fedavg.Cache{}, true
 		}
 		if tally && !k.tallied {
-			r.reserve(min(r.room/2, 4*n*int64(max(r.schema.Classes(), 3))), 0)
+			r.reserve(min(r.maxBytes/2, 4*n*int64(max(r.schema.Classes(), 3))), 0)
 		}
 		k.tallied = k.tallied || tally
-		r.reserve(0, r.room/2)
+		r.reserve(0, r.maxBytes/2)
 		work.Cache = &k.cache
 		work.Source, err = s.stream(stats)
 		return err
@@ -248,44 +248,44 @@ func (r *Reader) Train(stats *schemas.Statistics, work *fedavg.Work, tally bool)
 	return nil
 }
 
-// passing is the size of the window through which a pass in order reads.
-func (r *Reader) passing() int64 {
+// scanBytes is the size of the window through which a pass in order reads.
+func (r *Reader) scanBytes() int64 {
 	if r.gathers {
-		return r.room / 2
+		return r.maxBytes / 2
 	}
-	return min(r.room/8, inOrderBytes)
+	return min(r.maxBytes/8, inOrderBytes)
 }
 
 // Evaluate measures a predictor with so many outputs on the validation rows.
 func (r *Reader) Evaluate(
 	stats *schemas.Statistics, judge task.Task, p task.Predictor, outputs int,
 ) (sum model.Evaluation, err error) {
-	k := r.keptFor(stats)
+	k := r.cacheFor(stats)
 	if k.sets[store.Validation] == nil {
 		s, err := r.used(store.Validation)
 		if err != nil {
 			return sum, err
 		}
-		n, room := int64(s.n), r.room/4
+		n, room := int64(s.n), r.maxBytes/4
 		bytes := n*(4*int64(stats.Schema().Features())+28) + min(4*n*int64(outputs), 16*mib)
 		if r.gathers { // beside a window, and with the items that owners have
-			room, bytes = r.room/8, bytes+8*int64(r.snapshot.Count(store.Train))
+			room, bytes = r.maxBytes/8, bytes+8*int64(r.snapshot.Count(store.Train))
 		}
 		if bytes > room {
-			r.reserve(0, r.passing())
+			r.reserve(0, r.scanBytes())
 			err := s.each(true, func(rows []schemas.Row, has [][]int32) error {
 				sum.Add(task.EvaluateByBatch(judge, p, outputs, stats, rows, has...))
 				return nil
 			})
 			return sum, err
 		}
-		r.reserve(bytes, r.passing())
+		r.reserve(bytes, r.scanBytes())
 		if k.sets[store.Validation], err = s.matrix(stats, true); err != nil {
 			return sum, err
 		}
 	}
 	v := k.sets[store.Validation]
-	return task.Evaluate(judge, p, outputs, v.x, v.y, v.has...), nil
+	return task.Evaluate(judge, p, outputs, v.x, v.y, v.ownedItems...), nil
 }
 
 // Validation calls do with the validation rows, a window at a time, and with the items that each
@@ -320,7 +320,7 @@ func (r *Reader) Digest(h hash.Hash) error {
 		fmt.Fprintf(h, " %d", s.n)
 		s.asTexts = true
 		var b []byte
-		if err := s.inOrder(r.fit(mib/8), func(rows []schemas.Row) error {
+		if err := s.inOrder(r.rowsThatFit(mib/8), func(rows []schemas.Row) error {
 			for _, row := range rows {
 				for _, v := range row {
 					b = binary.LittleEndian.AppendUint64(b, math.Float64bits(v))
@@ -337,15 +337,15 @@ func (r *Reader) Digest(h hash.Hash) error {
 }
 
 // matrix returns the features of the rows. held is as in each.
-func (s *rows) matrix(stats *schemas.Statistics, held bool) (*set, error) {
+func (s *rows) matrix(stats *schemas.Statistics, held bool) (*exampleSet, error) {
 	width, at := stats.Schema().Features(), 0
-	m := &set{x: make([]float32, s.n*width), y: make([]float32, s.n)}
+	m := &exampleSet{x: make([]float32, s.n*width), y: make([]float32, s.n)}
 	err := s.each(held, func(rows []schemas.Row, has [][]int32) error {
 		if at += len(rows); at <= s.n {
 			stats.RowFeatures(rows, m.x[(at-len(rows))*width:at*width])
 			stats.RowLabels(rows, m.y[at-len(rows):at])
 		}
-		m.has = append(m.has, has...)
+		m.ownedItems = append(m.ownedItems, has...)
 		return nil
 	})
 	if err == nil && at != s.n {
@@ -358,7 +358,7 @@ func (s *rows) matrix(stats *schemas.Statistics, held bool) (*set, error) {
 }
 
 // copied returns copies of the rows.
-func (s *rows) copied() (*set, error) {
+func (s *rows) copied() (*exampleSet, error) {
 	w := newWindow(s.n, s.values)
 	err := s.each(false, func(rows []schemas.Row, _ [][]int32) error {
 		for _, row := range rows {
@@ -366,8 +366,8 @@ func (s *rows) copied() (*set, error) {
 		}
 		return nil
 	})
-	return &set{rows: w.rows}, err
+	return &exampleSet{rows: w.rows}, err
 }
 
-// ErasureTries is how often a node begins a piece of work whose rows are erased meanwhile.
-const ErasureTries = 20
+// MaxErasureRetries is how often a node begins a piece of work whose rows are erased meanwhile.
+const MaxErasureRetries = 20

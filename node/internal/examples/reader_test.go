@@ -25,7 +25,7 @@ import (
 
 // poolOf returns a pool whose rounds have so many bytes.
 func poolOf(room int64) *Pool {
-	return NewPool(Budget{Memory: program + room*32/15, Named: true, Rows: UsualRows})
+	return NewPool(Budget{Memory: programMemory + room*32/15, Explicit: true, MaxRows: DefaultMaxRows})
 }
 
 const plenty = 1 << 28
@@ -181,12 +181,12 @@ func TestRowsThatFitKeepTheirBits(t *testing.T) {
 
 func TestStreamedSumsAreExact(t *testing.T) {
 	l := lessonOf(t, sales(t, 3000, 1000), network("fedavg"))
-	for _, most := range []int64{1234, 5000} {
-		sums, n, err := l.reader(poolOf(50_000)).Statistics(most)
+	for _, maxRows := range []int64{1234, 5000} {
+		sums, n, err := l.reader(poolOf(50_000)).Statistics(maxRows)
 		check(t, err)
-		if n != min(most, 3000) ||
+		if n != min(maxRows, 3000) ||
 			!slices.Equal(sums, schemas.Collect(l.Schema, l.rows(store.Train)[:n])) {
-			t.Errorf("other statistics of %d rows, at most %d", n, most)
+			t.Errorf("other statistics of %d rows, at most %d", n, maxRows)
 		}
 	}
 	for _, room := range []int64{plenty, 50_000} {
@@ -217,7 +217,7 @@ func TestStreamOfASortedTable(t *testing.T) {
 	settings.Inputs, settings.Local.Epochs = "", 1
 	l := lessonOf(t, sales(t, 48_000, 1000), settings)
 	p, width := poolOf(800_000), l.Network.Inputs()
-	p.budget.Rows = 47_500
+	p.budget.MaxRows = 47_500
 	s := l.work(p, 1).Source.(*stream)
 	x, _ := l.stats.Matrix(l.rows(store.Train)[500:])
 	ordered, seeded := pass(t, s, width, nil), func(seed uint64) []float32 {
@@ -324,7 +324,7 @@ func TestHistoriesAreGatheredByOwner(t *testing.T) {
 		}
 	}
 	err := l.reader(poolOf(10_000)).Validation(func([]schemas.Row, [][]int32) {})
-	if short := (*ShortError)(nil); !errors.As(err, &short) {
+	if short := (*MemoryError)(nil); !errors.As(err, &short) {
 		t.Errorf("a history that does not fit gives %v", err)
 	}
 	nodetest.WantError(t, err, "one owner needs 60 rows", "set memory: 34MiB")
@@ -364,11 +364,11 @@ func TestBudget(t *testing.T) {
 	}
 	b, _ := NewBudget("48MiB", 100)
 	table := sales(t, 150, 100)
-	if cuts := b.Cuts(table, b.HistoryRows()); len(cuts) != 1 ||
+	if cuts := b.DescribeLimits(table, b.HistoryRows()); len(cuts) != 1 ||
 		!strings.Contains(cuts[0], "the newest 100 of the 150 training rows of sales; round_rows") {
 		t.Errorf("cuts: %q", cuts)
 	}
-	if cuts := b.Cuts(purchases(t, 240, 0), b.HistoryRows()); cuts != nil {
+	if cuts := b.DescribeLimits(purchases(t, 240, 0), b.HistoryRows()); cuts != nil {
 		t.Errorf("a recommender's cuts: %q", cuts)
 	}
 	check(t, NewPool(b).CheckModel(11<<20, 0))

@@ -15,7 +15,7 @@ import (
 type rows struct {
 	*Reader
 	selection
-	days *days // nil unless a private job has a window
+	days *dayFilter // nil unless a private job has a window
 
 	stamped bool  // whether read sets at, also if the filter does not need it
 	at      stamp // of the row that read passes on
@@ -25,7 +25,7 @@ type rows struct {
 
 	block, index int   // of the row that read passes on
 	asTexts      bool  // whether withVectors leaves rows as they are
-	unencoded    error // of withVectors
+	encodeErr    error // of withVectors
 }
 
 // filter says which rows of a table are wanted.
@@ -36,19 +36,21 @@ type filter struct {
 	until int64      // the last arrival
 	raw   bool       // also those that the job's schema leaves out, and in the table's terms
 
-	firstPlace uint64 // of the rows with the first arrival
+	firstPosition uint64 // of the rows with the first arrival
 }
 
 const (
-	both   store.Part = "train and validation"
-	always int64      = math.MaxInt64
+	trainAndValidation store.Part = "train and validation"
+	noDeadline         int64      = math.MaxInt64
 )
 
-func (f filter) cuts() bool { return f.from != earliest || f.first > 0 || f.until != always }
+func (f filter) isRestricted() bool {
+	return f.from != earliest || f.first > 0 || f.until != noDeadline
+}
 
 // precedes reports whether a row came before the filter's first.
 func (f filter) precedes(arrived int64, place uint64) bool {
-	return arrived < f.first || arrived == f.first && place < f.firstPlace
+	return arrived < f.first || arrived == f.first && place < f.firstPosition
 }
 
 // selection is a filter with the counts of its rows.
@@ -58,66 +60,66 @@ type selection struct {
 	n      int     // their sum
 }
 
-// choice is what decides a selection.
-type choice struct {
-	schema      [32]byte
-	also        [32]byte
-	first       int64
-	part        store.Part
-	window      review.Window
-	least, most int
-	unread      bool
-	coarse      bool
+// selectionKey is what decides a selection.
+type selectionKey struct {
+	schema           [32]byte
+	also             [32]byte
+	first            int64
+	part             store.Part
+	window           review.Window
+	minRows, maxRows int
+	excludeTrained   bool
+	coarse           bool
 }
 
-// keptChoices is the number of selections that a table remembers. A round needs up to six.
-const keptChoices = 16
+// maxSelections is the number of selections that a table remembers. A round needs up to six.
+const maxSelections = 16
 
 // rowsOf returns the rows of a part in a window: all, or the newest if there are more than most.
-func (r *Reader) rowsOf(part store.Part, w review.Window, most int) (*rows, error) {
-	c := choice{r.digest, r.also.digest, 0, part, w, max(r.least[part], 1), most, r.unread, r.coarse}
+func (r *Reader) rowsOf(part store.Part, w review.Window, maxRows int) (*rows, error) {
+	c := selectionKey{r.digest, r.second.digest, 0, part, w, max(r.minRows[part], 1), maxRows, r.excludeTrained, r.coarse}
 	if part == store.Validation {
 		c.first = r.arrived
 	}
-	if known := r.order.chosen[c]; known != nil {
+	if known := r.order.selections[c]; known != nil {
 		return &rows{Reader: r, selection: *known}, nil
 	}
 	from, err := r.startOf(w)
 	if err != nil {
 		return nil, err
 	}
-	f := filter{part: part, from: from, first: c.first, until: always}
+	f := filter{part: part, from: from, first: c.first, until: noDeadline}
 	s, err := r.count(f)
 	switch {
 	case err != nil:
-	case r.coarse && (f.cuts() || s.n > most):
-		s, err = s.inCells(c.least, most)
-	case s.n < c.least && f.cuts():
-		f.from, most = earliest, min(most, c.least)
+	case r.coarse && (f.isRestricted() || s.n > maxRows):
+		s, err = s.inCells(c.minRows, maxRows)
+	case s.n < c.minRows && f.isRestricted():
+		f.from, maxRows = earliest, min(maxRows, c.minRows)
 		s, err = r.count(f)
 	}
-	if err == nil && s.n > most {
-		if f.from, err = s.nth(most); err == nil {
+	if err == nil && s.n > maxRows {
+		if f.from, err = s.nth(maxRows); err == nil {
 			s, err = r.count(f)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(r.order.chosen) >= keptChoices {
-		clear(r.order.chosen)
+	if len(r.order.selections) >= maxSelections {
+		clear(r.order.selections)
 	}
-	r.order.chosen[c] = new(s.selection)
+	r.order.selections[c] = new(s.selection)
 	return s, nil
 }
 
 // count returns the rows of a filter. It reads only the blocks that it must.
 func (r *Reader) count(f filter) (*rows, error) {
 	s := &rows{Reader: r, selection: selection{filter: f, counts: make([]int32, r.snapshot.Blocks())}}
-	lossy := (r.isLossy() || r.also.isLossy()) && !f.raw
+	lossy := (r.isLossy() || r.second.isLossy()) && !f.raw
 	for block := range s.counts {
 		n, whole := r.countIn(block, f.part), !lossy
-		if n > 0 && f.cuts() {
+		if n > 0 && f.isRestricted() {
 			span, err := r.spanOf(block)
 			if err != nil {
 				return nil, err
@@ -147,9 +149,9 @@ func (r *Reader) count(f filter) (*rows, error) {
 // countIn returns the number of a block's rows in the part of a filter.
 func (r *Reader) countIn(block int, part store.Part) int {
 	switch {
-	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasRead(block, part):
+	case part == "" && !r.snapshot.TrainsPrivately(block), r.wasTrainedOn(block, part):
 		return 0
-	case part == "" || part == both:
+	case part == "" || part == trainAndValidation:
 		return r.snapshot.CountIn(block, store.Train) + r.snapshot.CountIn(block, store.Validation)
 	}
 	return r.snapshot.CountIn(block, part)
@@ -171,25 +173,25 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 	for i := range s.encoded {
 		s.encoded[i].block = nil
 	}
-	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == both
-	stamped, barred := s.stamped || s.tag != nil || s.cuts(), s.wasRead(block, s.part)
+	others, either := s.gathers && s.part != "" && !s.raw, s.part == "" || s.part == trainAndValidation
+	stamped, excluded := s.stamped || s.tag != nil || s.isRestricted(), s.wasTrainedOn(block, s.part)
 	for i := range s.batch.Len() {
 		part := s.batch.Meta[i].Part
-		mine := part == s.part && !barred || either && part != store.Held
+		mine := part == s.part && !excluded || either && part != store.Held
 		if mine && stamped {
 			s.at = s.stampOf(block, &s.batch, i)
-			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.place) &&
+			mine = !s.at.before(s.from) && !s.precedes(s.at.arrived, s.at.position) &&
 				s.at.arrived <= s.until
 		}
 		if !mine && !others {
 			continue
 		}
 		row := s.batch.Row(i)
-		if s.days != nil && !s.days.hold(row, &s.batch.Meta[i]) {
+		if s.days != nil && !s.days.contains(row, &s.batch.Meta[i]) {
 			continue
 		}
-		if s.also.terms != nil && !s.raw {
-			mine = mine && s.also.terms.Into(s.also.converted, row)
+		if s.second.terms != nil && !s.raw {
+			mine = mine && s.second.terms.Into(s.second.converted, row)
 		}
 		if s.terms != nil && !s.raw {
 			mine, row = s.terms.Into(s.converted, row) && mine, s.converted
@@ -201,8 +203,8 @@ func (s *rows) read(block int, each func(row schemas.Row, mine bool)) error {
 			s.index = i
 			each(row, mine)
 		}
-		if s.unencoded != nil {
-			return cmp.Or(s.Err(), s.unencoded)
+		if s.encodeErr != nil {
+			return cmp.Or(s.Err(), s.encodeErr)
 		}
 	}
 	return nil
@@ -214,8 +216,8 @@ type ReadError struct{ error }
 func (e *ReadError) Unwrap() error { return e.error }
 
 // inOrder calls do with the rows in their order, without histories, at most so many at a time.
-func (s *rows) inOrder(most int, do func([]schemas.Row) error) error {
-	w, failed := newWindow(min(most, s.n), s.values), error(nil)
+func (s *rows) inOrder(maxRows int, do func([]schemas.Row) error) error {
+	w, failed := newWindow(min(maxRows, s.n), s.values), error(nil)
 	flush := func() {
 		if failed == nil && len(w.rows) > 0 {
 			failed = do(w.rows)
@@ -231,7 +233,7 @@ func (s *rows) inOrder(most int, do func([]schemas.Row) error) error {
 			if mine && s.tag != nil {
 				s.tags = append(s.tags, s.tag(s.at))
 			}
-			if mine && w.add(s.withVectors(row)) && s.unencoded == nil {
+			if mine && w.add(s.withVectors(row)) && s.encodeErr == nil {
 				flush()
 			}
 		}); err != nil || failed != nil {
@@ -246,7 +248,7 @@ func (s *rows) inOrder(most int, do func([]schemas.Row) error) error {
 // the items that each row's owner had already.
 func (s *rows) each(held bool, do func(rows []schemas.Row, has [][]int32) error) error {
 	if !s.gathers {
-		return s.inOrder(s.fit(min(s.room/8, inOrderBytes)),
+		return s.inOrder(s.rowsThatFit(min(s.maxBytes/8, inOrderBytes)),
 			func(rows []schemas.Row) error { return do(rows, nil) })
 	}
 	o, err := s.histories()
@@ -275,8 +277,8 @@ const inOrderBytes = 2 * mib
 // rowBytes is the size of a row in a window.
 func (r *Reader) rowBytes() int64 { return 8*int64(r.values) + 24 }
 
-// fit returns how many rows fit into so many bytes, but at least one.
-func (r *Reader) fit(bytes int64) int { return int(min(max(bytes/r.rowBytes(), 1), 1<<30)) }
+// rowsThatFit returns how many rows fit into so many bytes, but at least one.
+func (r *Reader) rowsThatFit(bytes int64) int { return int(min(max(bytes/r.rowBytes(), 1), 1<<30)) }
 
 // window holds copies of rows, up to a fixed number.
 type window struct {

@@ -16,8 +16,8 @@ type stream struct {
 	*rows
 	stats  *schemas.Statistics
 	width  int
-	owners *owners // nil unless the schema has histories
-	w      *window // otherwise
+	owners *ownerReader // nil unless the schema has histories
+	w      *window      // otherwise
 
 	rng    *rand.Rand    // nil in the rows' own order
 	blocks []int32       // that this pass has not read
@@ -38,7 +38,7 @@ func (s *rows) stream(stats *schemas.Statistics) (_ *stream, err error) {
 func (s *stream) Len() int { return s.n }
 
 // Room leaves a tally's cache what the window does not need.
-func (s *stream) Room() int64 { return s.room / 2 }
+func (s *stream) Room() int64 { return s.maxBytes / 2 }
 
 func (s *stream) Begin(rng *rand.Rand) {
 	s.rng, s.left, s.blocks = nil, nil, nil
@@ -60,7 +60,7 @@ func (s *stream) Begin(rng *rand.Rand) {
 	}
 	size := largest
 	if rng != nil {
-		size = min(max(size, s.fit(min(s.room/2, shuffleBytes))), s.n)
+		size = min(max(size, s.rowsThatFit(min(s.maxBytes/2, shuffleBytes))), s.n)
 		s.blocks = spread(s.blocks, (s.n+size-1)/size, s.rng)
 	}
 	if s.w == nil || cap(s.w.rows) < size {

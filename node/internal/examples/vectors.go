@@ -12,17 +12,17 @@ import (
 	"choir.example/node/store"
 )
 
-// encoded is a column of the reader's schema that has an encoder.
-type encoded struct {
+// encodedColumn is a column of the reader's schema that has an encoder.
+type encodedColumn struct {
 	vectorcache.Encoding
 	from, to int
 	block    vectorcache.Block // of the rows that read passes on; nil until one is needed
 }
 
-func encodedIn(schema *schemas.Schema) (all []encoded) {
+func encodedColumns(schema *schemas.Schema) (all []encodedColumn) {
 	for _, e := range vectorcache.Encodings(schema) {
 		from, to := schema.Place(e.Column)
-		all = append(all, encoded{Encoding: e, from: from, to: to})
+		all = append(all, encodedColumn{Encoding: e, from: from, to: to})
 	}
 	return all
 }
@@ -30,13 +30,13 @@ func encodedIn(schema *schemas.Schema) (all []encoded) {
 // withVectors replaces the texts by their vectors in the row that read has just passed on. Only
 // rows that become examples pay for that. If it fails, read returns the error.
 func (s *rows) withVectors(row schemas.Row) schemas.Row {
-	for i := 0; i < len(s.encoded) && s.unencoded == nil && !s.asTexts; i++ {
-		s.unencoded = s.putVector(&s.encoded[i], row)
+	for i := 0; i < len(s.encoded) && s.encodeErr == nil && !s.asTexts; i++ {
+		s.encodeErr = s.putVector(&s.encoded[i], row)
 	}
 	return row
 }
 
-func (s *rows) putVector(e *encoded, row schemas.Row) (err error) {
+func (s *rows) putVector(e *encodedColumn, row schemas.Row) (err error) {
 	text := textvalue.TextOf(row[e.from:e.to])
 	if text == "" {
 		return nil
@@ -75,27 +75,27 @@ func (s *rows) encodeBlock(e vectorcache.Encoding) (vectorcache.Block, error) {
 	return block, err
 }
 
-// IsFarBehind reports whether more than a small backlog of the table's texts lacks the vectors that
+// HasLargeBacklog reports whether more than a small backlog of the table's texts lacks the vectors that
 // a schema needs.
-func (r *Reader) IsFarBehind(schema *schemas.Schema) bool {
-	return len(encodedIn(schema)) > 0 && embedding.Left(r.table, schema) > embedding.Small
+func (r *Reader) HasLargeBacklog(schema *schemas.Schema) bool {
+	return len(encodedColumns(schema)) > 0 && embedding.Remaining(r.table, schema) > embedding.SmallBacklog
 }
 
 // Owners counts the owners of the training rows that a round uses, up to most. A row without an
 // owner counts as one. It takes the table's owner, which a job's schema may lack.
-func (r *Reader) Owners(most int) (int, error) {
+func (r *Reader) Owners(maxRows int) (int, error) {
 	s, err := r.used(store.Train)
 	if err != nil {
 		return 0, err
 	}
-	own, fewest := r.snapshot.Schema(), min(s.n, most)
+	own, fewest := r.snapshot.Schema(), min(s.n, maxRows)
 	for _, c := range own.Columns {
 		if !c.Owner {
 			continue
 		}
 		place, _ := own.Place(c.Name)
 		seen, number := map[uint64]bool{}, uint64(0)
-		for block := 0; block < len(s.counts) && len(seen) < most; block++ {
+		for block := 0; block < len(s.counts) && len(seen) < maxRows; block++ {
 			if s.counts[block] == 0 {
 				continue
 			}

@@ -34,7 +34,7 @@ func BenchmarkManyTexts(b *testing.B) {
 	e, tables := texttest.NewEncoders(b), storetest.Tables(b, b.TempDir())
 	table, before := texttest.Table(b, tables), heap()
 	storetest.Import(b, table, store.Train, texttest.CSV(0, n))
-	pool := NewPool(Budget{Memory: 64 * mib, Named: true, Rows: UsualRows})
+	pool := NewPool(Budget{Memory: 64 * mib, Explicit: true, MaxRows: DefaultMaxRows})
 	pool.Backlog = embedding.New(tables, e, slog.Default())
 	start := time.Now()
 	check(pool.Backlog.Finish(b.Context(), table, e.Schema, math.MaxInt64))

@@ -34,7 +34,7 @@ func TestReadersGiveVectors(t *testing.T) {
 	check(err)
 	want, _ := stats.Matrix(rows)
 
-	pool := NewPool(Budget{Memory: LeastMemory, Rows: UsualRows})
+	pool := NewPool(Budget{Memory: MinMemory, MaxRows: DefaultMaxRows})
 	pool.Backlog = embedding.New(tables, e, slog.Default())
 	for _, room := range []int64{16 << 10, 16 * mib} {
 		r, err := pool.reader(table, e.Schema, room)
@@ -72,7 +72,7 @@ func TestReadersGiveVectors(t *testing.T) {
 			t.Errorf("with %d bytes the features of a private job differ", room)
 		}
 		private.privacy.User = "who"
-		check(eachUsers(private.users(1), func(rows []schemas.Row) {
+		check(eachUserWindow(private.users(1), func(rows []schemas.Row) {
 			if x, _ := stats.Matrix(rows); slices.ContainsFunc(x, func(v float32) bool { return v != v }) {
 				t.Errorf("with %d bytes a user's rows lack vectors", room)
 			}
@@ -84,7 +84,7 @@ func TestReadersGiveVectors(t *testing.T) {
 
 	storetest.Import(t, table, store.Train, texttest.CSV(n, n+1))
 	e.Gone.Store(true)
-	r, err := pool.Aside(table, e.Schema)
+	r, err := pool.Background(table, e.Schema)
 	check(err)
 	defer r.Close()
 	if err := r.Train(stats, &fedavg.Work{}, false); err == nil {

@@ -11,8 +11,8 @@ import (
 	"choir.example/privacy/seal"
 )
 
-// Flip flips a bit in the middle of a file.
-func Flip(t testing.TB, path string) {
+// FlipBit flips a bit in the middle of a file.
+func FlipBit(t testing.TB, path string) {
 	t.Helper()
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -32,12 +32,12 @@ func Box(t testing.TB, dir string) *seal.Box {
 	return box
 }
 
-// Lose flips a bit in a file of a node's directory, and in its spare if it has one.
-func Lose(t testing.TB, dir, name string) {
+// Corrupt flips a bit in a file of a node's directory, and in its spare if it has one.
+func Corrupt(t testing.TB, dir, name string) {
 	t.Helper()
-	Flip(t, filepath.Join(dir, name))
+	FlipBit(t, filepath.Join(dir, name))
 	spare := filepath.Join(dir, sealedfile.SpareDir, name)
 	if _, err := os.Stat(spare); err == nil {
-		Flip(t, spare)
+		FlipBit(t, spare)
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 // PollRecorder records a node's polls.
 type PollRecorder struct {
-	mu    sync.Mutex // guards said
-	said  []*choirv1.PollRequest
-	Later chan *choirv1.Task // ends a poll that is held; may be nil
+	mu       sync.Mutex // guards said
+	requests []*choirv1.PollRequest
+	Later    chan *choirv1.Task // ends a poll that is held; may be nil
 }
 
 // Service returns a coordinator that gives out the tasks, one in each poll, and then holds polls.
@@ -20,8 +20,8 @@ func (p *PollRecorder) Service(tasks ...*choirv1.Task) *Service {
 	return &Service{OnPoll: func(ctx context.Context, r *choirv1.PollRequest) (*choirv1.PollReply,
 		error) {
 		p.mu.Lock()
-		p.said = append(p.said, r)
-		next := len(p.said) - 1
+		p.requests = append(p.requests, r)
+		next := len(p.requests) - 1
 		p.mu.Unlock()
 		if next < len(tasks) {
 			return &choirv1.PollReply{Task: tasks[next]}, nil
@@ -40,7 +40,7 @@ func (p *PollRecorder) Service(tasks ...*choirv1.Task) *Service {
 func (p *PollRecorder) All() []*choirv1.PollRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return append([]*choirv1.PollRequest{}, p.said...)
+	return append([]*choirv1.PollRequest{}, p.requests...)
 }
 
 func (p *PollRecorder) Last() *choirv1.PollRequest { all := p.All(); return all[len(all)-1] }

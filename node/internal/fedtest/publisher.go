@@ -78,8 +78,8 @@ func (s *Publisher) Prove(record audit.Record, signers ...string) audit.Proof {
 	return p
 }
 
-// Answer is the reply of an honest coordinator.
-func (s *Publisher) Answer(rel *audit.Released) *choirv1.Release {
+// ReleaseReply is the reply of an honest coordinator.
+func (s *Publisher) ReleaseReply(rel *audit.Released) *choirv1.Release {
 	out := &choirv1.Release{Model: rel.Model, Version: rel.Version, Proof: s.Prove(rel).Encode(),
 		From: s.From, TrainWindow: s.Window, JudgeWindow: s.Window}
 	for _, v := range rel.Variants {
@@ -95,7 +95,7 @@ func (s *Publisher) Service() *Service {
 		OnRelease: func(r *choirv1.ReleaseRequest) (*choirv1.Release, error) {
 			s.Asked++
 			if rel := s.Releases[r.Model]; rel != nil {
-				return s.Answer(rel), nil
+				return s.ReleaseReply(rel), nil
 			}
 			return nil, status.Error(codes.NotFound, "no such release")
 		},

@@ -73,11 +73,11 @@ func (p *Federation) ServeRosters(address string, w *RosterServer) {
 	p.T.Cleanup(server.Stop)
 }
 
-// crew has credentials of coordinators, by name.
-type crew map[string]*seal.Credential
+// coordinatorCreds has credentials of coordinators, by name.
+type coordinatorCreds map[string]*seal.Credential
 
-func (p *Federation) Crew() crew {
-	c := crew{}
+func (p *Federation) CoordinatorCreds() coordinatorCreds {
+	c := coordinatorCreds{}
 	for name := range strings.FieldsSeq("c1 c2 c3 c4 c5") {
 		c[name] = p.Certify(seal.RoleCoordinator, name)
 	}
@@ -85,8 +85,8 @@ func (p *Federation) Crew() crew {
 }
 
 // Link returns a roster that all its members have signed.
-func (c crew) Link(version uint64, members string) *choirv1.RosterLink {
-	some := crew{}
+func (c coordinatorCreds) Link(version uint64, members string) *choirv1.RosterLink {
+	some := coordinatorCreds{}
 	for name := range strings.FieldsSeq(members) {
 		some[name] = c[name]
 	}

@@ -122,8 +122,8 @@ func Acknowledge(n uint64) *choirv1.UploadReply {
 	return &choirv1.UploadReply{Body: &choirv1.UploadReply_Acknowledged{Acknowledged: n}}
 }
 
-// AnswerWith ends an upload with an outcome.
-func AnswerWith(out *choirv1.Outcome) *choirv1.UploadReply {
+// OutcomeReply ends an upload with an outcome.
+func OutcomeReply(out *choirv1.Outcome) *choirv1.UploadReply {
 	return &choirv1.UploadReply{Body: &choirv1.UploadReply_Outcome{Outcome: out}}
 }
 
@@ -163,7 +163,7 @@ func (p *Federation) CountingCoordinator(name string, got chan<- [32]byte) *Serv
 		}
 		r := ReceiptFor(Header("node-01"), [32]byte(h.Update))
 		got <- r.Update
-		return stream.Send(AnswerWith(SignedReceipt(cred, name, r)))
+		return stream.Send(OutcomeReply(SignedReceipt(cred, name, r)))
 	}
 	return s
 }

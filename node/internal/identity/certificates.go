@@ -16,7 +16,7 @@ func (id *Identity) Trusted() *x509.Certificate {
 	if id.Roots == nil {
 		return id.Root
 	}
-	return id.Roots.present()
+	return id.Roots.current()
 }
 
 // HasOldRoot reports whether the node's certificate was issued by an older root.
@@ -28,7 +28,7 @@ func (id *Identity) HasOldRoot(chain [][]byte, now time.Time) bool {
 
 // Coordinator verifies a certificate chain. It must belong to a coordinator in the roster.
 func (id *Identity) Coordinator(chain [][]byte, now time.Time) (seal.Identity, error) {
-	who, err := id.known.VerifyChain(chain, id.Trusted(), now)
+	who, err := id.verified.VerifyChain(chain, id.Trusted(), now)
 	if err != nil {
 		return who, ClockError(err, now)
 	}
@@ -51,14 +51,14 @@ func (id *Identity) CheckCertificate(chain [][]byte, now time.Time) error {
 	return nil
 }
 
-// renewable is how long an expired certificate can be renewed. After that the node needs a new
+// renewalGracePeriod is how long an expired certificate can be renewed. After that the node needs a new
 // token.
-const renewable = 30 * 24 * time.Hour
+const renewalGracePeriod = 30 * 24 * time.Hour
 
-// MustEnrolAgain reports whether the certificate has expired for too long to be renewed.
-func (id *Identity) MustEnrolAgain(now time.Time) bool {
+// NeedsReenrolment reports whether the certificate has expired for too long to be renewed.
+func (id *Identity) NeedsReenrolment(now time.Time) bool {
 	leaf, err := x509.ParseCertificate(id.Chain[0])
-	return err == nil && now.Sub(leaf.NotAfter) > renewable
+	return err == nil && now.Sub(leaf.NotAfter) > renewalGracePeriod
 }
 
 // Issued returns when the newest certificate of a chain was made.

@@ -29,22 +29,22 @@ const (
 	clockTolerance = 2 * time.Minute
 )
 
-// IsNear reports whether two clocks agree.
-func IsNear(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
+// ClocksAgree reports whether two clocks agree.
+func ClocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= clockTolerance }
 
 // Clock is the node's time. That is the machine's, unless a majority of the coordinators has told
 // another, or it precedes something that the node has verified. The node never sets the machine's
 // clock.
 type Clock struct {
 	now     func() time.Time    // the machine's
-	doubted atomic.Bool         // the coordinators should be asked
+	suspect atomic.Bool         // the coordinators should be asked
 	file    sealedfile.Mirrored // keeps the last borrowed time
 
 	mu sync.Mutex // guards the fields below
 	// the latest of: the program's build, the node's and its roster's certificates,
 	// the last borrowed time
-	floor    clockReading
-	borrowed clockReading // zero while the machine's clock counts
+	floor  clockReading
+	synced clockReading // zero while the machine's clock counts
 }
 
 // clockReading is a time that goes on with the running time, whatever happens to the machine's
@@ -55,13 +55,13 @@ func (r clockReading) now() time.Time { return r.was.Add(time.Since(r.taken)) }
 
 func newClock(now func() time.Time, floor time.Time) *Clock {
 	c := &Clock{now: now}
-	c.AtLeast(builtAt())
-	c.AtLeast(floor)
+	c.RaiseFloor(builtAt())
+	c.RaiseFloor(floor)
 	return c
 }
 
-// keepIn reads the last borrowed time from a directory, and saves later ones there.
-func (c *Clock) keepIn(dir string, box *seal.Box) error {
+// persistIn reads the last borrowed time from a directory, and saves later ones there.
+func (c *Clock) persistIn(dir string, box *seal.Box) error {
 	c.file = sealedfile.MirroredIn(dir, clockFile, box)
 	plain, ok, err := readReplaceable(c.file,
 		"removed; the node asks for the time when it doubts its own")
@@ -72,13 +72,13 @@ func (c *Clock) keepIn(dir string, box *seal.Box) error {
 	if err := last.UnmarshalText(plain); ok && err != nil {
 		return fmt.Errorf("clock: %w; remove %s", err, c.file.Paths())
 	}
-	c.AtLeast(last)
-	c.doubted.Store(c.now().Before(c.floor.was))
+	c.RaiseFloor(last)
+	c.suspect.Store(c.now().Before(c.floor.was))
 	return nil
 }
 
-// AtLeast raises the lower bound.
-func (c *Clock) AtLeast(t time.Time) {
+// RaiseFloor raises the lower bound.
+func (c *Clock) RaiseFloor(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if t.After(c.floor.was) {
@@ -92,49 +92,49 @@ func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case !c.borrowed.was.IsZero():
-		return c.borrowed.now()
+	case !c.synced.was.IsZero():
+		return c.synced.now()
 	case now.Before(c.floor.was):
 		return c.floor.now()
 	}
 	return now
 }
 
-// Compare doubts the clock if one coordinator's time differs. 0 is no time.
-func (c *Clock) Compare(unixMS int64) {
-	if c != nil && unixMS != 0 && !IsNear(c.Now(), time.UnixMilli(unixMS)) {
-		c.doubted.Store(true)
+// CheckSkew doubts the clock if one coordinator's time differs. 0 is no time.
+func (c *Clock) CheckSkew(unixMS int64) {
+	if c != nil && unixMS != 0 && !ClocksAgree(c.Now(), time.UnixMilli(unixMS)) {
+		c.suspect.Store(true)
 	}
 }
 
-// Blame doubts the clock if a certificate is not valid by it, and adds the time to the error.
-func (c *Clock) Blame(err error) error {
+// ExplainError doubts the clock if a certificate is not valid by it, and adds the time to the error.
+func (c *Clock) ExplainError(err error) error {
 	if c == nil || !errors.Is(err, seal.ErrExpired) {
 		return err
 	}
-	c.doubted.Store(true)
+	c.suspect.Store(true)
 	return ClockError(err, c.Now())
 }
 
-// Borrow takes the time of a majority. If the machine agrees, its clock counts again, even below
+// Sync takes the time of a majority. If the machine agrees, its clock counts again, even below
 // the bound: so nodes recover after the coordinators' own clocks were ahead.
-func (c *Clock) Borrow(t time.Time) error {
+func (c *Clock) Sync(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if IsNear(c.now(), t) {
-		c.borrowed, c.floor = clockReading{}, clockReading{t.Add(-clockTolerance), time.Now()}
-		c.doubted.Store(false)
+	if ClocksAgree(c.now(), t) {
+		c.synced, c.floor = clockReading{}, clockReading{t.Add(-clockTolerance), time.Now()}
+		c.suspect.Store(false)
 		return c.file.Remove()
 	}
 	if t.Add(clockTolerance).Before(c.floor.was) {
 		return fmt.Errorf("their time is before %s, which this node has verified; "+
 			"set this machine's clock, or theirs", c.floor.was.UTC().Format(time.DateTime))
 	}
-	c.borrowed = (clockReading{t, time.Now()})
+	c.synced = (clockReading{t, time.Now()})
 	if t.After(c.floor.was) {
-		c.floor = c.borrowed
+		c.floor = c.synced
 	}
-	c.doubted.Store(false)
+	c.suspect.Store(false)
 	text := c.floor.was.UTC().AppendFormat(nil, time.RFC3339)
 	return c.file.Write(text)
 }
@@ -154,11 +154,11 @@ func builtAt() time.Time {
 	return t
 }
 
-// Doubt notes that the coordinators should be asked for the time.
-func (c *Clock) Doubt() { c.doubted.Store(true) }
+// MarkSuspect notes that the coordinators should be asked for the time.
+func (c *Clock) MarkSuspect() { c.suspect.Store(true) }
 
-// IsDoubted reports whether the coordinators should be asked for the time.
-func (c *Clock) IsDoubted() bool { return c.doubted.Load() }
+// IsSuspect reports whether the coordinators should be asked for the time.
+func (c *Clock) IsSuspect() bool { return c.suspect.Load() }
 
 // Machine returns the machine's own time.
 func (c *Clock) Machine() time.Time { return c.now() }

@@ -23,9 +23,9 @@ func readReplaceable(f sealedfile.Mirrored, then string) (plain []byte, found bo
 	return plain, found, nil
 }
 
-// readPin reads a file that says whom the node trusts. A lost one stays as it is, so that the node
+// readTrustFile reads a file that says whom the node trusts. A lost one stays as it is, so that the node
 // knows of the loss at its next start, too.
-func readPin(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
+func readTrustFile(f sealedfile.Mirrored) (plain []byte, found bool, lost, err error) {
 	plain, found, err = f.Read()
 	if errors.Is(err, sealedfile.ErrLost) {
 		return nil, false, err, nil

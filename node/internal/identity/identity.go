@@ -33,7 +33,7 @@ type Identity struct {
 	Roots  *Roots  // newer roots
 	Clock  *Clock
 	// cache of verified coordinators; nil: no cache
-	known *seal.Known
+	verified *seal.Known
 }
 
 // File is the name of the identity in a node's directory.
@@ -117,7 +117,7 @@ func (id *Identity) CheckName(dir, name string) error {
 
 // OpenTrust reads the roster and the roots that an enrolled node has learnt.
 func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err error) {
-	id.known = &seal.Known{}
+	id.verified = &seal.Known{}
 	if id.Roster, err = openRoster(dir, box); err != nil {
 		return err
 	}
@@ -132,5 +132,5 @@ func (id *Identity) OpenTrust(dir string, box *seal.Box, log *slog.Logger) (err 
 // OpenClock gives the identity its clock. machine is the machine's own.
 func (id *Identity) OpenClock(dir string, box *seal.Box, machine func() time.Time) error {
 	id.Clock = newClock(machine, Issued(id.Chain))
-	return id.Clock.keepIn(dir, box)
+	return id.Clock.persistIn(dir, box)
 }

@@ -50,5 +50,5 @@ func (b *Roster) Restore(
 		}
 		return err
 	}
-	return b.keep(next)
+	return b.save(next)
 }

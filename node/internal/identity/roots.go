@@ -33,7 +33,7 @@ func openRoots(
 ) (*Roots, error) {
 	b := &Roots{file: sealedfile.MirroredIn(dir, rootsFile, box), log: log,
 		roots: seal.LineageFrom(enrolled)}
-	plain, ok, lost, err := readPin(b.file)
+	plain, ok, lost, err := readTrustFile(b.file)
 	if err != nil || !ok {
 		b.lost = lost
 		return b, err
@@ -57,8 +57,8 @@ func openRoots(
 	return b, nil
 }
 
-// present returns the newest root.
-func (b *Roots) present() *x509.Certificate {
+// current returns the newest root.
+func (b *Roots) current() *x509.Certificate {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.roots.Present()
@@ -100,8 +100,8 @@ func (b *Roots) Learn(shown []*x509.Certificate, now time.Time) {
 	b.roots = next
 }
 
-// Regain replaces lost roots by some that the owner vouches for. It keeps those that are not lost.
-func (b *Roots) Regain(roots seal.Lineage) error {
+// Recover replaces lost roots by some that the owner vouches for. It keeps those that are not lost.
+func (b *Roots) Recover(roots seal.Lineage) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lost == nil {

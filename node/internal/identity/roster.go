@@ -35,7 +35,7 @@ type Roster struct {
 
 func openRoster(dir string, box *seal.Box) (*Roster, error) {
 	b := &Roster{file: sealedfile.MirroredIn(dir, rosterFile, box)}
-	plain, ok, lost, err := readPin(b.file)
+	plain, ok, lost, err := readTrustFile(b.file)
 	if err != nil || !ok {
 		b.lost = lost
 		return b, err
@@ -81,10 +81,10 @@ func (b *Roster) Latest() (r audit.Roster, ok bool) {
 	return *b.current, true
 }
 
-// Take replaces the roster by a newer one and reports whether it did. A majority of the new
+// Update replaces the roster by a newer one and reports whether it did. A majority of the new
 // coordinators must have signed it, and a majority of the old ones, too, so that removed
 // coordinators cannot speak for the others.
-func (b *Roster) Take(encoded []byte, id *Identity, now time.Time) (bool, error) {
+func (b *Roster) Update(encoded []byte, id *Identity, now time.Time) (bool, error) {
 	next, err := audit.DecodeRoster(encoded)
 	if err != nil {
 		return false, err
@@ -95,12 +95,12 @@ func (b *Roster) Take(encoded []byte, id *Identity, now time.Time) (bool, error)
 		return false, nil
 	}
 	if err := next.Verify(id.Trusted(), now); err != nil {
-		return false, id.Clock.Blame(err)
+		return false, id.Clock.ExplainError(err)
 	}
 	if b.current != nil && !next.SignedByMajorityOf(*b.current) {
 		return false, BrokenChain(next.Version, b.current.Version)
 	}
-	if err := b.keep(next); err != nil {
+	if err := b.save(next); err != nil {
 		return false, err
 	}
 	return true, nil
@@ -110,11 +110,11 @@ func (b *Roster) Take(encoded []byte, id *Identity, now time.Time) (bool, error)
 func (b *Roster) Advance(next audit.Roster) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.keep(next)
+	return b.save(next)
 }
 
-// Regain replaces a lost roster by one that the owner vouches for. It keeps one that is not lost.
-func (b *Roster) Regain(next audit.Roster) error {
+// Recover replaces a lost roster by one that the owner vouches for. It keeps one that is not lost.
+func (b *Roster) Recover(next audit.Roster) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lost == nil {
@@ -137,8 +137,8 @@ func (b *Roster) loss() error {
 	return b.lost
 }
 
-// keep is advance for a caller that holds b.mu.
-func (b *Roster) keep(next audit.Roster) error {
+// save is advance for a caller that holds b.mu.
+func (b *Roster) save(next audit.Roster) error {
 	if b.lost != nil {
 		return b.lost
 	}

@@ -130,7 +130,7 @@ func (w *Monitor) referenceOf(
 		return l.reference.Reference, nil
 	}
 	basis := w.Evaluator.Basis(m.Name)
-	rows.Within(basis.Train, basis.Validation)
+	rows.SetWindows(basis.Train, basis.Validation)
 	stored, err := rows.StoredUntil(releaseMark)
 	if err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ type Monitor struct {
 
 // modelState is what a model's rows were when they were last measured.
 type modelState struct {
-	layout    examples.Layout
+	layout    examples.OrderCache
 	rows      acceptance.TableVersion
 	day       time.Time
 	notBefore time.Time // until when new rows are no reason to measure again
@@ -212,14 +212,14 @@ func (w *Monitor) rowsFor(m *model.Model) (*examples.Reader, []store.Import, err
 	if table == nil {
 		return nil, nil, errNoTable
 	}
-	rows, err := w.Evaluator.Examples.Follow(table, m.Schema, &w.stateOf(m.Name).layout)
+	rows, err := w.Evaluator.Examples.Incremental(table, m.Schema, &w.stateOf(m.Name).layout)
 	return rows, table.List(), err
 }
 
 // update measures the rows after a model's mark.
 func (w *Monitor) update(ctx context.Context, name string) {
 	var err error
-	for range examples.ErasureTries {
+	for range examples.MaxErasureRetries {
 		if err = w.measureNew(ctx, name); !errors.Is(err, store.ErrErased) {
 			break
 		}

@@ -17,7 +17,7 @@ import (
 const (
 	maxPeers     = 1024
 	maxPeersFile = 1 << 20 // bytes
-	peersCure    = "write one line for each peer, as `choir node fingerprint` prints it there"
+	peersHint    = "write one line for each peer, as `choir node fingerprint` prints it there"
 )
 
 // Fingerprint returns what peers write to pin the node with this key.
@@ -31,7 +31,7 @@ func Fingerprint(key ed25519.PublicKey) string {
 func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) {
 	text, err := readSmall(path)
 	if err != nil {
-		return nil, fmt.Errorf("policy.peers: %w; %s", err, peersCure)
+		return nil, fmt.Errorf("policy.peers: %w; %s", err, peersHint)
 	}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		line, _, _ = strings.Cut(line, "#")
@@ -42,10 +42,10 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 		pin, ok := parseFingerprint(words[0])
 		if !ok {
 			return nil, fmt.Errorf("policy.peers: %s:%d: %.70q is no fingerprint of 64 hexadecimal "+
-				"digits; %s", path, i+1, words[0], peersCure)
+				"digits; %s", path, i+1, words[0], peersHint)
 		}
 		if slices.ContainsFunc(words[1:], hasFingerprint) {
-			return nil, fmt.Errorf("policy.peers: %s:%d has two fingerprints; %s", path, i+1, peersCure)
+			return nil, fmt.Errorf("policy.peers: %s:%d has two fingerprints; %s", path, i+1, peersHint)
 		}
 		if pin != seal.KeyFingerprint(own) {
 			pins = append(pins, pin)
@@ -54,7 +54,7 @@ func ReadPeers(path string, own ed25519.PublicKey) (pins [][32]byte, err error) 
 	slices.SortFunc(pins, func(a, b [32]byte) int { return bytes.Compare(a[:], b[:]) })
 	switch pins = slices.Compact(pins); {
 	case len(pins) == 0:
-		return nil, fmt.Errorf("policy.peers: %s lists no other node; %s", path, peersCure)
+		return nil, fmt.Errorf("policy.peers: %s lists no other node; %s", path, peersHint)
 	case len(pins) > maxPeers:
 		return nil, fmt.Errorf("policy.peers: %s lists %d nodes; keep at most %d", path, len(pins),
 			maxPeers)

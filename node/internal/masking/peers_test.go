@@ -31,7 +31,7 @@ func TestReadPeers(t *testing.T) {
 		}
 		pins, err := ReadPeers(path, key(0))
 		if want == "" && (err != nil || len(pins) != 2) || want != "" && (err == nil ||
-			!strings.Contains(err.Error(), path+want) || !strings.Contains(err.Error(), peersCure)) {
+			!strings.Contains(err.Error(), path+want) || !strings.Contains(err.Error(), peersHint)) {
 			t.Errorf("%.200q: %d pins, %v", text, len(pins), err)
 		}
 	}

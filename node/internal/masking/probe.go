@@ -23,7 +23,7 @@ func (s *session) probe(ctx context.Context, node *secagg.Node, bytes int64) err
 	message, err := node.SignProbe(zeros)
 	s.all.locked(func() { s.held = 0 })
 	if err == nil {
-		_, err = s.ask(ctx, message)
+		_, err = s.send(ctx, message)
 	}
 	return err
 }

@@ -24,8 +24,8 @@ const Dir = "masks"
 
 // Ends of the names of a job's two files.
 const (
-	usedFile   = ".used"
-	answerFile = ".answer"
+	usedFile  = ".used"
+	replyFile = ".answer"
 )
 
 // Records is what a node keeps of masked rounds: for each job, what it has helped to unmask, for
@@ -38,10 +38,10 @@ type Records struct {
 	write   func(sealedfile.File, []byte) error
 	exists  atomic.Bool
 
-	weighing sync.Mutex // guards the file of public weights
-	durable  bool
-	keeping  sync.Mutex            // held while a file that has a spare is read or written
-	lost     atomic.Pointer[error] // the first record without a sound copy
+	weightsMu sync.Mutex // guards the file of public weights
+	durable   bool
+	mirrorMu  sync.Mutex            // held while a file that has a spare is read or written
+	lost      atomic.Pointer[error] // the first record without a sound copy
 }
 
 // OpenRecords opens the records in a node's directory, and creates nothing. Unless they are
@@ -52,7 +52,7 @@ func OpenRecords(dir string, box *seal.Box, cluster string, durable bool) (*Reco
 	if !durable {
 		r.write = sealedfile.File.WriteUnsynced
 	}
-	r.mendAll()
+	r.repairAll()
 	entries, err := os.ReadDir(r.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return r, nil
@@ -93,34 +93,34 @@ func (r *Records) path(job, kind string) string {
 }
 
 func (r *Records) save(path string, body []byte) error {
-	if r.hasSpare(path) {
-		return r.saveWithSpare(path, body)
+	if r.isMirrored(path) {
+		return r.saveMirrored(path, body)
 	}
 	return r.write(sealedfile.In(r.dir, filepath.Base(path), r.box), body)
 }
 
 // load returns nil if there is no such file.
 func (r *Records) load(path string) ([]byte, error) {
-	if r.hasSpare(path) {
-		return r.loadWithSpare(path)
+	if r.isMirrored(path) {
+		return r.loadMirrored(path)
 	}
 	body, _, err := sealedfile.In(r.dir, filepath.Base(path), r.box).Read()
 	return body, err
 }
 
-// sum says which numbers were added up, and whose.
-type sum struct {
-	of        [32]byte // equal for sums that would repeat; zero if this one would not
+// sumID says which numbers were added up, and whose.
+type sumID struct {
+	content   [32]byte // equal for sums that would repeat; zero if this one would not
 	survivors [32]byte // digest of their keys
 }
 
-func (s sum) write(w *canon.Writer) {
-	w.Fixed(s.of[:])
+func (s sumID) write(w *canon.Writer) {
+	w.Fixed(s.content[:])
 	w.Fixed(s.survivors[:])
 }
 
-func readSum(r *canon.Reader) (s sum) {
-	copy(s.of[:], r.Fixed(32))
+func readSum(r *canon.Reader) (s sumID) {
+	copy(s.content[:], r.Fixed(32))
 	copy(s.survivors[:], r.Fixed(32))
 	return s
 }
@@ -129,32 +129,32 @@ func readSum(r *canon.Reader) (s sum) {
 // recent ones, and others can as well submit a new job.
 const maxSums = 256
 
-// used is what a node has helped to unmask in a job.
-type used struct {
-	round  uint64   // the highest
-	answer [32]byte // digest of its answer in that round; zero if there was no round
-	model  []byte   // that this round trained
-	sums   []sum    // oldest first
+// unmaskHistory is what a node has helped to unmask in a job.
+type unmaskHistory struct {
+	round uint64   // the highest
+	reply [32]byte // digest of its answer in that round; zero if there was no round
+	model []byte   // that this round trained
+	sums  []sumID  // oldest first
 }
 
-// UsedError refuses a round that would give coordinators a second sum to subtract from a first.
+// RepeatedSumError refuses a round that would give coordinators a second sum to subtract from a first.
 // Coordinators may hear its text.
-type UsedError struct{ text string }
+type RepeatedSumError struct{ text string }
 
-func (e *UsedError) Error() string { return e.text }
+func (e *RepeatedSumError) Error() string { return e.text }
 
 // ErrDamaged says that the node cannot tell which rounds of a job it has helped to unmask.
 var ErrDamaged = errors.New("its record of the job's unmasked rounds is damaged")
 
-func (r *Records) used(job string) (u used, err error) {
+func (r *Records) history(job string) (u unmaskHistory, err error) {
 	path := r.path(job, usedFile)
 	body, err := r.load(path)
 	if err == nil && body != nil {
 		in := canon.NewReader(body)
 		u.round = in.Uint()
-		copy(u.answer[:], in.Fixed(32))
+		copy(u.reply[:], in.Fixed(32))
 		u.model = in.Bytes()
-		u.sums = make([]sum, in.Len(64))
+		u.sums = make([]sumID, in.Len(64))
 		for i := range u.sums {
 			u.sums[i] = readSum(in)
 		}
@@ -169,34 +169,34 @@ func (r *Records) used(job string) (u used, err error) {
 
 // check refuses a round that the node has helped to unmask, and all earlier ones.
 func (r *Records) check(job string, round uint64) error {
-	u, err := r.used(job)
+	u, err := r.history(job)
 	if err != nil {
 		return err
 	}
-	return u.allows(round, sum{})
+	return u.allows(round, sumID{})
 }
 
-// Measured reports whether the last round that the node helped to unmask began with this model, and
+// HasEvaluated reports whether the last round that the node helped to unmask began with this model, and
 // so had the node's evaluation of it.
-func (r *Records) Measured(job string, model []byte) bool {
-	u, err := r.used(job)
+func (r *Records) HasEvaluated(job string, model []byte) bool {
+	u, err := r.history(job)
 	return err != nil || len(model) > 0 && bytes.Equal(u.model, model)
 }
 
-func (u used) allows(round uint64, s sum) error {
-	if u.answer != [32]byte{} && round <= u.round {
-		return &UsedError{fmt.Sprintf("it has helped to unmask round %d, and takes part only in later "+
+func (u unmaskHistory) allows(round uint64, s sumID) error {
+	if u.reply != [32]byte{} && round <= u.round {
+		return &RepeatedSumError{fmt.Sprintf("it has helped to unmask round %d, and takes part only in later "+
 			"ones", u.round)}
 	}
 	return u.allowsSum(s)
 }
 
 // with adds a sum that would repeat, and forgets the oldest of too many. It forgets no fixed set.
-func (u used) with(s sum) used {
-	if s.of == [32]byte{} || slices.Contains(u.sums, s) {
+func (u unmaskHistory) with(s sumID) unmaskHistory {
+	if s.content == [32]byte{} || slices.Contains(u.sums, s) {
 		return u
 	}
-	if i := slices.IndexFunc(u.sums, func(o sum) bool { return !o.isSet() }); i >= 0 &&
+	if i := slices.IndexFunc(u.sums, func(o sumID) bool { return !o.isSet() }); i >= 0 &&
 		len(u.sums) >= maxSums {
 		u.sums = slices.Delete(u.sums, i, i+1)
 	}
@@ -207,24 +207,24 @@ func (u used) with(s sum) used {
 // errNotRecorded says that use may succeed later.
 var errNotRecorded = errors.New("the round cannot be recorded as used")
 
-// use records that an answer is about to be sent. The same answer may be sent again.
-func (r *Records) use(a *answer) error {
-	u, err := r.used(a.key.Job)
+// markUnmasked records that an answer is about to be sent. The same answer may be sent again.
+func (r *Records) markUnmasked(a *unmaskReply) error {
+	u, err := r.history(a.key.Job)
 	digest := sha256.Sum256(a.encode())
-	if err != nil || u.answer == digest {
+	if err != nil || u.reply == digest {
 		return err
 	}
 	if err := u.allows(a.key.Round, a.sum); err != nil {
 		return err
 	}
-	u.round, u.answer, u.model = a.key.Round, digest, a.model
-	return r.saveUsed(a.key.Job, u.with(a.sum))
+	u.round, u.reply, u.model = a.key.Round, digest, a.model
+	return r.saveHistory(a.key.Job, u.with(a.sum))
 }
 
-func (r *Records) saveUsed(job string, u used) error {
+func (r *Records) saveHistory(job string, u unmaskHistory) error {
 	var w canon.Writer
 	w.Uint(u.round)
-	w.Fixed(u.answer[:])
+	w.Fixed(u.reply[:])
 	w.Bytes(u.model)
 	w.Uint(uint64(len(u.sums)))
 	for _, s := range u.sums {

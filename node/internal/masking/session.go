@@ -51,10 +51,10 @@ type Refusal struct{ Err error }
 func (e *Refusal) Error() string { return e.Err.Error() }
 func (e *Refusal) Unwrap() error { return e.Err }
 
-// LeftOut says that a round went on, or ended, without the node's update.
-type LeftOut struct{ Reason string }
+// ExcludedError says that a round went on, or ended, without the node's update.
+type ExcludedError struct{ Reason string }
 
-func (e *LeftOut) Error() string {
+func (e *ExcludedError) Error() string {
 	return fmt.Sprintf("coordinators left it out: %.200q", e.Reason)
 }
 
@@ -67,9 +67,9 @@ type session struct {
 	key    *choirv1.RoundKey
 	end    context.CancelCauseFunc
 	done   chan struct{}
-	masked bool    // the payload has reached the spool
-	answer *answer // once it is saved
-	ahead  *ahead  // the setup that it adopts; nil if it announces fresh keys
+	masked bool         // the payload has reached the spool
+	reply  *unmaskReply // once it is saved
+	setup  *nextSetup   // the setup that it adopts; nil if it announces fresh keys
 
 	// written under all.mu
 	step             choirv1.Step
@@ -80,8 +80,8 @@ type session struct {
 
 // run takes all steps of a round.
 func (s *session) run(ctx context.Context, w *Work) error {
-	if s.ahead != nil {
-		defer s.ahead.end()
+	if s.setup != nil {
+		defer s.setup.end()
 	}
 	node, err := s.mask(ctx, w)
 	if node != nil {
@@ -93,7 +93,7 @@ func (s *session) run(ctx context.Context, w *Work) error {
 	upload := proto.CloneOf(w.Task)
 	upload.Grouped = true
 	s.all.AddUpload(upload)
-	question, err := s.ask(ctx, nil)
+	question, err := s.send(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -143,8 +143,8 @@ func (s *session) mask(ctx context.Context, w *Work) (*secagg.Node, error) {
 	return j.node, cmp.Or(err, ctx.Err())
 }
 
-func (s *session) join(ctx context.Context, w *Work) (joined, error) {
-	if s.ahead != nil {
+func (s *session) join(ctx context.Context, w *Work) (groupState, error) {
+	if s.setup != nil {
 		return s.adopt(ctx, w)
 	}
 	return s.all.join(s.all.config(w), func(m []byte) (*choirv1.ExchangeReply, error) {
@@ -155,10 +155,10 @@ func (s *session) join(ctx context.Context, w *Work) (joined, error) {
 // join takes the steps keys and shares with fresh secrets. ask returns the reply to a message.
 func (all *Sessions) join(
 	c secagg.Config, ask func([]byte) (*choirv1.ExchangeReply, error),
-) (_ joined, err error) {
+) (_ groupState, err error) {
 	node, err := secagg.NewNode(c, all.deps.Rand)
 	if err != nil {
-		return joined{}, err
+		return groupState{}, err
 	}
 	defer func() {
 		if err != nil {
@@ -167,21 +167,21 @@ func (all *Sessions) join(
 	}()
 	group, err := ask(node.Keys())
 	if err != nil {
-		return joined{}, err
+		return groupState{}, err
 	}
 	shares, err := node.Share(group.Question)
 	if err != nil {
-		return joined{}, &Refusal{fmt.Errorf("it refuses its group: %w", err)}
+		return groupState{}, &Refusal{fmt.Errorf("it refuses its group: %w", err)}
 	}
 	boxes, err := ask(shares)
 	if err != nil {
-		return joined{}, err
+		return groupState{}, err
 	}
 	sharers, err := node.Open(boxes.Question)
 	if err != nil {
-		return joined{}, &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
+		return groupState{}, &Refusal{fmt.Errorf("it refuses its peers' shares: %w", err)}
 	}
-	return joined{node, sharers, secagg.Set(boxes.Set)}, nil
+	return groupState{node, sharers, secagg.Set(boxes.Set)}, nil
 }
 
 // prepare saves the answer for one set of survivors. The node's other secrets are gone afterwards.
@@ -193,9 +193,9 @@ func (s *session) prepare(node *secagg.Node, w *Work, survivors []byte) error {
 	if err != nil {
 		return &Refusal{fmt.Errorf("it refuses the survivors: %w", err)}
 	}
-	s.answer = &answer{key: s.key, sum: sumOf(w, p.Survivors()), model: w.Task.Model,
+	s.reply = &unmaskReply{key: s.key, sum: sumOf(w, p.Survivors()), model: w.Task.Model,
 		to: w.Recipients, prepared: p}
-	return s.all.deps.Records.saveAnswer(s.answer)
+	return s.all.deps.Records.saveReply(s.reply)
 }
 
 // resume goes on with a saved answer.
@@ -206,8 +206,8 @@ func (s *session) resume(ctx context.Context) error {
 	return cmp.Or(s.confirm(ctx), error(errNoProbe))
 }
 
-// writeAgainAfter is the pause after a record could not be written.
-const writeAgainAfter = 5 * time.Second
+// writeRetryDelay is the pause after a record could not be written.
+const writeRetryDelay = 5 * time.Second
 
 // confirm signs the survivors, and returns the shares once enough others have signed them. It
 // outlasts a full disk, because a round whose sum would repeat cannot end without the shares. It
@@ -222,38 +222,38 @@ func (s *session) confirm(ctx context.Context) error {
 			s.all.deps.Log.Error("masked round waits for this node", "job", s.key.Job, "error", err)
 		}
 		s.all.locked(func() { s.step = choirv1.Step_STEP_CONFIRM })
-		if err := pause.For(ctx, writeAgainAfter); err != nil {
+		if err := pause.For(ctx, writeRetryDelay); err != nil {
 			return err
 		}
 	}
 }
 
 func (s *session) confirmOnce(ctx context.Context) error {
-	certificate, err := s.ask(ctx, s.answer.prepared.Confirmation())
+	certificate, err := s.send(ctx, s.reply.prepared.Confirmation())
 	if err != nil {
 		return err
 	}
-	shares, err := s.answer.prepared.Unmask(certificate)
+	shares, err := s.reply.prepared.Unmask(certificate)
 	if err != nil {
 		return &Refusal{fmt.Errorf("it refuses to unmask: %w", err)}
 	}
-	sealed, err := seal.SealTo(shares, s.answer.to)
+	sealed, err := seal.SealTo(shares, s.reply.to)
 	clear(shares)
 	if err != nil {
 		return err
 	}
-	if err := s.all.deps.Records.use(s.answer); err != nil {
+	if err := s.all.deps.Records.markUnmasked(s.reply); err != nil {
 		return err
 	}
-	_, err = s.ask(ctx, sealed)
+	_, err = s.send(ctx, sealed)
 	return err
 }
 
 // errCounted ends a session whose update is in the round's sum.
 var errCounted = errors.New("the round has counted the update")
 
-// ask sends the present step's message, enters the next step, and returns its question.
-func (s *session) ask(ctx context.Context, message []byte) ([]byte, error) {
+// send sends the present step's message, enters the next step, and returns its question.
+func (s *session) send(ctx context.Context, message []byte) ([]byte, error) {
 	reply, err := s.exchange(ctx, message, false)
 	return reply.GetQuestion(), err
 }
@@ -270,7 +270,7 @@ func (s *session) exchange(
 	case reply.Over && reply.Reason == "" && s.masked:
 		return nil, errCounted
 	case reply.Over:
-		return nil, &LeftOut{reply.Reason}
+		return nil, &ExcludedError{reply.Reason}
 	case reply.Step != s.step+1 || s.step == choirv1.Step_STEP_PROBE:
 		return nil, &Refusal{fmt.Errorf("it was asked for step %s after step %s", StepName(reply.Step),
 			StepName(s.step))}
@@ -295,8 +295,8 @@ func StepName(step choirv1.Step) string {
 func (s *session) finish(why error, stopped bool) {
 	all := s.all
 	defer all.locked(func() { delete(all.byJob, s.key.Job) })
-	if s.answer != nil {
-		s.answer.prepared.Erase()
+	if s.reply != nil {
+		s.reply.prepared.Erase()
 	}
 	switch {
 	case stopped && s.masked:
@@ -306,7 +306,7 @@ func (s *session) finish(why error, stopped bool) {
 	case why == errCounted:
 		why = nil
 	}
-	if err := all.deps.Records.eraseAnswer(s.key.Job); err != nil { // Admit tries again
+	if err := all.deps.Records.eraseReply(s.key.Job); err != nil { // Admit tries again
 		all.deps.Log.Error("answer of a masked round is not erased", "job", s.key.Job, "error", err)
 	}
 	// After errReplaced, coordinators know how the attempt ended, and this node does not.

@@ -4,7 +4,7 @@
 //
 //	err := sessions.Admit(task.Key)    // before any work
 //	sessions.Begin(work)               // announces keys, shares seeds, masks, spools
-//	task = sessions.Upload()           // the node uploads; the session confirms and unmasks
+//	task = sessions.NextUpload()       // the node uploads; the session confirms and unmasks
 //
 // Package secagg has the protocol. This package adds what must outlive a process, and the owner's
 // pins. It does not train or upload, and reaches coordinators only by Deps.Exchange.
@@ -56,14 +56,14 @@ type Deps struct {
 // goroutine at a time may call Claim, Admit and Begin.
 type Sessions struct {
 	deps       Deps
-	spawn      func(s *session, steps func(context.Context) error) // set by Start
-	spawnAhead func(a *ahead, steps func(context.Context) error)   // likewise
-	claimed    *ahead                                              // for the task under way
-	uploads    chan struct{}                                       // signals that waiting has grown
+	spawn      func(s *session, steps func(context.Context) error)   // set by Start
+	spawnSetup func(a *nextSetup, steps func(context.Context) error) // likewise
+	claimed    *nextSetup                                            // for the task under way
+	uploads    chan struct{}                                         // signals that waiting has grown
 
 	mu       sync.Mutex              // guards the fields below, and the Round and held of sessions
 	byJob    map[string]*session     // that run
-	ahead    map[string]*ahead       // by job: setups that no task has claimed
+	setups   map[string]*nextSetup   // by job: setups that no task has claimed
 	changed  map[string]announcement // by job: the last one, while the node does not prepare
 	waiting  []*choirv1.Task         // whose masked payloads are in the spool, one for a job
 	declines []*choirv1.Decline      // that no coordinator has heard
@@ -73,7 +73,7 @@ type Sessions struct {
 // New returns sessions that do not run yet.
 func New(deps Deps) *Sessions {
 	return &Sessions{deps: deps, uploads: make(chan struct{}, 1), byJob: map[string]*session{},
-		ahead: map[string]*ahead{}, changed: map[string]announcement{}, wake: func() {}}
+		setups: map[string]*nextSetup{}, changed: map[string]announcement{}, wake: func() {}}
 }
 
 // Start lets sessions run until ctx ends or stop is called, which waits for them. It resumes those
@@ -81,8 +81,8 @@ func New(deps Deps) *Sessions {
 func (all *Sessions) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	all.spawnAhead = func(a *ahead, steps func(context.Context) error) {
-		wg.Go(all.startAhead(ctx, a, steps))
+	all.spawnSetup = func(a *nextSetup, steps func(context.Context) error) {
+		wg.Go(all.startSetup(ctx, a, steps))
 	}
 	all.spawn = func(s *session, steps func(context.Context) error) {
 		running, end := context.WithCancelCause(ctx)
@@ -98,12 +98,12 @@ func (all *Sessions) Start(ctx context.Context) (stop func()) {
 			s.finish(why, ctx.Err() != nil && why != errCounted)
 		})
 	}
-	answers, err := all.deps.Records.answers()
+	answers, err := all.deps.Records.replies()
 	if err != nil {
 		all.deps.Log.Error("damaged answer of a masked round is removed", "error", err)
 	}
 	for _, a := range answers {
-		s := &session{key: a.key, masked: true, answer: a}
+		s := &session{key: a.key, masked: true, reply: a}
 		all.spawn(s, s.resume)
 	}
 	return func() {
@@ -141,13 +141,13 @@ func (all *Sessions) Admit(key *choirv1.RoundKey) error {
 	if err := r.check(key.Job, key.Round); err != nil {
 		return err
 	}
-	return cmp.Or(r.create(), r.eraseAnswer(key.Job))
+	return cmp.Or(r.create(), r.eraseReply(key.Job))
 }
 
 // Begin starts the session of a task that was admitted.
 func (all *Sessions) Begin(w Work) {
 	s := &session{key: w.Task.Key, held: w.Bytes}
-	s.ahead, all.claimed = all.claimed, nil
+	s.setup, all.claimed = all.claimed, nil
 	all.spawn(s, func(ctx context.Context) error { return s.run(ctx, &w) })
 }
 
@@ -186,8 +186,8 @@ func (all *Sessions) Find(key *choirv1.RoundKey) (r Round, ok bool) {
 	return r, ok
 }
 
-// Held returns the bytes that sessions of other jobs need for their updates. It is 0 for nil.
-func (all *Sessions) Held(except string) (bytes int64) {
+// HeldBytes returns the bytes that sessions of other jobs need for their updates. It is 0 for nil.
+func (all *Sessions) HeldBytes(except string) (bytes int64) {
 	if all == nil {
 		return 0
 	}

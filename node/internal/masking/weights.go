@@ -14,28 +14,28 @@ const weightsFile = "weights"
 // maxWeights is how many public weights a node remembers.
 const maxWeights = 256
 
-// Counted names the rows that a weight stands for.
-type Counted struct {
+// WeightKey names the rows that a weight stands for.
+type WeightKey struct {
 	Table  string `json:"table"`  // empty for a trainer's own data
 	Schema string `json:"schema"` // digest of the job's schema, or the model's name without one
 }
 
 type publicWeight struct {
-	Counted
+	WeightKey
 	Weight int64 `json:"weight"`
 }
 
 // Weigh returns the node's public weight for a number of rows, and remembers it durably. With
 // atLeast the node may have more rows than that, so the weight does not fall.
-func (r *Records) Weigh(of Counted, rows int64, atLeast bool) (int64, error) {
-	r.weighing.Lock()
-	defer r.weighing.Unlock()
+func (r *Records) Weigh(of WeightKey, rows int64, atLeast bool) (int64, error) {
+	r.weightsMu.Lock()
+	defer r.weightsMu.Unlock()
 	all := r.weights()
 	now := publicWeight{of, nextWeight(all, of, rows, atLeast)}
 	if slices.Contains(all, now) {
 		return now.Weight, nil
 	}
-	all = slices.DeleteFunc(all, func(p publicWeight) bool { return p.Counted == of })
+	all = slices.DeleteFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	body, err := json.Marshal(slices.Insert(all[:min(len(all), maxWeights-1)], 0, now))
 	if err == nil {
 		err = r.create()
@@ -47,12 +47,12 @@ func (r *Records) Weigh(of Counted, rows int64, atLeast bool) (int64, error) {
 }
 
 // Weight returns what Weigh would, and remembers nothing.
-func (r *Records) Weight(of Counted, rows int64) int64 {
+func (r *Records) Weight(of WeightKey, rows int64) int64 {
 	if r == nil {
 		return weight.Coarse(rows)
 	}
-	r.weighing.Lock()
-	defer r.weighing.Unlock()
+	r.weightsMu.Lock()
+	defer r.weightsMu.Unlock()
 	return nextWeight(r.weights(), of, rows, false)
 }
 
@@ -68,8 +68,8 @@ func (r *Records) weights() (all []publicWeight) {
 
 // nextWeight goes on from the last weight of these rows. A new schema takes a weight of its table
 // if one fits, or else each new job could have the rows rounded anew.
-func nextWeight(all []publicWeight, of Counted, rows int64, atLeast bool) int64 {
-	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.Counted == of })
+func nextWeight(all []publicWeight, of WeightKey, rows int64, atLeast bool) int64 {
+	i := slices.IndexFunc(all, func(p publicWeight) bool { return p.WeightKey == of })
 	if i < 0 {
 		i = slices.IndexFunc(all, func(p publicWeight) bool {
 			return p.Table == of.Table && weight.Next(p.Weight, rows) == p.Weight

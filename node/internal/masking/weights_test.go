@@ -18,18 +18,18 @@ func TestWeightsOutlastRestartsAndSchemas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	visits := Counted{"visits", "a"}
+	visits := WeightKey{"visits", "a"}
 	for _, c := range []struct {
 		what       string
-		of         Counted
+		of         WeightKey
 		rows, want int64
 		atLeast    bool
 	}{
 		{"at first", visits, 513, 640, false},
 		{"after an erasure", visits, 500, 640, false},
-		{"a narrow schema", Counted{"visits", "narrow"}, 40, 48, false},
-		{"a new schema", Counted{"visits", "b"}, 500, 640, false},
-		{"another table", Counted{"orders", "c"}, 500, 512, false},
+		{"a narrow schema", WeightKey{"visits", "narrow"}, 40, 48, false},
+		{"a new schema", WeightKey{"visits", "b"}, 500, 640, false},
+		{"another table", WeightKey{"orders", "c"}, 500, 512, false},
 		{"a capped count", visits, 50, 640, true},
 		{"the first again", visits, 499, 640, false},
 		{"damaged", visits, 499, 512, false},

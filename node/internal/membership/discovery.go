@@ -42,22 +42,22 @@ var errUnconfirmedRoster = errors.New("most coordinators that the node's token n
 
 // reply is what one coordinator answered in a search.
 type reply struct {
-	address string
-	shown   []*x509.Certificate // in the handshake; nil if there was none
-	who     seal.Identity       // without a key unless the federation certified it at some time
-	roots   seal.Lineage        // those of the node, and their successors
+	address   string
+	peerCerts []*x509.Certificate // in the handshake; nil if there was none
+	who       seal.Identity       // without a key unless the federation certified it at some time
+	roots     seal.Lineage        // those of the node, and their successors
 
-	catchUp *choirv1.CatchUpReply // nil unless its time is signed
-	heard   time.Time             // when the reply came, in running time
+	catchUp    *choirv1.CatchUpReply // nil unless its time is signed
+	receivedAt time.Time             // when the reply came, in running time
 }
 
 // now returns the coordinator's time.
 func (t reply) now() time.Time {
-	return time.UnixMilli(t.catchUp.TimeMs).Add(time.Since(t.heard))
+	return time.UnixMilli(t.catchUp.TimeMs).Add(time.Since(t.receivedAt))
 }
 
-// findings is the result of a search.
-type findings struct {
+// searchResult is the result of a search.
+type searchResult struct {
 	reached            bool // somebody shook hands
 	bytes              int  // that it cost, roughly
 	clockMoved         bool
@@ -69,15 +69,15 @@ type findings struct {
 // search asks at some addresses, and at those in the rosters that it finds. It saves a newer roster
 // and sets the clock if the answers prove them.
 func (d *discovery) search(
-	ctx context.Context, addresses []string, patience func(time.Duration) time.Duration,
-) (f findings) {
-	var heard []reply
-	ask := func(ctx context.Context, address string) reply { return d.ask(ctx, address, patience) }
+	ctx context.Context, addresses []string, timeoutFor func(time.Duration) time.Duration,
+) (f searchResult) {
+	var replies []reply
+	ask := func(ctx context.Context, address string) reply { return d.query(ctx, address, timeoutFor) }
 	for asked := []string(nil); len(addresses) > 0 && len(asked) < 2*identity.MaxAddresses; {
 		asked = append(asked, addresses...)
 		var named []string
 		for t := range transport.InquireAll(ctx, addresses, ask) {
-			if t.shown != nil {
+			if t.peerCerts != nil {
 				f.reached, f.bytes = true, f.bytes+transport.HandshakeBytes+proto.Size(t.catchUp)
 			}
 			if d.mayBeRestored(t) {
@@ -86,8 +86,8 @@ func (d *discovery) search(
 			if t.catchUp == nil {
 				continue
 			}
-			heard = append(heard, t)
-			more, done := d.verify(heard, &f)
+			replies = append(replies, t)
+			more, done := d.verify(replies, &f)
 			if done {
 				return f
 			}
@@ -108,32 +108,32 @@ func (d *discovery) mayBeRestored(t reply) bool {
 
 // verify takes what the replies prove. It returns addresses of further coordinators, and whether
 // the search is done.
-func (d *discovery) verify(heard []reply, f *findings) (more []string, done bool) {
+func (d *discovery) verify(replies []reply, f *searchResult) (more []string, done bool) {
 	held, _ := d.id.Roster.Latest()
 	for _, c := range held.Coordinators { // they sign each head that the node verifies
-		d.id.Clock.AtLeast(identity.Issued(c.Chain))
+		d.id.Clock.RaiseFloor(identity.Issued(c.Chain))
 	}
-	timed := d.takeTime(held, heard, f)
+	timed := d.syncTime(held, replies, f)
 	f.rosterErr = nil
-	for _, t := range heard {
+	for _, t := range replies {
 		next, err := chainEnd(held, t, d.token)
 		if err == nil && next.Version <= d.id.Roster.Version() {
 			continue
 		}
 		if err == nil {
 			more = append(more, identity.AddressesOf(next)...)
-			err = d.takeRoster(next, t, heard, f)
+			err = d.adoptRoster(next, t, replies, f)
 		}
 		done = done || err == nil
 		if err != nil {
 			f.rosterErr = err
 		}
 	}
-	return more, (done || timed) && !d.id.Clock.IsDoubted()
+	return more, (done || timed) && !d.id.Clock.IsSuspect()
 }
 
-// takeRoster saves the end of a chain if its certificates are valid now.
-func (d *discovery) takeRoster(next audit.Roster, from reply, heard []reply, f *findings) error {
+// adoptRoster saves the end of a chain if its certificates are valid now.
+func (d *discovery) adoptRoster(next audit.Roster, from reply, replies []reply, f *searchResult) error {
 	at := from.now()
 	if now := d.id.Clock.Now(); d.id.Roster.Version() > 0 && now.After(at) {
 		at = now // a new roster may not turn the clock back to revive its own certificates
@@ -141,27 +141,27 @@ func (d *discovery) takeRoster(next audit.Roster, from reply, heard []reply, f *
 	if err := next.Verify(from.roots.Present(), at); err != nil {
 		return identity.ClockError(err, d.id.Clock.Now())
 	}
-	if d.id.Roster.Version() == 0 && !next.PinnedIn(d.token) && !d.atMostAddresses(next, heard) {
+	if d.id.Roster.Version() == 0 && !next.PinnedIn(d.token) && !d.answeredAtMajority(next, replies) {
 		return errUnconfirmedRoster
 	}
-	d.takeTime(next, heard, f)
+	d.syncTime(next, replies, f)
 	now := d.id.Clock.Now()
 	if err := next.Verify(from.roots.Present(), now); err != nil {
-		return d.id.Clock.Blame(err)
+		return d.id.Clock.ExplainError(err)
 	}
 	if d.id.Roots == nil { // the node is not enrolled yet, and needs only the time
 		return nil
 	}
-	d.id.Roots.Learn(from.shown, now)
+	d.id.Roots.Learn(from.peerCerts, now)
 	return d.id.Roster.Advance(next)
 }
 
-// atMostAddresses reports whether a roster's coordinators answered at most of the addresses with
+// answeredAtMajority reports whether a roster's coordinators answered at most of the addresses with
 // which the node enrolled. Without that, one coordinator could give a node a roster of itself
 // alone.
-func (d *discovery) atMostAddresses(r audit.Roster, heard []reply) bool {
+func (d *discovery) answeredAtMajority(r audit.Roster, replies []reply) bool {
 	names := map[string]bool{}
-	for _, t := range heard {
+	for _, t := range replies {
 		if r.Lists(t.who.Name, t.who.Key) && slices.Contains(d.id.Addresses, t.address) {
 			names[t.who.Name] = true
 		}
@@ -169,64 +169,64 @@ func (d *discovery) atMostAddresses(r audit.Roster, heard []reply) bool {
 	return len(names) > len(d.id.Addresses)/2
 }
 
-// takeTime sets a doubted clock by a majority of a roster, and reports whether it did.
-func (d *discovery) takeTime(r audit.Roster, heard []reply, f *findings) bool {
+// syncTime sets a doubted clock by a majority of a roster, and reports whether it did.
+func (d *discovery) syncTime(r audit.Roster, replies []reply, f *searchResult) bool {
 	c := d.id.Clock
-	if !c.IsDoubted() || len(r.Coordinators) == 0 {
+	if !c.IsSuspect() || len(r.Coordinators) == 0 {
 		return false
 	}
 	was := c.Now()
-	agreed, err := majorityTime(r, heard)
+	agreed, err := majorityTime(r, replies)
 	if err == nil {
-		err = c.Borrow(agreed)
+		err = c.Sync(agreed)
 	}
 	f.timeErr = err
-	if !identity.IsNear(was, c.Now()) {
+	if !identity.ClocksAgree(was, c.Now()) {
 		f.clockMoved = true
 		d.deps.Log.Warn("the node takes the time from a majority of the coordinators",
 			"clock", c.Machine(), "taken", c.Now())
 	}
-	return !c.IsDoubted()
+	return !c.IsSuspect()
 }
 
-// ask calls one address. Whatever fails, the reply then has no catchUp.
-func (d *discovery) ask(
-	ctx context.Context, address string, patience func(time.Duration) time.Duration,
+// query calls one address. Whatever fails, the reply then has no catchUp.
+func (d *discovery) query(
+	ctx context.Context, address string, timeoutFor func(time.Duration) time.Duration,
 ) (t reply) {
-	var greeted atomic.Pointer[reply]
-	greeted.Store(&reply{})
+	var handshake atomic.Pointer[reply]
+	handshake.Store(&reply{})
 	config := seal.ClientTLS(nil, nil, d.id.Clock.Now, "h2", nil)
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
-		t, err := d.greet(cs)
-		greeted.Store(&t)
+		t, err := d.verifyHandshake(cs)
+		handshake.Store(&t)
 		return err
 	}
-	conn, err := rpc.Dial(address, transport.DialWithin(patience(transport.InquiryDial), d.deps.Dial),
+	conn, err := rpc.Dial(address, transport.DialWithin(timeoutFor(transport.InquiryDial), d.deps.Dial),
 		config)
 	if err != nil {
 		return t
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, patience(transport.InquiryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(transport.InquiryTimeout))
 	defer cancel()
 	req := &choirv1.CatchUpRequest{Roster: d.id.Roster.Version(), Nonce: make([]byte, 32)}
 	rand.Read(req.Nonce)
 	answer, err := choirv1.NewRostersClient(conn).CatchUp(ctx, req)
-	t = *greeted.Load()
-	t.address, t.heard = address, time.Now()
+	t = *handshake.Load()
+	t.address, t.receivedAt = address, time.Now()
 	if err == nil && seal.VerifyTime(t.who.Key, req.Nonce, answer.TimeMs, answer.TimeSignature) {
 		t.catchUp = answer
 	}
 	return t
 }
 
-// greet checks a handshake at the time at which its certificates were made, because the node's own
+// verifyHandshake checks a handshake at the time at which its certificates were made, because the node's own
 // time is in question. Before enrolment the token names the root.
-func (d *discovery) greet(cs tls.ConnectionState) (reply, error) {
-	t := reply{shown: cs.PeerCertificates}
-	made := func() time.Time { return identity.NewestStart(t.shown) }
+func (d *discovery) verifyHandshake(cs tls.ConnectionState) (reply, error) {
+	t := reply{peerCerts: cs.PeerCertificates}
+	made := func() time.Time { return identity.NewestStart(t.peerCerts) }
 	if d.id.Roots != nil {
-		t.roots = d.id.Roots.Lineage().Learn(t.shown, made())
+		t.roots = d.id.Roots.Lineage().Learn(t.peerCerts, made())
 	} else if err := seal.PinnedTLS(d.token.Root, made, "h2",
 		func(l seal.Lineage) { t.roots = l }).VerifyConnection(cs); err != nil {
 		return t, err
@@ -240,18 +240,18 @@ func (d *discovery) greet(cs tls.ConnectionState) (reply, error) {
 
 // majorityTime returns the median of the times on which a majority of a roster agrees. A
 // coordinator counts once, and only if its certificate is valid at the time that it tells.
-func majorityTime(r audit.Roster, heard []reply) (time.Time, error) {
-	told := map[string]time.Time{}
-	for _, t := range heard {
+func majorityTime(r audit.Roster, replies []reply) (time.Time, error) {
+	timeByName := map[string]time.Time{}
+	for _, t := range replies {
 		now := t.now()
-		if r.Lists(t.who.Name, t.who.Key) && !now.Before(identity.NewestStart(t.shown)) &&
+		if r.Lists(t.who.Name, t.who.Key) && !now.Before(identity.NewestStart(t.peerCerts)) &&
 			!now.After(t.who.Certificate.NotAfter) {
-			told[t.who.Name] = now
+			timeByName[t.who.Name] = now
 		}
 	}
-	times, majority := slices.SortedFunc(maps.Values(told), time.Time.Compare), len(r.Coordinators)/2+1
+	times, majority := slices.SortedFunc(maps.Values(timeByName), time.Time.Compare), len(r.Coordinators)/2+1
 	for ; len(times) >= majority; times = times[1:] {
-		if identity.IsNear(times[0], times[majority-1]) {
+		if identity.ClocksAgree(times[0], times[majority-1]) {
 			return times[majority/2], nil
 		}
 	}

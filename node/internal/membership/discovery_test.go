@@ -13,9 +13,9 @@ func TestChainNeedsMajoritiesAndAValidEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		old := p.Crew()
+		old := p.CoordinatorCreds()
 		time.Sleep(40 * 24 * time.Hour) // their certificates expire
-		c := p.Crew()
+		c := p.CoordinatorCreds()
 		c["c1"], c["c2"] = old["c1"], old["c2"]
 		type chain = []*choirv1.RosterLink
 		resigned := func(l, from *choirv1.RosterLink, name string) *choirv1.RosterLink {
@@ -46,8 +46,8 @@ func TestChainNeedsMajoritiesAndAValidEnd(t *testing.T) {
 				fedtest.DecodedRoster(x.pinned.Roster).PinIn(m.discovery.token)
 			}
 			m.Discover(t.Context(), []string{"c1"})
-			if got := m.id.Roster.Version(); got != x.want || (m.Trouble() != nil) != (got == 5) {
-				t.Errorf("%s: roster %d, want %d; trouble: %v", name, got, x.want, m.Trouble())
+			if got := m.id.Roster.Version(); got != x.want || (m.Err() != nil) != (got == 5) {
+				t.Errorf("%s: roster %d, want %d; trouble: %v", name, got, x.want, m.Err())
 			}
 		}
 	})
@@ -57,7 +57,7 @@ func TestTimeNeedsAMajority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestFederation(t, "test")
-		c := p.Crew()
+		c := p.CoordinatorCreds()
 		const day = 24 * time.Hour
 		time.Sleep(5 * day)
 		says := func(name string, off time.Duration) *fedtest.RosterServer {
@@ -84,7 +84,7 @@ func TestTimeNeedsAMajority(t *testing.T) {
 				p.ServeRosters(addresses[i], w)
 			}
 			m := p.holding(c.Link(5, "c1 c2 c3"))
-			m.id.Clock.Compare(time.Now().Add(day).UnixMilli())
+			m.id.Clock.CheckSkew(time.Now().Add(day).UnixMilli())
 			m.Discover(t.Context(), addresses)
 
 			for _, m := range []*Member{m, p.member(m.deps.Dir, "c1")} { // also after a restart

@@ -37,7 +37,7 @@ func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error
 		return err
 	}
 	if id != nil && len(id.Chain) > 0 {
-		return (&enrolment{id, token, deps}).takeToken(ctx, name)
+		return (&enrolment{id, token, deps}).updateToken(ctx, name)
 	}
 	if token.Role != seal.RoleNode {
 		return usererr.WithKind(fmt.Errorf("enrol %s: the token is for the role %s, not node: %w", name,
@@ -59,21 +59,21 @@ func Enrol(ctx context.Context, name string, token *seal.Token, deps Deps) error
 	err = e.join(ctx)
 	if errors.Is(err, seal.ErrExpired) {
 		id.Root = nil
-		id.Clock.Doubt()
-		if e.borrowTime(ctx, d) {
+		id.Clock.MarkSuspect()
+		if e.syncTime(ctx, d) {
 			return e.join(ctx)
 		}
 	}
 	return err
 }
 
-// borrowTime asks the coordinators for the time, and reports whether the clock has moved. It asks
+// syncTime asks the coordinators for the time, and reports whether the clock has moved. It asks
 // again while no majority answers, since coordinators may be starting, or stalled for a moment.
-func (e *enrolment) borrowTime(ctx context.Context, d *discovery) bool {
+func (e *enrolment) syncTime(ctx context.Context, d *discovery) bool {
 	const tries = 4
 	for try := 1; ; try++ {
-		f := d.search(ctx, e.token.Addresses, unmeasured)
-		if f.clockMoved || !e.id.Clock.IsDoubted() || try == tries || pause.For(ctx, time.Second) != nil {
+		f := d.search(ctx, e.token.Addresses, defaultTimeout)
+		if f.clockMoved || !e.id.Clock.IsSuspect() || try == tries || pause.For(ctx, time.Second) != nil {
 			return f.clockMoved
 		}
 	}
@@ -89,8 +89,8 @@ func (e *enrolment) openClock() (*discovery, error) {
 	return openDiscovery(e.id, e.deps)
 }
 
-// unmeasured is the patience of a node that does not run, and so has not measured its line.
-func unmeasured(base time.Duration) time.Duration { return base }
+// defaultTimeout is the patience of a node that does not run, and so has not measured its line.
+func defaultTimeout(base time.Duration) time.Duration { return base }
 
 // join enrols with a token and saves the result.
 func (e *enrolment) join(ctx context.Context) error {
@@ -158,9 +158,9 @@ func isRefusal(err error) bool {
 		errors.Is(err, seal.ErrUnfitToken)
 }
 
-// isAbsence reports whether a coordinator could not be reached, or cannot answer yet. A server with
+// isUnavailable reports whether a coordinator could not be reached, or cannot answer yet. A server with
 // a wrong certificate is not absent.
-func isAbsence(err error) bool {
+func isUnavailable(err error) bool {
 	if u, ok := errors.AsType[*rpc.Unanswered](err); ok {
 		return u.Unwrap() == nil || errors.Is(u, rpc.ErrClosed)
 	}
@@ -176,15 +176,15 @@ func (e *enrolment) enrolOnce(ctx context.Context) (absent bool, _ error) {
 		Proof:     seal.ProveEnrolment(e.id.Key, e.token.ID, e.id.Name),
 	}
 	var errs []error
-	said := map[string]bool{}
+	logged := map[string]bool{}
 	for _, address := range e.token.Addresses {
 		err := e.enrolAt(ctx, address, req)
 		if err == nil {
 			return false, nil
 		}
-		absent = absent || isAbsence(err)
-		if text := err.Error(); !said[text] { // coordinators give the same reason: report it once
-			said[text], errs = true, append(errs, fmt.Errorf("%s: %w", address, err))
+		absent = absent || isUnavailable(err)
+		if text := err.Error(); !logged[text] { // coordinators give the same reason: report it once
+			logged[text], errs = true, append(errs, fmt.Errorf("%s: %w", address, err))
 		}
 	}
 	return absent, errors.Join(errs...)
@@ -193,7 +193,7 @@ func (e *enrolment) enrolOnce(ctx context.Context) (absent bool, _ error) {
 func (e *enrolment) enrolAt(ctx context.Context, address string, req *choirv1.EnrolRequest) error {
 	var present atomic.Pointer[x509.Certificate]
 	conn, err := rpc.DialOnce(address, e.deps.Dial,
-		sayClock(e.pinned(&present), e.deps.Now))
+		withClockInErrors(e.pinned(&present), e.deps.Now))
 	if err != nil {
 		return err
 	}
@@ -249,9 +249,9 @@ func foreignToken(id *identity.Identity, token *seal.Token) error {
 		seal.ErrUnfitToken)
 }
 
-// sayClock makes a TLS configuration mention this machine's time in errors about expired
+// withClockInErrors makes a TLS configuration mention this machine's time in errors about expired
 // certificates.
-func sayClock(config *tls.Config, now func() time.Time) *tls.Config {
+func withClockInErrors(config *tls.Config, now func() time.Time) *tls.Config {
 	verify := config.VerifyConnection
 	config.VerifyConnection = func(cs tls.ConnectionState) error {
 		return identity.ClockError(verify(cs),

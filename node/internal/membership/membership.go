@@ -31,7 +31,7 @@ type Deps struct {
 	Waiting func(why error) error
 }
 
-// Member follows the coordinators of an enrolled node. Only Trouble and Withdraw are safe for
+// Member follows the coordinators of an enrolled node. Only Err and Withdraw are safe for
 // concurrent use; the other methods belong to the goroutine that polls.
 type Member struct {
 	id     *identity.Identity
@@ -39,7 +39,7 @@ type Member struct {
 	deps   Deps
 
 	discovery *discovery
-	searches  transport.Pace
+	searches  transport.Backoff
 	renewal   renewal
 	refusal   atomic.Pointer[refusal.Error] // why the node does not follow a roster
 	// version of a roster that a poll brought in vain. Polls name it, so that it is not sent again.

@@ -19,28 +19,28 @@ import (
 // The first pause after a failed renewal. A node whose certificate has expired does not wait long
 // for coordinators that may be starting together with it.
 const (
-	renewAgain        = time.Minute
-	renewExpiredAgain = 2 * time.Second
+	renewRetry        = time.Minute
+	expiredRenewRetry = 2 * time.Second
 )
 
 // renewal is the state of renewing the certificate.
 type renewal struct {
 	due    time.Time
-	pace   transport.Pace
+	pace   transport.Backoff
 	root   *x509.Certificate
 	warned time.Time // last warning that the root expires soon
 }
 
 const (
-	rootNotice = 60 * 24 * time.Hour // how early to warn that the root expires
-	rootAgain  = 24 * time.Hour
+	rootExpiryNotice    = 60 * 24 * time.Hour // how early to warn that the root expires
+	rootWarningInterval = 24 * time.Hour
 )
 
 // WarnOfRootExpiry warns once a day if the root expires soon: all certificates, including the
 // node's own, become invalid with it.
 func (m *Member) WarnOfRootExpiry() {
 	now, root := m.deps.Now(), m.id.Trusted()
-	if root.NotAfter.Sub(now) >= rootNotice || now.Sub(m.renewal.warned) < rootAgain {
+	if root.NotAfter.Sub(now) >= rootExpiryNotice || now.Sub(m.renewal.warned) < rootWarningInterval {
 		return
 	}
 	m.renewal.warned = now
@@ -75,7 +75,7 @@ func (m *Member) renew(ctx context.Context) (again time.Time) {
 		return due
 	}
 	handshakes := m.client.Handshakes()
-	chain, err := m.renewed(ctx, now)
+	chain, err := m.requestRenewal(ctx, now)
 	if err == nil {
 		err = m.saveCertificate(chain)
 	}
@@ -83,13 +83,13 @@ func (m *Member) renew(ctx context.Context) (again time.Time) {
 		if ctx.Err() == nil {
 			m.deps.Log.Warn("certificate not renewed", "expires", leaf.NotAfter, "error", err)
 		}
-		reached, first := m.client.Handshakes() > handshakes, renewAgain
+		reached, first := m.client.Handshakes() > handshakes, renewRetry
 		if now.After(leaf.NotAfter) && rpc.HasCode(err, codes.Unavailable) {
-			first = renewExpiredAgain
+			first = expiredRenewRetry
 		}
 		return now.Add(m.renewal.pace.Postpone(first, reached))
 	}
-	m.renewal.pace = transport.Pace{}
+	m.renewal.pace = transport.Backoff{}
 	leaf = m.client.Leaf()
 	m.deps.Log.Info("certificate renewed", "expires", leaf.NotAfter)
 	return renewDue(leaf)
@@ -102,13 +102,13 @@ func (m *Member) saveCertificate(chain [][]byte) error {
 	if err := id.Save(m.deps.Dir, m.deps.Box); err != nil {
 		return err
 	}
-	m.id.Clock.AtLeast(identity.Issued(chain))
-	m.client.Certify(chain)
+	m.id.Clock.RaiseFloor(identity.Issued(chain))
+	m.client.SetCertificate(chain)
 	return nil
 }
 
-// renewed asks the coordinators, one after the other, for a new certificate.
-func (m *Member) renewed(ctx context.Context, now time.Time) ([][]byte, error) {
+// requestRenewal asks the coordinators, one after the other, for a new certificate.
+func (m *Member) requestRenewal(ctx context.Context, now time.Time) ([][]byte, error) {
 	req := &choirv1.RenewRequest{
 		Name: m.id.Name, TimeMs: now.UnixMilli(), Chain: m.client.Certificate(),
 		Signature: seal.ProveRenewal(m.id.Key, m.id.Trusted().Subject.CommonName, m.id.Name,
@@ -131,13 +131,13 @@ func (m *Member) renewalAt(
 	ctx context.Context, address string, req *choirv1.RenewRequest,
 ) ([][]byte, error) {
 	conn, err := rpc.Dial(address,
-		transport.DialWithin(m.client.Patience(transport.InquiryDial), m.deps.Dial),
+		transport.DialWithin(m.client.Timeout(transport.InquiryDial), m.deps.Dial),
 		m.client.TLS(nil))
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, m.client.Patience(transport.CallTimeout))
+	ctx, cancel := context.WithTimeout(ctx, m.client.Timeout(transport.CallTimeout))
 	defer cancel()
 	reply, err := choirv1.NewEnrolmentClient(conn).Renew(ctx, req)
 	if err != nil {

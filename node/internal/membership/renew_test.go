@@ -35,7 +35,7 @@ func TestRenewalTakesOwnCertificatesOnly(t *testing.T) {
 		}, ""},
 	} {
 		s.OnRenew = c.renew
-		_, err := m.renewed(t.Context(), time.Now())
+		_, err := m.requestRenewal(t.Context(), time.Now())
 		nodetest.WantError(t, err, c.say)
 		if !p.member(dir, "c1").client.Leaf().Equal(before) {
 			t.Errorf("%s: the certificate changed", name)

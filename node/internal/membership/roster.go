@@ -17,18 +17,18 @@ import (
 // KnownRoster returns the newest version of the roster that polls need not bring.
 func (m *Member) KnownRoster() uint64 { return max(m.id.Roster.Version(), m.declinedRoster) }
 
-// Trouble explains why the node cannot verify releases, nil if it can. It is safe for
+// Err explains why the node cannot verify releases, nil if it can. It is safe for
 // concurrent use.
-func (m *Member) Trouble() *refusal.Error {
+func (m *Member) Err() *refusal.Error {
 	return m.refusal.Load()
 }
 
 // IsStranded reports whether the node refuses the roster, and has met coordinators outside its own.
-func (m *Member) IsStranded() bool { return m.Trouble() != nil && m.id.Roster.SawUnlisted.Load() }
+func (m *Member) IsStranded() bool { return m.Err() != nil && m.id.Roster.SawUnlisted.Load() }
 
 // UpdateRoster takes a newer roster from the reply to a poll, by way of the chain if necessary.
 func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
-	m.id.Clock.Compare(reply.TimeMs)
+	m.id.Clock.CheckSkew(reply.TimeMs)
 	if len(reply.Roster) == 0 {
 		if m.declinedRoster == 0 {
 			m.refusal.Store(nil)
@@ -36,7 +36,7 @@ func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
 		return
 	}
 	was := m.id.Roster.Version()
-	taken, err := m.id.Roster.Take(reply.Roster, m.id, m.deps.Now())
+	taken, err := m.id.Roster.Update(reply.Roster, m.id, m.deps.Now())
 	if taken {
 		m.rosterChanged(was)
 	}
@@ -57,11 +57,11 @@ func (m *Member) UpdateRoster(ctx context.Context, reply *choirv1.PollReply) {
 // track of them.
 func (m *Member) catchUpIfDue(ctx context.Context) {
 	if m.id.Roster.SawNewKey.Swap(false) {
-		m.searches = transport.Pace{}
+		m.searches = transport.Backoff{}
 	}
 	var addresses []string
 	known := m.client.Addresses()
-	if m.id.Roster.SawUnlisted.Load() || m.refusal.Load() != nil || m.id.Clock.IsDoubted() {
+	if m.id.Roster.SawUnlisted.Load() || m.refusal.Load() != nil || m.id.Clock.IsSuspect() {
 		addresses = known
 	}
 	if len(addresses) > 0 || m.client.HasFailed() {
@@ -78,12 +78,12 @@ func (m *Member) Discover(ctx context.Context, addresses []string) {
 	m.declinedRoster = 0 // it may have more signatures by now
 	m.id.Roster.SawUnlisted.Store(false)
 	m.id.Roster.SawNewKey.Store(false)
-	found := m.discovery.search(ctx, addresses, m.client.Patience)
+	found := m.discovery.search(ctx, addresses, m.client.Timeout)
 	if m.id.Roster.Version() == was {
 		m.findRestored(ctx, found.mayBeRestored)
 	}
 	m.searches.Postpone(time.Second, found.reached)
-	m.searches.Pay(found.bytes)
+	m.searches.AddTraffic(found.bytes)
 	switch {
 	case m.id.Roster.Version() != was:
 		m.rosterChanged(was)
@@ -93,7 +93,7 @@ func (m *Member) Discover(ctx context.Context, addresses []string) {
 		m.warnOnce("time not taken from the coordinators", found.timeErr)
 	}
 	if found.clockMoved {
-		m.startOver()
+		m.resetConnections()
 	}
 }
 
@@ -108,14 +108,14 @@ func (m *Member) rosterChanged(was uint64) {
 	m.declinedRoster, m.lastWarning = 0, ""
 	m.id.Roster.SawUnlisted.Store(false)
 	m.client.Prefer(m.id.Roster.Addresses())
-	m.startOver()
+	m.resetConnections()
 }
 
-// startOver closes all connections, which were verified by another roster or time, and ends the
+// resetConnections closes all connections, which were verified by another roster or time, and ends the
 // pauses after calls that may have failed for that reason.
-func (m *Member) startOver() {
-	m.client.StartOver()
-	m.searches, m.renewal.pace = transport.Pace{}, transport.Pace{}
+func (m *Member) resetConnections() {
+	m.client.Reset()
+	m.searches, m.renewal.pace = transport.Backoff{}, transport.Backoff{}
 	m.renewal.root = nil
 }
 

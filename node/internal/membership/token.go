@@ -13,8 +13,8 @@ import (
 // coordinators that it cannot find or follow. A stale one, which a service may pass at every start,
 // pins no newer roster than the node has, and changes nothing.
 
-// takeToken is Enrol for a node that is enrolled.
-func (e *enrolment) takeToken(ctx context.Context, name string) error {
+// updateToken is Enrol for a node that is enrolled.
+func (e *enrolment) updateToken(ctx context.Context, name string) error {
 	if err := e.id.CheckName(e.deps.Dir, name); err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (e *enrolment) takeToken(ctx context.Context, name string) error {
 	}
 	d.token = e.token
 	if e.id.LostTrust() != nil {
-		if err := d.regainTrust(ctx, isNew); err != nil { // the node can still answer predictions
+		if err := d.recoverTrust(ctx, isNew); err != nil { // the node can still answer predictions
 			e.deps.Log.Warn("the token does not restore the node's trust", "error", err)
 			return nil
 		}
@@ -59,12 +59,12 @@ func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool
 	if d.id.Roots.Knows(token.Root) {
 		return true
 	}
-	ask := func(ctx context.Context, at string) reply { return d.ask(ctx, at, unmeasured) }
+	ask := func(ctx context.Context, at string) reply { return d.query(ctx, at, defaultTimeout) }
 	for t := range transport.InquireAll(ctx, token.Addresses, ask) {
-		made := identity.NewestStart(t.shown)
-		for _, root := range t.shown {
+		made := identity.NewestStart(t.peerCerts)
+		for _, root := range t.peerCerts {
 			if t.who.Key != nil && seal.Fingerprint(root.Raw) == token.Root &&
-				seal.LineageFrom(root).Learn(t.shown, made).Present().Equal(t.roots.Present()) {
+				seal.LineageFrom(root).Learn(t.peerCerts, made).Present().Equal(t.roots.Present()) {
 				return true
 			}
 		}
@@ -77,15 +77,15 @@ func (d *discovery) isOwnFederation(ctx context.Context, token *seal.Token) bool
 func (d *discovery) needsEnrolment(ctx context.Context) bool {
 	deps := d.deps
 	if d.token.Check(deps.Now()) != nil {
-		return d.id.MustEnrolAgain(deps.Now())
+		return d.id.NeedsReenrolment(deps.Now())
 	}
-	asking := *d.id
-	asking.Addresses, asking.Roster = d.token.Addresses, nil
-	c := transport.New(&asking, transport.Options{Log: deps.Log, Dial: deps.Dial, Now: deps.Now})
-	why := c.AskExclusion(ctx, transport.CallTimeout)
-	if d.id.Clock.IsDoubted() && c.Handshakes() > 0 &&
-		d.search(ctx, d.token.Addresses, unmeasured).clockMoved {
-		why = c.AskExclusion(ctx, transport.CallTimeout)
+	probe := *d.id
+	probe.Addresses, probe.Roster = d.token.Addresses, nil
+	c := transport.New(&probe, transport.Options{Log: deps.Log, Dial: deps.Dial, Now: deps.Now})
+	why := c.CheckExclusion(ctx, transport.CallTimeout)
+	if d.id.Clock.IsSuspect() && c.Handshakes() > 0 &&
+		d.search(ctx, d.token.Addresses, defaultTimeout).clockMoved {
+		why = c.CheckExclusion(ctx, transport.CallTimeout)
 	}
-	return errors.Is(why, transport.ErrForgotten) || d.id.MustEnrolAgain(deps.Now())
+	return errors.Is(why, transport.ErrEnrolmentLost) || d.id.NeedsReenrolment(deps.Now())
 }

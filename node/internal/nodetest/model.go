@@ -47,8 +47,8 @@ const Request = `{"id":"mine","inputs":[
 	{"name":"colour","datatype":"BYTES","shape":[2],"data":["red","blue"]},
 	{"name":"member","datatype":"BOOL","shape":[2],"data":[true,false]}]}`
 
-// WildModel returns a model with finite parameters whose predictions are not.
-func WildModel(t testing.TB) *model.Model {
+// OverflowingModel returns a model with finite parameters whose predictions are not.
+func OverflowingModel(t testing.TB) *model.Model {
 	m := Model(t, "toy", 1)
 	for i := range m.Params {
 		m.Params[i] = 3e38

@@ -14,9 +14,9 @@ import (
 // The log has all orders. So a node that has lost its own record of them, or of the erasures that
 // wait, fetches them again. Until it has them it is behind, and must not use what they forbid.
 
-// Retake makes the node fetch those erasures again that it has taken and not answered, and that no
+// Refetch makes the node fetch those erasures again that it has taken and not answered, and that no
 // longer wait. Call it before Run.
-func (f *Follower) Retake(waits func(number uint64) bool) {
+func (f *Follower) Refetch(waits func(number uint64) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, e := range f.verified.entries {
@@ -37,13 +37,13 @@ func (f *Follower) Behind() *refusal.Error {
 		return refusal.New("ordered erasures were lost, so the node does not train until a "+
 			"coordinator has sent them again", reasons.LostOrders)
 	}
-	cure := " until a coordinator has sent its recalls again"
+	hint := " until a coordinator has sent its recalls again"
 	if roster, _ := f.Roster(); audit.RestoreBefore(roster.Version) > 0 {
-		cure = ". A restore of the federation may have lost recalls: have an officer repeat those, " +
+		hint = ". A restore of the federation may have lost recalls: have an officer repeat those, " +
 			"then stop the node, remove " + f.verified.file.Paths() + ", and start it"
 	}
 	return refusal.New(fmt.Sprintf("%v, so the node serves no model and does not train%s",
-		f.verified.lost, cure), reasons.LostOrders)
+		f.verified.lost, hint), reasons.LostOrders)
 }
 
 // LacksRecalls reports whether the node has lost its recalls, so that any model may be recalled.
@@ -53,17 +53,17 @@ func (f *Follower) LacksRecalls() bool {
 	return f.verified.lost != nil
 }
 
-// hasForgottenAnswer reports whether the log has an answer that was in the node's lost file. Such
+// hasLostConfirmation reports whether the log has an answer that was in the node's lost file. Such
 // an erasure must not run again: the owner may have cancelled it, or the customer come back. f.mu
 // must be held.
-func (f *Follower) hasForgottenAnswer(number uint64) bool {
-	open := f.news.GetUnanswered()
+func (f *Follower) hasLostConfirmation(number uint64) bool {
+	open := f.announced.GetUnanswered()
 	at, listed := slices.BinarySearch(open, number)
-	return f.verified.lost != nil && !listed && at < sendAtOnce // the news list only so many
+	return f.verified.lost != nil && !listed && at < maxConfirmationBatch // the news list only so many
 }
 
-// logHasAll reports whether the node knows that no restore has lost orders.
-func (f *Follower) logHasAll() bool {
+// logIsComplete reports whether the node knows that no restore has lost orders.
+func (f *Follower) logIsComplete() bool {
 	roster, ok := f.Roster()
 	return ok && audit.RestoreBefore(roster.Version) == 0
 }
@@ -72,7 +72,7 @@ func (f *Follower) logHasAll() bool {
 func (f *Follower) catchUp(ctx context.Context) {
 	f.mu.Lock()
 	lost := f.verified.lost
-	whole := f.behind && f.heard && !lacks(f.known(), f.news) && (lost == nil || f.logHasAll())
+	whole := f.behind && f.polled && !hasUnknownOrder(f.known(), f.announced) && (lost == nil || f.logIsComplete())
 	f.mu.Unlock()
 	if !whole {
 		return

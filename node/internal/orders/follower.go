@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	firstPause   = time.Second // after a failure; it doubles
-	longestPause = 30 * time.Minute
-	resendAfter  = 20 * time.Second // an answer that the log still lacks
-	inquireEvery = time.Hour        // by a node that gets no polls
-	sendAtOnce   = 256              // confirmations
+	minBackoff           = time.Second // after a failure; it doubles
+	maxBackoff           = 30 * time.Minute
+	resendAfter          = 20 * time.Second // an answer that the log still lacks
+	inquiryInterval      = time.Hour        // by a node that gets no polls
+	maxConfirmationBatch = 256              // confirmations
 )
 
 // Handler carries out a verified order. It returns the outcome, or "" if it will call Confirm
@@ -45,20 +45,20 @@ type Follower struct {
 	// Sync calls one coordinator after the other, until take accepts a reply.
 	Sync func(ctx context.Context, req *choirv1.SyncOrdersRequest,
 		take func(*choirv1.SyncOrdersReply) error) error
-	Obey map[string]Handler // by action; Run calls them one at a time
+	Handlers map[string]Handler // by action; Run calls them one at a time
 	// CaughtUp is called when a node that was Behind has its orders again, just before Behind says so.
 	CaughtUp func(context.Context)
 
 	wake chan struct{} // buffers one signal
 
-	mu       sync.Mutex // guards the fields below
-	verified verified
-	news     *choirv1.OrderNews
-	refused  []uint64  // orders in the log whose signers this node cannot verify
-	inquired time.Time // of the last call of Inquire that counted
-	inquire  bool      // the next step calls a coordinator, whatever the news
-	heard    bool      // a poll has brought news, or told that there are none
-	behind   bool      // see Behind
+	mu        sync.Mutex // guards the fields below
+	verified  verifiedOrders
+	announced *choirv1.OrderNews
+	refused   []uint64  // orders in the log whose signers this node cannot verify
+	inquired  time.Time // of the last call of Inquire that counted
+	inquire   bool      // the next step calls a coordinator, whatever the news
+	polled    bool      // a poll has brought news, or told that there are none
+	behind    bool      // see Behind
 }
 
 // Open reads the orders that the node has verified before.
@@ -69,28 +69,28 @@ func (f *Follower) Open(dir string, box *seal.Box) (err error) {
 	return err
 }
 
-// Hear takes the news in the reply to a poll. They only prompt the node to ask.
-func (f *Follower) Hear(news *choirv1.OrderNews) {
+// Notify takes the news in the reply to a poll. They only prompt the node to ask.
+func (f *Follower) Notify(news *choirv1.OrderNews) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.news, f.heard = news, true
+	f.announced, f.polled = news, true
 	if news != nil || f.behind {
 		f.signal()
 	}
 }
 
-// LastHeard returns the number of the last order in the news, for the next poll.
-func (f *Follower) LastHeard() uint64 {
+// LastAnnounced returns the number of the last order in the news, for the next poll.
+func (f *Follower) LastAnnounced() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.news.GetLast()
+	return f.announced.GetLast()
 }
 
-// Inquire makes a node that gets no news ask for orders, at most once in inquireEvery.
+// Inquire makes a node that gets no news ask for orders, at most once in inquiryInterval.
 func (f *Follower) Inquire() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.inquired.IsZero() || time.Since(f.inquired) >= inquireEvery {
+	if f.inquired.IsZero() || time.Since(f.inquired) >= inquiryInterval {
 		f.inquired, f.inquire = time.Now(), true
 		f.signal()
 	}
@@ -126,17 +126,17 @@ func (f *Follower) Confirm(number uint64, outcome, gaps string) error {
 		return fmt.Errorf("confirm order %d: this node does not know it", number)
 	}
 	e.Gaps = gaps
-	f.answer(e, outcome)
+	f.signOutcome(e, outcome)
 	f.signal()
 	return f.verified.save()
 }
 
-// answer signs an outcome, with the entry's gaps if the coordinators can read them. f.mu must be
+// signOutcome signs an outcome, with the entry's gaps if the coordinators can read them. f.mu must be
 // held.
-func (f *Follower) answer(e *entry, outcome string) {
+func (f *Follower) signOutcome(e *entry, outcome string) {
 	c := &audit.Confirmation{Node: f.Node, Order: e.Number, Outcome: outcome,
 		TimeMS: f.Now().UnixMilli()}
-	if protocol.ConfirmationGaps.In(f.news.GetProtocol()) {
+	if protocol.ConfirmationGaps.In(f.announced.GetProtocol()) {
 		c.Gaps = e.Gaps
 	}
 	if last := e.Answer; last != nil && last.Outcome == outcome &&
@@ -151,7 +151,7 @@ func (f *Follower) answer(e *entry, outcome string) {
 
 // Run follows orders until ctx ends.
 func (f *Follower) Run(ctx context.Context) {
-	for wait := firstPause; ctx.Err() == nil; {
+	for wait := minBackoff; ctx.Err() == nil; {
 		f.catchUp(ctx)
 		req, repeats := f.request()
 		if req == nil {
@@ -163,14 +163,14 @@ func (f *Follower) Run(ctx context.Context) {
 		}
 		err := f.step(ctx, req, repeats)
 		if err == nil || ctx.Err() != nil {
-			wait = firstPause
+			wait = minBackoff
 			continue
 		}
-		if wait == firstPause {
+		if wait == minBackoff {
 			f.Log.Warn("orders are not done yet; trying again", "error", err)
 		}
 		_ = pause.For(ctx, wait) // the loop checks ctx
-		wait = min(2*wait, longestPause)
+		wait = min(2*wait, maxBackoff)
 	}
 }
 
@@ -182,15 +182,15 @@ func (f *Follower) request() (req *choirv1.SyncOrdersRequest, repeats bool) {
 	req = &choirv1.SyncOrdersRequest{Known: f.known()}
 	for _, e := range f.verified.entries {
 		if e.Answer != nil && e.Answer.Gaps != e.Gaps { // the coordinators may have been upgraded
-			f.answer(e, e.Answer.Outcome)
+			f.signOutcome(e, e.Answer.Outcome)
 		}
-		again := e.Sent && time.Since(e.sentAt) >= resendAfter &&
-			slices.Contains(f.news.GetUnanswered(), e.Number)
-		if e.Answer != nil && (!e.Sent || again) && len(req.Confirmations) < sendAtOnce {
-			req.Confirmations, repeats = append(req.Confirmations, e.Answer.Encode()), repeats || again
+		resend := e.Sent && time.Since(e.sentAt) >= resendAfter &&
+			slices.Contains(f.announced.GetUnanswered(), e.Number)
+		if e.Answer != nil && (!e.Sent || resend) && len(req.Confirmations) < maxConfirmationBatch {
+			req.Confirmations, repeats = append(req.Confirmations, e.Answer.Encode()), repeats || resend
 		}
 	}
-	if len(req.Confirmations) == 0 && !f.inquire && !lacks(req.Known, f.news) {
+	if len(req.Confirmations) == 0 && !f.inquire && !hasUnknownOrder(req.Known, f.announced) {
 		return nil, false
 	}
 	f.inquire = false
@@ -209,8 +209,8 @@ func (f *Follower) known() []uint64 {
 	return numbers
 }
 
-// lacks reports whether the news tell of an order that is not known.
-func lacks(known []uint64, news *choirv1.OrderNews) bool {
+// hasUnknownOrder reports whether the news tell of an order that is not known.
+func hasUnknownOrder(known []uint64, news *choirv1.OrderNews) bool {
 	unknown := func(number uint64) bool {
 		_, ok := slices.BinarySearch(known, number)
 		return !ok
@@ -241,7 +241,7 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 		if len(read) > 0 {
 			got = read
 		}
-		f.Hear(reply.News)
+		f.Notify(reply.News)
 		switch {
 		case repeats && first:
 			return errors.New("the log lacks a confirmation, so another coordinator gets it too")
@@ -253,9 +253,9 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 	if !held {
 		return err
 	}
-	errs := []error{f.noteSent(req)}
+	errs := []error{f.markSent(req)}
 	for _, d := range got {
-		if err := f.obey(ctx, d); err != nil {
+		if err := f.execute(ctx, d); err != nil {
 			errs = append(errs, fmt.Errorf("order %d: %w", d.Number, err))
 		}
 	}
@@ -266,7 +266,7 @@ func (f *Follower) step(ctx context.Context, req *choirv1.SyncOrdersRequest, rep
 func (f *Follower) read(
 	ctx context.Context, req *choirv1.SyncOrdersRequest, reply *choirv1.SyncOrdersReply,
 ) (got []delivery, _ error) {
-	if len(reply.Orders) == 0 && lacks(req.Known, reply.News) {
+	if len(reply.Orders) == 0 && hasUnknownOrder(req.Known, reply.News) {
 		return nil, errors.New("a coordinator tells of an order and does not send it")
 	}
 	for _, p := range reply.Orders {
@@ -292,8 +292,8 @@ func (f *Follower) read(
 	return got, nil
 }
 
-// noteSent records that a coordinator has taken the confirmations of a request.
-func (f *Follower) noteSent(req *choirv1.SyncOrdersRequest) error {
+// markSent records that a coordinator has taken the confirmations of a request.
+func (f *Follower) markSent(req *choirv1.SyncOrdersRequest) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range req.Confirmations {
@@ -308,11 +308,11 @@ func (f *Follower) noteSent(req *choirv1.SyncOrdersRequest) error {
 	return f.verified.save()
 }
 
-// obey verifies an order's signer and calls its handler. The order is saved before, so that a
+// execute verifies an order's signer and calls its handler. The order is saved before, so that a
 // recall holds from then on, whatever fails.
-func (f *Follower) obey(ctx context.Context, d delivery) error {
+func (f *Follower) execute(ctx context.Context, d delivery) error {
 	_, err := d.Verify(f.Roots())
-	handle := f.Obey[d.Action]
+	handle := f.Handlers[d.Action]
 	f.mu.Lock()
 	if err != nil || handle == nil {
 		f.refused = append(f.refused, d.Number)
@@ -321,7 +321,7 @@ func (f *Follower) obey(ctx context.Context, d delivery) error {
 			"error", err)
 		return nil
 	}
-	if f.hasForgottenAnswer(d.Number) {
+	if f.hasLostConfirmation(d.Number) {
 		d.secret = nil
 	}
 	e := f.verified.add(d.Order)
@@ -336,7 +336,7 @@ func (f *Follower) obey(ctx context.Context, d delivery) error {
 	before := *e
 	e.Taken = true
 	if outcome != "" {
-		f.answer(e, outcome)
+		f.signOutcome(e, outcome)
 	}
 	if err = f.verified.save(); err != nil {
 		*e = before // the node confirms only what it will remember

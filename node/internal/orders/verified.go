@@ -6,7 +6,7 @@
 // coordinator can hold an order back, and the node then shows as outstanding, but it can make
 // neither an order nor a confirmation.
 //
-// What an order means is up to the handlers in Follower.Obey.
+// What an order means is up to the handlers in Follower.Handlers.
 package orders
 
 import (
@@ -38,15 +38,15 @@ type entry struct {
 	sentAt time.Time
 }
 
-// verified is the orders that a node has verified, ascending.
-type verified struct {
+// verifiedOrders is the orders that a node has verified, ascending.
+type verifiedOrders struct {
 	file    sealedfile.Mirrored
 	lost    error // neither copy of the file is sound, and entries may not be all
 	entries []*entry
 }
 
-func openVerified(dir string, box *seal.Box) (verified, error) {
-	b := verified{file: sealedfile.MirroredIn(dir, File, box)}
+func openVerified(dir string, box *seal.Box) (verifiedOrders, error) {
+	b := verifiedOrders{file: sealedfile.MirroredIn(dir, File, box)}
 	err := b.file.ReadJSON(&b.entries)
 	if errors.Is(err, sealedfile.ErrLost) {
 		b.lost = err
@@ -56,7 +56,7 @@ func openVerified(dir string, box *seal.Box) (verified, error) {
 	return b, nil
 }
 
-func (b *verified) save() error {
+func (b *verifiedOrders) save() error {
 	if b.lost != nil { // some of the orders must not pass for all at the next start
 		return nil
 	}
@@ -66,13 +66,13 @@ func (b *verified) save() error {
 	return nil
 }
 
-func (b *verified) search(number uint64) (int, bool) {
+func (b *verifiedOrders) search(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(b.entries, number,
 		func(e *entry, n uint64) int { return cmp.Compare(e.Number, n) })
 }
 
 // find returns nil for an order that the node does not know.
-func (b *verified) find(number uint64) *entry {
+func (b *verifiedOrders) find(number uint64) *entry {
 	if i, ok := b.search(number); ok {
 		return b.entries[i]
 	}
@@ -80,7 +80,7 @@ func (b *verified) find(number uint64) *entry {
 }
 
 // add returns the entry of an order, which may be there already.
-func (b *verified) add(o *audit.Order) *entry {
+func (b *verifiedOrders) add(o *audit.Order) *entry {
 	i, ok := b.search(o.Number)
 	if !ok {
 		e := &entry{Number: o.Number, Digest: o.Digest()}

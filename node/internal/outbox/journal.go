@@ -150,9 +150,9 @@ func (j *Journal) isComplete() bool {
 	return j.file != nil
 }
 
-// sending records an update before its first byte is sent. An update that is sent again keeps its
+// recordSending records an update before its first byte is sent. An update that is sent again keeps its
 // entry, even if it was counted.
-func (j *Journal) sending(
+func (j *Journal) recordSending(
 	t *choirv1.Task, update [32]byte, envelope int, now time.Time, p Protection,
 ) error {
 	s := Sent{
@@ -174,9 +174,9 @@ func (j *Journal) sending(
 	return j.write(s)
 }
 
-// answered records and returns the outcome of an update. A receipt stays valid, because
+// recordAck records and returns the outcome of an update. A receipt stays valid, because
 // coordinators refuse every update of a round that ended long ago.
-func (j *Journal) answered(h fedavg.Header, update [32]byte, a *Answer) (outcome string, _ error) {
+func (j *Journal) recordAck(h fedavg.Header, update [32]byte, a *Ack) (outcome string, _ error) {
 	s, ok := j.find(h.Job, h.Round, h.Attempt, hex.EncodeToString(update[:]))
 	open := s.Outcome == OutcomePending || s.Outcome == OutcomeRefused
 	switch {
@@ -203,15 +203,15 @@ func (j *Journal) writeOutcome(s Sent) error {
 
 // settle records how the round of a masked update with a receipt ended, and reports whether that is
 // news. A reason may follow later.
-func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (news bool, _ error) {
+func (j *Journal) settle(key *choirv1.RoundKey, outcome, reason string) (changed bool, _ error) {
 	j.settling.Lock()
 	defer j.settling.Unlock()
 	s, _ := j.last(key)
-	if news = s.Outcome == OutcomeReceived; !news && (s.Outcome != outcome || reason == "") {
+	if changed = s.Outcome == OutcomeReceived; !changed && (s.Outcome != outcome || reason == "") {
 		return false, nil
 	}
 	s.Outcome, s.Reason = outcome, reason
-	return news, j.writeOutcome(s)
+	return changed, j.writeOutcome(s)
 }
 
 // maxReceived is the most masked updates that a poll asks about.

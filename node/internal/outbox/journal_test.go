@@ -25,12 +25,12 @@ func TestCountedUpdateStaysCounted(t *testing.T) {
 	defer j.close()
 	task := &choirv1.Task{Key: &choirv1.RoundKey{Job: "job", Round: 3}, Job: &choirv1.JobSpec{}}
 	h, update := fedavg.Header{Job: "job", Round: 3}, [32]byte{1}
-	for _, a := range []*Answer{{Receipt: &audit.Receipt{Index: 7}},
+	for _, a := range []*Ack{{Receipt: &audit.Receipt{Index: 7}},
 		{Refusal: &audit.Refusal{Index: 8, Reason: "the round is too old to answer for"}}} {
-		if err := j.sending(task, update, 999, time.Now(), Protection{Clip: 1.5}); err != nil {
+		if err := j.recordSending(task, update, 999, time.Now(), Protection{Clip: 1.5}); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := j.answered(h, update, a); err != nil {
+		if _, err := j.recordAck(h, update, a); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -53,11 +53,11 @@ func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 	for i := range maxSent + 10 {
 		j.add(Sent{Job: "old", Round: uint64(i), Outcome: OutcomeCounted})
 	}
-	if err := j.sending(task, [32]byte{1}, 999, time.Now(), Protection{Clip: 1.5}); err != nil {
+	if err := j.recordSending(task, [32]byte{1}, 999, time.Now(), Protection{Clip: 1.5}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := j.answered(fedavg.Header{Job: "job"}, [32]byte{1},
-		&Answer{Refusal: &audit.Refusal{Index: 7, Reason: "late"}}); err != nil {
+	if _, err := j.recordAck(fedavg.Header{Job: "job"}, [32]byte{1},
+		&Ack{Refusal: &audit.Refusal{Index: 7, Reason: "late"}}); err != nil {
 		t.Fatal(err)
 	}
 	all := j.All()
@@ -79,7 +79,7 @@ func TestJournalIsBoundedAndSurvivesTornLines(t *testing.T) {
 	if err != nil || len(again.All()) != maxSent || again.All()[maxSent-1] != last {
 		t.Errorf("after a torn line: %d entries, %v", len(again.All()), err)
 	}
-	if err := again.sending(task, [32]byte{2}, 1, time.Now(), Protection{}); err != nil {
+	if err := again.recordSending(task, [32]byte{2}, 1, time.Now(), Protection{}); err != nil {
 		t.Fatal(err)
 	}
 	_ = again.close()

@@ -56,8 +56,8 @@ func (m *Metrics) sendingMasked(p Protection) {
 	m.threshold.Set(float64(p.Threshold))
 }
 
-// answered counts the final outcome of an update.
-func (m *Metrics) answered(outcome string) {
+// recordOutcome counts the final outcome of an update.
+func (m *Metrics) recordOutcome(outcome string) {
 	if outcome != OutcomeReceived {
 		m.updates.WithLabelValues(outcome).Inc()
 	}

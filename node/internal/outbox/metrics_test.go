@@ -17,9 +17,9 @@ func TestUpdatesAreCountedOnce(t *testing.T) {
 	m := NewMetrics(registry)
 	for _, outcome := range []string{OutcomeCounted, OutcomeReceived, OutcomeRefused} {
 		m.sending(100)
-		m.answered(outcome)
+		m.recordOutcome(outcome)
 	}
-	m.answered(OutcomeCounted) // the masked one
+	m.recordOutcome(OutcomeCounted) // the masked one
 	page := fedtest.MetricsPage(registry)
 	var updates []string
 	for line := range strings.Lines(page) {

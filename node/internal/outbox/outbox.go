@@ -41,14 +41,14 @@ type Observer struct {
 	Refused func(r audit.Refusal)
 }
 
-// Outbox sends updates and settles their outcomes. Record, Resume and Unanswered belong to the
+// Outbox sends updates and settles their outcomes. Record, Resume and HasUnacked belong to the
 // goroutine of the task under way, or without one to the goroutine that polls. The rest is safe for
 // concurrent use.
 type Outbox struct {
 	Spool   *Spool
 	Journal *Journal
-	// Unanswered says that the spool has updates to ask about. Resume clears it.
-	Unanswered bool
+	// HasUnacked says that the spool has updates to ask about. Resume clears it.
+	HasUnacked bool
 
 	deps Deps
 }

@@ -16,7 +16,7 @@ import (
 
 // Record handles a signed answer: it informs the observer, updates the journal and removes the
 // payload.
-func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Answer) error {
+func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Ack) error {
 	switch {
 	case a.Receipt != nil:
 		o.deps.Log.Debug("update has a receipt", "round", h.Round, "attempt", h.Attempt, "index",
@@ -34,8 +34,8 @@ func (o *Outbox) Record(h fedavg.Header, payload []byte, a *Answer) error {
 			f(*a.Refusal)
 		}
 	}
-	outcome, err := o.Journal.answered(h, a.update(), a)
-	o.deps.Metrics.answered(outcome)
+	outcome, err := o.Journal.recordAck(h, a.update(), a)
+	o.deps.Metrics.recordOutcome(outcome)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (o *Outbox) Reuse(payload []byte) {
 // Resume asks for the outcomes of updates in the spool. Pending ones stay there, and are sent again
 // with the next task of their attempt.
 func (o *Outbox) Resume(ctx context.Context) error {
-	o.Unanswered = false
+	o.HasUnacked = false
 	names, err := o.Spool.Names()
 	if err != nil {
 		return err
@@ -69,9 +69,9 @@ func (o *Outbox) Resume(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case transport.IsFinal(err): // the coordinators do not know the round yet
+		case transport.IsPermanent(err): // the coordinators do not know the round yet
 		case err != nil:
-			o.Unanswered = true
+			o.HasUnacked = true
 			o.deps.Log.Warn("no answer yet about a spooled update", "job", h.Job, "round", h.Round,
 				"attempt", h.Attempt, "error", err)
 		case got != nil:
@@ -110,7 +110,7 @@ func (o *Outbox) spooled(name string) (*fedavg.Header, []byte, error) {
 func (o *Outbox) SettleMasked(key *choirv1.RoundKey, outcome, reason string) {
 	changed, err := o.Journal.settle(key, outcome, reason)
 	if changed {
-		o.deps.Metrics.answered(outcome)
+		o.deps.Metrics.recordOutcome(outcome)
 	}
 	if err != nil {
 		o.deps.Log.Warn("outcome of an update not saved", "error", err)

@@ -49,7 +49,7 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 			h, _ := fedtest.PayloadAt(round, "node-01")
 			return filepath.Join(dir, "spool", spoolName(h))
 		}
-		fedtest.Flip(t, at(5))
+		fedtest.FlipBit(t, at(5))
 		other, payload := fedtest.PayloadAt(6, "node-02") // opens, but is not this node's
 		if err := testSpool(t, dir).Put(other, payload); err != nil {
 			t.Fatal(err)
@@ -106,7 +106,7 @@ func TestRestartSettlesTheSpool(t *testing.T) {
 			p.Log.Count("level=ERROR", "cannot be read") != 1 {
 			t.Errorf("log: %s", p.Log)
 		}
-		if !o.Unanswered {
+		if !o.HasUnacked {
 			t.Error("a forged receipt is not asked about again")
 		}
 	})

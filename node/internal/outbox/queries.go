@@ -11,8 +11,8 @@ import (
 // KindQuery is Sent.Kind of the answer to a query.
 const KindQuery = "query"
 
-// queryMemory is how long polls name a finished query. Its round ends much sooner.
-const queryMemory = time.Hour
+// queryTTL is how long polls name a finished query. Its round ends much sooner.
+const queryTTL = time.Hour
 
 // Queries has the times at which a node took up queries, by name. Each query is a job of its own,
 // so without forgetting them every idle poll would carry dozens of names.
@@ -32,10 +32,10 @@ func (j *Journal) Queries() Queries {
 // QueryNames returns the names of the queries that the node has answered.
 func (j *Journal) QueryNames() []string { return slices.Sorted(maps.Keys(j.Queries())) }
 
-// Forget forgets old queries, and removes them from a list of finished attempts.
-func (q Queries) Forget(finished []*choirv1.RoundKey, now time.Time) []*choirv1.RoundKey {
+// Expire forgets old queries, and removes them from a list of finished attempts.
+func (q Queries) Expire(finished []*choirv1.RoundKey, now time.Time) []*choirv1.RoundKey {
 	for name, at := range q {
-		if now.Sub(at).Abs() > queryMemory {
+		if now.Sub(at).Abs() > queryTTL {
 			delete(q, name)
 			finished = slices.DeleteFunc(finished,
 				func(k *choirv1.RoundKey) bool { return k.GetJob() == name })

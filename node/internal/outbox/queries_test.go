@@ -10,7 +10,7 @@ func TestPollsForgetOldQueries(t *testing.T) {
 	j := &Journal{sent: []Sent{{Job: "job", Kind: "train", Time: now.Add(-48 * time.Hour)},
 		{Job: "old", Kind: KindQuery, Time: now.Add(-24 * time.Hour)},
 		{Job: "new", Kind: KindQuery, Time: now.Add(-time.Minute)}}}
-	got := j.Queries().Forget(j.Finished(time.Time{}), now)
+	got := j.Queries().Expire(j.Finished(time.Time{}), now)
 	if len(got) != 2 || got[0].Job != "job" || got[1].Job != "new" {
 		t.Errorf("polls name %v", got)
 	}

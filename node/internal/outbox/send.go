@@ -28,7 +28,7 @@ type Delivery struct {
 // Send sends a payload until a coordinator returns a signed answer, which the caller passes to
 // Record. It sends the same signed payload each time, to any coordinator. It gives up some time
 // after the round must have ended.
-func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
+func (o *Outbox) Send(ctx context.Context, d Delivery) (*Ack, error) {
 	t, h := d.Task, d.Header
 	u := &transport.Upload{Key: t.Key, To: d.To, Resumes: protocol.ResumableUploads.In(t.Protocol),
 		Disk: d.Disk, Progress: d.Progress}
@@ -37,7 +37,7 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
 	}
 	defer u.Close()
 	u.Progress(0, uint64(u.Size()))
-	if err := o.Journal.sending(t, u.Update, u.Size(), o.deps.Now(), d.Protection); err != nil {
+	if err := o.Journal.recordSending(t, u.Update, u.Size(), o.deps.Now(), d.Protection); err != nil {
 		return nil, err
 	}
 	o.deps.Metrics.sending(u.Size())
@@ -47,35 +47,35 @@ func (o *Outbox) Send(ctx context.Context, d Delivery) (*Answer, error) {
 	if f := o.deps.Observe.Sending; f != nil {
 		f(h.Job, h.Round, h.Attempt, d.Payload)
 	}
-	ctx, cancel := context.WithTimeout(ctx, d.TimeLeft+grace)
+	ctx, cancel := context.WithTimeout(ctx, d.TimeLeft+ackGracePeriod)
 	defer cancel()
-	return o.ask(ctx, h, u)
+	return o.uploadUntilAcked(ctx, h, u)
 }
 
-// grace is how long after a round's end the node continues to ask for an answer. Without one, it
+// ackGracePeriod is how long after a round's end the node continues to ask for an answer. Without one, it
 // keeps the payload and asks again later.
-const grace = time.Minute
+const ackGracePeriod = time.Minute
 
 // settle asks for the outcome of a payload that was sent before a restart. It does not send the
 // payload again: the next task shows whether the round still runs.
 func (o *Outbox) settle(
 	ctx context.Context, h fedavg.Header, payload []byte,
-) (got *Answer, err error) {
+) (got *Ack, err error) {
 	digest := seal.UpdateDigest(payload)
 	key := &choirv1.RoundKey{Job: h.Job, Round: h.Round, Attempt: h.Attempt}
-	err = o.deps.Client.AskOutcome(ctx, key, digest, func(out *choirv1.Outcome) (err error) {
-		got, err = verifyAnswer(o.deps.ID, o.deps.Now(), h, digest, out)
+	err = o.deps.Client.GetOutcome(ctx, key, digest, func(out *choirv1.Outcome) (err error) {
+		got, err = verifyAck(o.deps.ID, o.deps.Now(), h, digest, out)
 		return err
 	})
 	return got, err
 }
 
-// ask repeats an upload until it brings a verified answer.
-func (o *Outbox) ask(
+// uploadUntilAcked repeats an upload until it brings a verified answer.
+func (o *Outbox) uploadUntilAcked(
 	ctx context.Context, h fedavg.Header, u *transport.Upload,
-) (got *Answer, err error) {
+) (got *Ack, err error) {
 	err = o.deps.Client.Deliver(ctx, u, func(out *choirv1.Outcome) (err error) {
-		got, err = verifyAnswer(o.deps.ID, o.deps.Now(), h, u.Update, out)
+		got, err = verifyAck(o.deps.ID, o.deps.Now(), h, u.Update, out)
 		if err == nil && got == nil {
 			return errors.New("the outcome is still pending")
 		}

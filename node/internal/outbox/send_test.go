@@ -53,7 +53,7 @@ func TestDeliveryMovesOn(t *testing.T) {
 		}, 0},
 		"it says ok": {func(choirv1.Nodes_UploadServer) error { return nil }, 0},
 		"it leaves it pending": {func(stream choirv1.Nodes_UploadServer) error {
-			return stream.Send(fedtest.AnswerWith(fedtest.PendingOutcome))
+			return stream.Send(fedtest.OutcomeReply(fedtest.PendingOutcome))
 		}, 0},
 		"it sends a forged receipt": {func(stream choirv1.Nodes_UploadServer) error {
 			h, _, err := fedtest.Drain(stream)
@@ -61,11 +61,11 @@ func TestDeliveryMovesOn(t *testing.T) {
 				return err
 			}
 			forger := newTestFederation(t, "test").Certify(seal.RoleCoordinator, "c1")
-			return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(forger, "c1",
+			return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(forger, "c1",
 				fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 		}, 0},
 		"its answer is huge": {func(stream choirv1.Nodes_UploadServer) error {
-			return stream.Send(fedtest.AnswerWith(&choirv1.Outcome{Body: &choirv1.Outcome_Receipt{Receipt: &choirv1.Receipt{Body: make([]byte, 5<<20)}}}))
+			return stream.Send(fedtest.OutcomeReply(&choirv1.Outcome{Body: &choirv1.Outcome_Receipt{Receipt: &choirv1.Receipt{Body: make([]byte, 5<<20)}}}))
 		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -136,8 +136,8 @@ func TestDeliveryEnds(t *testing.T) {
 		if a != nil {
 			t.Errorf("answered by %v", a)
 		}
-		if took := time.Since(start); took < time.Minute+grace ||
-			took > time.Minute+grace+2*transport.LastBackoff {
+		if took := time.Since(start); took < time.Minute+ackGracePeriod ||
+			took > time.Minute+ackGracePeriod+2*transport.MaxInitialBackoff {
 			t.Errorf("it took %v", took)
 		}
 		if n := p.Log.Count("level=WARN", "all coordinators failed", "is not known"); n != 1 {
@@ -163,7 +163,7 @@ func TestUpdateTurnedAway(t *testing.T) {
 			if tries++; tries < 4 {
 				return status.Error(codes.InvalidArgument, "norm exceeds the clip norm")
 			}
-			return stream.Send(fedtest.AnswerWith(fedtest.SignedRefusal(cred, "c1",
+			return stream.Send(fedtest.OutcomeReply(fedtest.SignedRefusal(cred, "c1",
 				fedtest.RefusalFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 		}
 		o, d := p.delivery("c1")
@@ -172,7 +172,7 @@ func TestUpdateTurnedAway(t *testing.T) {
 		if err != nil || a.Refusal == nil || a.Refusal.Reason != "too late" {
 			t.Fatalf("%v, %v", a, err)
 		}
-		if took := time.Since(start); took < 3*transport.LastBackoff {
+		if took := time.Since(start); took < 3*transport.MaxInitialBackoff {
 			t.Errorf("four tries in %v", took)
 		}
 		if p.Log.Count("level=WARN", "update refused without a signature",

@@ -64,25 +64,25 @@ func (o *Outbox) Recipients(
 	return out, nil
 }
 
-// Answer is a coordinator's signed answer about an update: a receipt or a refusal.
-type Answer struct {
+// Ack is a coordinator's signed answer about an update: a receipt or a refusal.
+type Ack struct {
 	Receipt *audit.Receipt
 	Refusal *audit.Refusal
 }
 
 // update returns the digest of the update.
-func (a *Answer) update() [32]byte {
+func (a *Ack) update() [32]byte {
 	if a.Receipt != nil {
 		return a.Receipt.Update
 	}
 	return a.Refusal.Update
 }
 
-// verifyAnswer checks that a coordinator of this federation signed an outcome about this update. It
+// verifyAck checks that a coordinator of this federation signed an outcome about this update. It
 // returns nil for a pending outcome.
-func verifyAnswer(
+func verifyAck(
 	id *identity.Identity, now time.Time, h fedavg.Header, update [32]byte, out *choirv1.Outcome,
-) (*Answer, error) {
+) (*Ack, error) {
 	if r := out.GetReceipt(); r != nil {
 		if err := verifySigned(id, now, audit.DomainReceipt, r.Body, r.Signatures, r.Chain); err != nil {
 			return nil, fmt.Errorf("receipt: %w", err)
@@ -97,7 +97,7 @@ func verifyAnswer(
 		if got != want {
 			return nil, fmt.Errorf("receipt is for another update")
 		}
-		return &Answer{Receipt: &got}, nil
+		return &Ack{Receipt: &got}, nil
 	}
 	r := out.GetRefusal()
 	if r == nil {
@@ -116,7 +116,7 @@ func verifyAnswer(
 	if got != want {
 		return nil, fmt.Errorf("refusal is for another update")
 	}
-	return &Answer{Refusal: &got}, nil
+	return &Ack{Refusal: &got}, nil
 }
 
 func verifySigned(

@@ -127,7 +127,7 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 				Signatures: fedtest.Signature(good, "c1", audit.DomainReceipt, b), Chain: good.Chain}}}
 		}(), "decode receipt"},
 	} {
-		got, err := verifyAnswer(id, time.Now(), h, update, c.out)
+		got, err := verifyAck(id, time.Now(), h, update, c.out)
 		if got != nil {
 			t.Errorf("%s: counted as %v", name, got)
 		}
@@ -138,20 +138,20 @@ func TestOnlySignedAnswersCount(t *testing.T) {
 	}
 	for name, out := range map[string]*choirv1.Outcome{"pending": fedtest.PendingOutcome, "empty": {},
 		"none": nil} {
-		if got, err := verifyAnswer(id, time.Now(), h, update, out); got != nil || err != nil {
+		if got, err := verifyAck(id, time.Now(), h, update, out); got != nil || err != nil {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
-	if got, err := verifyAnswer(id, time.Now(), h, update,
+	if got, err := verifyAck(id, time.Now(), h, update,
 		fedtest.SignedReceipt(good, "c1", receipt)); err != nil || *got.Receipt != receipt {
 		t.Errorf("good receipt: %v, %v", got, err)
 	}
-	if got, err := verifyAnswer(id, time.Now(), h, update,
+	if got, err := verifyAck(id, time.Now(), h, update,
 		fedtest.SignedRefusal(good, "c1", refusal)); err != nil || *got.Refusal != refusal {
 		t.Errorf("good refusal: %v, %v", got, err)
 	}
 	late := time.Now().Add(31 * 24 * time.Hour)
-	_, err := verifyAnswer(id, late, h, update, fedtest.SignedReceipt(good, "c1", receipt))
+	_, err := verifyAck(id, late, h, update, fedtest.SignedReceipt(good, "c1", receipt))
 	if !errors.Is(err, seal.ErrExpired) {
 		t.Errorf("a certificate that has expired: %v", err)
 	}
@@ -214,7 +214,7 @@ func TestRemovedCoordinatorIsRefused(t *testing.T) {
 	if err := handshake("c2"); err != nil {
 		t.Fatalf("before the roster: %v", err)
 	}
-	fedtest.Must(o.deps.ID.Roster.Take(
+	fedtest.Must(o.deps.ID.Roster.Update(
 		fedtest.RosterOf(3, map[string]*seal.Credential{"c1": stays}, "c1"),
 		o.deps.ID, time.Now()))
 	if err := handshake("c1"); err != nil {
@@ -232,7 +232,7 @@ func TestRemovedCoordinatorIsRefused(t *testing.T) {
 	_, err = o.Recipients("test", keys[1:])
 	nodetest.WantError(t, err, "no usable epoch key")
 	h := fedtest.Header("node-01")
-	_, err = verifyAnswer(o.deps.ID, time.Now(), h, [32]byte{1},
+	_, err = verifyAck(o.deps.ID, time.Now(), h, [32]byte{1},
 		fedtest.SignedReceipt(removed, "c2", fedtest.ReceiptFor(h, [32]byte{1})))
 	if !errors.Is(err, identity.ErrNotListed) {
 		t.Errorf("its receipt: %v", err)

@@ -67,8 +67,8 @@ func (p Dir) Write(name string, offset int, b []byte) bool {
 	return true
 }
 
-// Take makes a file hold body. If another directory has that file already, both share it.
-func (p Dir) Take(name string, body []byte, from Dir) {
+// LinkOrWrite makes a file hold body. If another directory has that file already, both share it.
+func (p Dir) LinkOrWrite(name string, body []byte, from Dir) {
 	p.Remove(name)
 	if from.dir == "" || os.MkdirAll(p.dir, 0o700) != nil ||
 		os.Link(filepath.Join(from.dir, name), filepath.Join(p.dir, name)) != nil {

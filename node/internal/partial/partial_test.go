@@ -46,7 +46,7 @@ func TestTakenFileOutlivesItsSource(t *testing.T) {
 	root := In(t.TempDir(), fedtest.Box(t, t.TempDir()))
 	from, to := root.Sub("from"), root.Sub("to")
 	from.Write("f", 0, []byte("weights"))
-	to.Take("f", []byte("weights"), from)
+	to.LinkOrWrite("f", []byte("weights"), from)
 	to.Write("other", 0, []byte("old"))
 	from.KeepOnly()
 	to.KeepOnly("f")

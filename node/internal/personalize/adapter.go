@@ -57,14 +57,14 @@ type Adapter struct {
 
 // entry is the outcome of adapting one release.
 type entry struct {
-	saved
-	release *model.Model
-	source  *store.Snapshot // closed; its Err tells whether rows have gone since
-	table   *store.Store    // nil if the node had none
-	why     string          // why there is no personal model
-	failed  bool
-	rest    time.Time // until when new rows are no reason to train again
-	loaded  bool      // it is from before a restart, so the rows may have changed
+	savedModel
+	release   *model.Model
+	source    *store.Snapshot // closed; its Err tells whether rows have gone since
+	table     *store.Store    // nil if the node had none
+	reason    string          // why there is no personal model
+	failed    bool
+	notBefore time.Time // until when new rows are no reason to train again
+	loaded    bool      // it is from before a restart, so the rows may have changed
 }
 
 // New returns an adapter without personal models.
@@ -119,9 +119,9 @@ func (a *Adapter) Suspend() (resume func(), err error) {
 	}, a.keepOnly(func(*entry) bool { return false })
 }
 
-// Tidy destroys the personal models whose release is no longer in use, or whose rows were erased,
+// Prune destroys the personal models whose release is no longer in use, or whose rows were erased,
 // and has new releases adapted.
-func (a *Adapter) Tidy() error {
+func (a *Adapter) Prune() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	defer a.wakeUp()

@@ -85,7 +85,7 @@ func (s *shop) serve(b acceptance.Basis) {
 	s.Evaluator.RecordServing(s.release, b)
 	_, id := nodetest.Encode(s.t, s.release)
 	s.Server.Swap(s.release, version+1, id)
-	if err := s.Tidy(); err != nil {
+	if err := s.Prune(); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -107,15 +107,15 @@ func TestAModelFollowsItsRows(t *testing.T) {
 		s.serve(acceptance.Basis{})
 		s.want(time.Second, "no training rows")
 		s.add(400)
-		s.want(2*look, "adapted to 400 rows")
+		s.want(2*checkInterval, "adapted to 400 rows")
 		s.add(20)
 		s.want(time.Hour, "adapted to 400 rows")
 		s.want(day, "adapted to 420 rows")
 		s.add(60)
-		s.want(2*look, "adapted to 480 rows")
+		s.want(2*checkInterval, "adapted to 480 rows")
 		s.add(100)
-		s.want(2*look, "adapted to 480 rows")
-		s.want(leastRest, "adapted to 580 rows")
+		s.want(2*checkInterval, "adapted to 480 rows")
+		s.want(minRetrainInterval, "adapted to 580 rows")
 
 		time.Sleep(time.Minute)
 		shown := s.Evaluator.Results()[0].String()
@@ -126,7 +126,7 @@ func TestAModelFollowsItsRows(t *testing.T) {
 		s.serve(acceptance.Basis{})
 		s.want(time.Hour, "the shared model answers")
 		s.busy.Store(false)
-		s.want(2*look, "adapted to 580 rows")
+		s.want(2*checkInterval, "adapted to 580 rows")
 	})
 }
 
@@ -139,7 +139,7 @@ func TestAModelLearnsFromTheRowsOfItsRelease(t *testing.T) {
 		s.serve(acceptance.Basis{Train: newest, Validation: newest})
 		s.want(time.Second, "the job has found a change, and the node's rows are older")
 		s.add(100)
-		s.want(2*look, "adapted to 194 rows") // and a quarter of the 375 before
+		s.want(2*checkInterval, "adapted to 194 rows") // and a quarter of the 375 before
 
 		time.Sleep(2 * day)
 		s.add(80)
@@ -165,7 +165,7 @@ func TestExpiryOnlySchedulesATraining(t *testing.T) {
 		fedtest.Must(s.Evaluator.Tables.Expire(t.Context(), store.Sweep{Destroy: true, Confirm: true}))
 		s.want(time.Hour, "adapted to 420 rows")
 		s.busy.Store(false)
-		s.want(2*look, "adapted to 400 rows")
+		s.want(2*checkInterval, "adapted to 400 rows")
 	})
 }
 
@@ -184,7 +184,7 @@ func TestNothingIsTrainedDuringAnErasure(t *testing.T) {
 		fedtest.Must(s.table.Delete(s.table.List()[0].ID))
 		s.want(0, "the shared model answers")
 		s.busy.Store(false)
-		s.want(2*look, "adapted to 100 rows")
+		s.want(2*checkInterval, "adapted to 100 rows")
 		fedtest.Must(s.Evaluator.Tables.Drop(s.release.Schema.Name))
 		s.want(0, "the shared model answers")
 	})

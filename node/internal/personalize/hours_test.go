@@ -31,6 +31,6 @@ func TestTheEndOfTheHoursStopsATraining(t *testing.T) {
 		if used, _ := s.Server.Model("toy"); used != s.release {
 			t.Error("the release is not served")
 		}
-		s.want(time.Minute+2*look, "adapted to 400 rows")
+		s.want(time.Minute+2*checkInterval, "adapted to 400 rows")
 	})
 }

@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	look       = 5 * time.Second // how often to look for new rows
-	leastRest  = time.Minute     // between two trainings for new rows
-	afterError = 10 * time.Minute
+	checkInterval      = 5 * time.Second // how often to look for new rows
+	minRetrainInterval = time.Minute     // between two trainings for new rows
+	retryDelay         = 10 * time.Minute
 	// A model is trained again when the number of rows has moved by this share, and after a day for
 	// any change.
-	moved = .1
-	day   = 24 * time.Hour
+	retrainFraction = .1
+	day             = 24 * time.Hour
 )
 
 // Run adapts the releases in use until ctx ends. It works only when the schedule lets the node
@@ -37,16 +37,16 @@ func (a *Adapter) Run(ctx context.Context) {
 				continue
 			}
 			if e := (*a.entries.Load())[used.Name]; e != nil && !a.isCurrent(e) {
-				_ = a.Tidy() // it logs, and the file's key is gone
+				_ = a.Prune() // it logs, and the file's key is gone
 			}
-			if a.isDue(release) && a.Schedule.Rests() == "" && !a.Evaluator.IsBusy() {
-				lowpriority.Run(func() { a.renew(ctx, used, release) })
+			if a.isDue(release) && a.Schedule.PauseReason() == "" && !a.Evaluator.IsBusy() {
+				lowpriority.Run(func() { a.retrain(ctx, used, release) })
 			}
 		}
 		select {
 		case <-ctx.Done():
 		case <-a.wake:
-		case <-time.After(look):
+		case <-time.After(checkInterval):
 		}
 	}
 }
@@ -57,7 +57,7 @@ func (a *Adapter) isDue(release *model.Model) bool {
 	switch {
 	case e == nil || e.table != table:
 		return true
-	case table == nil, now.Before(e.rest) && !now.Before(e.Time): // unless the clock was set back
+	case table == nil, now.Before(e.notBefore) && !now.Before(e.Time): // unless the clock was set back
 		return false
 	case e.failed || e.source.Err() != nil: // rows have expired
 		return true
@@ -69,7 +69,7 @@ func (a *Adapter) isDue(release *model.Model) bool {
 		return changed || a.Evaluator.Basis(release.Name).Days > 0
 	}
 	return changed && (e.Model == nil ||
-		float64(max(stored-e.Stored, e.Stored-stored)) >= moved*float64(e.Stored))
+		float64(max(stored-e.Stored, e.Stored-stored)) >= retrainFraction*float64(e.Stored))
 }
 
 func storedRows(rows *store.Snapshot) int {
@@ -79,15 +79,15 @@ func storedRows(rows *store.Snapshot) int {
 // errYielded ends a training when a round or a release needs its memory, or the node rests.
 var errYielded = errors.New("other work needs the memory, or the node rests")
 
-// renew trains the personal model of a release and serves it, unless something has come in between.
-func (a *Adapter) renew(ctx context.Context, used inference.ModelInUse, release *model.Model) {
+// retrain trains the personal model of a release and serves it, unless something has come in between.
+func (a *Adapter) retrain(ctx context.Context, used inference.ModelInUse, release *model.Model) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	if !a.begin(abort) {
 		return
 	}
-	e := &entry{saved: saved{Release: used, Time: a.Now()}, release: release,
-		table: a.Evaluator.TableOf(release), why: "the node has no table for it"}
+	e := &entry{savedModel: savedModel{Release: used, Time: a.Now()}, release: release,
+		table: a.Evaluator.TableOf(release), reason: "the node has no table for it"}
 	var err error
 	if e.table != nil {
 		e.source = e.table.Snapshot() // before the rows' own, so that no erasure falls in between
@@ -108,7 +108,7 @@ func (a *Adapter) renew(ctx context.Context, used inference.ModelInUse, release 
 	}
 	if err != nil {
 		a.Log.Warn("release not adapted", "model", used.Name, "version", used.Version, "error", err)
-		e.why, e.failed, e.rest = "adapting it has failed: "+err.Error(), true, e.Time.Add(afterError)
+		e.reason, e.failed, e.notBefore = "adapting it has failed: "+err.Error(), true, e.Time.Add(retryDelay)
 	}
 	a.put(e)
 	if err := a.save(e); err != nil {
@@ -137,20 +137,20 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	ctx, stop := rows.Watch(ctx)
 	defer stop()
 	own := personal.NewExamples(release, a.Server.Predictor(release))
-	training, validation := own.Capacity(a.Evaluator.Examples.Budget().ForAdapting())
+	training, validation := own.Capacity(a.Evaluator.Examples.Budget().ForPersonalization())
 	if validation == 0 {
-		e.why = "adapting it needs more memory; raise memory in the node's configuration"
+		e.reason = "adapting it needs more memory; raise memory in the node's configuration"
 		return nil
 	}
-	if training, validation, err = limit(rows, training, validation); err != nil {
+	if training, validation, err = limitRows(rows, training, validation); err != nil {
 		return err
 	}
 	switch {
 	case training == 0:
-		e.why = "the node has no training rows for it"
+		e.reason = "the node has no training rows for it"
 		return nil
 	case validation == 0 && basis.FollowsDrift():
-		e.why = "the job has found a change, and the node's rows are older"
+		e.reason = "the job has found a change, and the node's rows are older"
 		return nil
 	}
 	done, err := a.Evaluator.Claim(ctx, own.Bytes(training+validation), yield)
@@ -159,12 +159,12 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	}
 	defer done()
 	var paused time.Duration
-	aside := a.Evaluator.Pauser(ctx)
+	background := a.Evaluator.Pauser(ctx)
 	pause := func() {
 		begin := time.Now()
-		aside()
+		background()
 		paused += time.Since(begin)
-		if a.Schedule.Rests() != "" {
+		if a.Schedule.PauseReason() != "" {
 			yield()
 		}
 	}
@@ -183,17 +183,17 @@ func (a *Adapter) train(ctx context.Context, e *entry, yield func()) error {
 	if e.Model, err = own.Adapt(ctx, pause); err != nil {
 		return err
 	}
-	e.why, e.Rows = "", training
-	e.rest = e.Time.Add(max(leastRest, acceptance.RestFactor*(time.Since(start)-paused)))
+	e.reason, e.Rows = "", training
+	e.notBefore = e.Time.Add(max(minRetrainInterval, acceptance.RestFactor*(time.Since(start)-paused)))
 	return nil
 }
 
-// limit makes a reader use at most so many of the newest rows, and returns how many it has.
-func limit(rows *examples.Reader, mostTraining, mostValidation int) (
+// limitRows makes a reader use at most so many of the newest rows, and returns how many it has.
+func limitRows(rows *examples.Reader, maxTrain, maxValidation int) (
 	training, validation int, err error,
 ) {
-	rows.Limit(store.Train, mostTraining)
-	rows.Limit(store.Validation, mostValidation)
+	rows.Limit(store.Train, maxTrain)
+	rows.Limit(store.Validation, maxValidation)
 	if training, err = rows.Count(store.Train); err == nil {
 		validation, err = rows.Count(store.Validation)
 	}

@@ -23,8 +23,8 @@ const (
 	fileSuffix = ".choir"
 )
 
-// saved is what the file has.
-type saved struct {
+// savedModel is what the file has.
+type savedModel struct {
 	Release inference.ModelInUse
 	Model   *personal.Model // nil if the shared model answers; then there is no file
 	Time    time.Time       // of its rows
@@ -48,7 +48,7 @@ func (a *Adapter) Load() {
 			a.load(used)
 		}
 	}
-	_ = a.Tidy() // it logs
+	_ = a.Prune() // it logs
 }
 
 // load passes over a file that is damaged, or whose key is gone. The node trains again then.
@@ -66,7 +66,7 @@ func (a *Adapter) load(used inference.ModelInUse) {
 	e.source = e.table.Snapshot()
 	defer e.source.Close()
 	file, err := a.file(used.Name, e.source)
-	if err == nil && file.ReadJSON(&e.saved) == nil && e.Release == used && e.Model != nil {
+	if err == nil && file.ReadJSON(&e.savedModel) == nil && e.Release == used && e.Model != nil {
 		a.put(e)
 	}
 }
@@ -80,7 +80,7 @@ func (a *Adapter) save(e *entry) error {
 	if err != nil {
 		return err
 	}
-	return file.WriteJSON(e.saved)
+	return file.WriteJSON(e.savedModel)
 }
 
 // destroyOthers destroys the files of all models that have no personal one among the entries.

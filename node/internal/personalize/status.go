@@ -48,8 +48,8 @@ func (a *Adapter) Statuses() (all []Status) {
 		case e != nil && e.Model != nil:
 			s.Rows, s.Time = e.Rows, e.Time
 		case e != nil && !s.Due:
-			s.Why = e.why
-		case a.Schedule.Rests() != "":
+			s.Why = e.reason
+		case a.Schedule.PauseReason() != "":
 			s.Why = "the release is not adapted yet, and the node rests"
 		default:
 			s.Why = "the release is being adapted"

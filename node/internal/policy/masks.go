@@ -64,7 +64,7 @@ func (p Rules) AllowsUpdates(job mechanism.Masks) error {
 // a coordinator that could choose ranges and categories could ask how many rows lie in them. What
 // a table has gained from its rows does not count, or it would leave its jobs overnight.
 func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
-	if own := table.Schema(); !p.pinned() || !own.Grow && !narrower(job, own) || table.Declares(job) {
+	if own := table.Schema(); !p.pinned() || !own.Grow && !isNarrower(job, own) || table.Declares(job) {
 		return nil
 	}
 	digest := fmt.Sprintf("%x", job.Digest())
@@ -75,8 +75,8 @@ func (p Rules) AllowsSchema(table *store.Store, job *schemas.Schema) error {
 		"and the job's is narrower; its owner can allow the job's with choir data schema FILE")
 }
 
-// narrower reports whether a schema lacks values of one that covers it.
-func narrower(s, own *schemas.Schema) bool {
+// isNarrower reports whether a schema lacks values of one that covers it.
+func isNarrower(s, own *schemas.Schema) bool {
 	return slices.ContainsFunc(s.Columns, func(c schemas.Column) bool {
 		return slices.ContainsFunc(own.Columns, func(o schemas.Column) bool {
 			return o.Name == c.Name &&
@@ -115,12 +115,12 @@ func (p Rules) AdmitMasks(job fedavg.Privacy, key ed25519.PublicKey) error {
 	if err != nil {
 		return err
 	}
-	return enoughPeers(d)
+	return checkPeerCount(d)
 }
 
-// enoughPeers refuses pins that no group can satisfy. Each other member raises the threshold by
+// checkPeerCount refuses pins that no group can satisfy. Each other member raises the threshold by
 // one, so only the node and its peers count.
-func enoughPeers(d secagg.Demand) error {
+func checkPeerCount(d secagg.Demand) error {
 	if need := d.HideAmong + d.Colluders - 1; d.Peers != nil && len(d.Peers) < need {
 		return Forbidden("pins too few peers for hide_among: %d and colluders: %d; policy.peers "+
 			"lists %d, and needs %d", d.HideAmong, d.Colluders, len(d.Peers), need)
@@ -147,7 +147,7 @@ func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
 	d, err := p.Demand(fedavg.Privacy{}, key)
 	m := &MaskPolicy{HideAmong: d.HideAmong, Colluders: d.Colluders, Peers: len(d.Peers),
 		MaxShare: p.MaxShare}
-	if err = cmp.Or(err, enoughPeers(d)); err != nil {
+	if err = cmp.Or(err, checkPeerCount(d)); err != nil {
 		m.Trouble = err.Error()
 	}
 	return m
@@ -156,7 +156,7 @@ func (p Rules) MaskPolicy(key ed25519.PublicKey) *MaskPolicy {
 // CheckPeers refuses a file of peers that cannot be used, and warns of one with too few.
 func (p Rules) CheckPeers(key ed25519.PublicKey, log *slog.Logger) error {
 	d, err := p.Demand(fedavg.Privacy{}, key)
-	if few := enoughPeers(d); few != nil {
+	if few := checkPeerCount(d); few != nil {
 		log.Warn("the node can take part in no job", "error", few)
 	}
 	return err

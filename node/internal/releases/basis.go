@@ -9,33 +9,33 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// askAgain is the pause after no coordinator has told the basis of a release.
-const askAgain = 10 * time.Minute
+// basisRetryInterval is the pause after no coordinator has told the basis of a release.
+const basisRetryInterval = 10 * time.Minute
 
-// learnBases asks for the basis of each release in use that lacks it: an earlier program has
+// fetchBases asks for the basis of each release in use that lacks it: an earlier program has
 // fetched that release, or the file with the bases was lost. It returns how long to wait at most.
 //
 // A node that hides its rows waits for the next release, because the question would tell which one
 // it serves.
-func (f *Follower) learnBases(ctx context.Context) (wait time.Duration) {
+func (f *Follower) fetchBases(ctx context.Context) (wait time.Duration) {
 	wait = math.MaxInt64
 	for _, used := range f.Server.InUse() {
 		m, version := f.Server.Model(used.Name)
-		if m == nil || f.Evaluator.Basis(used.Name).Release == version || f.Trainer.HidesRows() {
+		if m == nil || f.Evaluator.Basis(used.Name).Release == version || f.Trainer.ProtectsRows() {
 			continue
 		}
-		if left := askAgain - time.Since(f.asked[used.Name]); left > 0 {
+		if left := basisRetryInterval - time.Since(f.basisFailedAt[used.Name]); left > 0 {
 			wait = min(wait, left)
 			continue
 		}
 		var b acceptance.Basis
-		err := f.Client.AskRelease(ctx, &choirv1.ReleaseRef{Model: used.Name, Version: version}, nil,
+		err := f.Client.GetRelease(ctx, &choirv1.ReleaseRef{Model: used.Name, Version: version}, nil,
 			func(answer *choirv1.Release, _ string) (err error) {
 				b, err = acceptance.BasisOf(answer)
 				return err
 			})
 		if err != nil {
-			f.asked[used.Name], wait = time.Now(), min(wait, askAgain)
+			f.basisFailedAt[used.Name], wait = time.Now(), min(wait, basisRetryInterval)
 			continue
 		}
 		b.Release = version

@@ -5,8 +5,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// measure counts how the releases do whose models have a canary.
-func (f *Follower) measure(canaries []*choirv1.ReleaseRef) {
+// trackCanaries counts how the releases do whose models have a canary.
+func (f *Follower) trackCanaries(canaries []*choirv1.ReleaseRef) {
 	if f.Server == nil {
 		return
 	}

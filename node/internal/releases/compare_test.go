@@ -57,7 +57,7 @@ func (s *shop) start(serveWorse bool) *testNode {
 func (s *shop) release(t *testing.T, n *testNode, m *model.Model, version uint64) {
 	t.Helper()
 	s.Add(t, m, version)
-	if !n.Take(t.Context(), fedtest.Ref("toy", version)) {
+	if !n.Apply(t.Context(), fedtest.Ref("toy", version)) {
 		t.Errorf("release %d is fetched again: %s", version, s.p.Log)
 	}
 }
@@ -88,7 +88,7 @@ func TestAWorseReleaseIsNotServed(t *testing.T) {
 				t.Errorf("serves release %d, holds %v", v, n.Versions())
 			}
 			for _, canary := range []uint64{2, 3} { // neither silence nor release 1 gives it away
-				n.measure([]*choirv1.ReleaseRef{fedtest.Ref("toy", canary)})
+				n.trackCanaries([]*choirv1.ReleaseRef{fedtest.Ref("toy", canary)})
 				if told := n.CanarySums(); len(told) != 1 || told[0].Version != 2 || told[0].Canary != canary {
 					t.Errorf("coordinators hear about canary %d: %v", canary, n.CanarySums())
 				}
@@ -179,7 +179,7 @@ func TestCallsDoNotTellOfARefusedRelease(t *testing.T) {
 			n := s.start(false)
 			n.Trainer.Policy.Epsilon = 8
 			s.release(t, n, bad, 2)
-			n.Take(t.Context(), fedtest.Ref("toy", 2))
+			n.Apply(t.Context(), fedtest.Ref("toy", 2))
 			s.From = 1
 			s.release(t, n, good, 3)
 			calls[i] = [2]int{s.Asked, s.Fetched}
@@ -220,7 +220,7 @@ func TestAKilledNodeMeasuresAgain(t *testing.T) {
 		s.release(t, n, good, 2)
 		serves(t, n, good, 2)
 		err := n.verify(bad, candidate{ReleaseRef: fedtest.Ref("toy", 3)}, size{})
-		if !transport.IsFinal(err) {
+		if !transport.IsPermanent(err) {
 			t.Fatal(err)
 		}
 		_ = n.Close()

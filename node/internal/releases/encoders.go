@@ -22,8 +22,8 @@ import (
 // A release is the head alone, and names its encoders by digest. They come in the background, while
 // the offer waits and other releases are taken.
 
-// awaitLook is how often the follower looks whether an offer that waits can go on.
-const awaitLook = 2 * time.Second
+// awaitCheckInterval is how often the follower looks whether an offer that waits can go on.
+const awaitCheckInterval = 2 * time.Second
 
 // awaitError makes an offer wait until its reason changes. No coordinator is asked meanwhile.
 type awaitError struct {
@@ -44,20 +44,20 @@ func (f *Follower) awaitEncoders(m *model.Model) error {
 		return nil
 	}
 	head := &model.Model{Name: m.Name, Schema: m.Schema} // the offer must not hold the weights
-	err := f.whyNotEncoders(head)
+	err := f.requestEncoders(head)
 	if err == nil {
 		return nil
 	}
-	return transport.Final(&awaitError{err, func() bool {
-		now := f.whyNotEncoders(head)
+	return transport.Permanent(&awaitError{err, func() bool {
+		now := f.requestEncoders(head)
 		return now == nil || publicReason(now) != publicReason(err)
 	}})
 }
 
-// whyNotEncoders wants a release's encoders, if the node has a use for them, and says why they
+// requestEncoders wants a release's encoders, if the node has a use for them, and says why they
 // are not ready.
-func (f *Follower) whyNotEncoders(m *model.Model) error {
-	if !f.hasUseFor(m) {
+func (f *Follower) requestEncoders(m *model.Model) error {
+	if !f.needsEncoders(m) {
 		return refusal.New(fmt.Sprintf("it needs an encoder, which a node fetches only for its own "+
 			"tables and listed models; make the table %s, or list %s under models", m.Schema.Name, m.Name),
 			reasons.EncoderUnwanted)
@@ -66,7 +66,7 @@ func (f *Follower) whyNotEncoders(m *model.Model) error {
 	return f.checkEncoders(m)
 }
 
-func (f *Follower) hasUseFor(m *model.Model) bool {
+func (f *Follower) needsEncoders(m *model.Model) bool {
 	if slices.Contains(f.Models, m.Name) {
 		return true
 	}
@@ -97,11 +97,11 @@ func (f *Follower) testEncoders(m *model.Model) error {
 		from, to := m.Schema.Place(c.Name)
 		textvalue.PutText(row[from:to], "a self-test")
 	}
-	_, err := f.Trainer.Encoders.Put(m.Schema, []schemas.Row{row})
+	_, err := f.Trainer.Encoders.EncodeRows(m.Schema, []schemas.Row{row})
 	if err == nil || errors.Is(err, encodercache.ErrMissing) { // then another try helps
 		return err
 	}
-	return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
+	return transport.Permanent(refusal.Because(fmt.Errorf("its self-test: %w", err),
 		reasons.SelfTestFailed))
 }
 
@@ -128,12 +128,12 @@ func (f *Follower) loadEncoders(m *model.Model, version uint64) error {
 	if err == nil || errors.Is(err, encodercache.ErrMissing) {
 		return nil
 	}
-	f.noteShortage(&audit.Released{Model: m.Name, Version: version}, "does not serve", err)
+	f.recordShortage(&audit.Released{Model: m.Name, Version: version}, "does not serve", err)
 	return err
 }
 
-// tidyEncoders ends the wants of offers that are settled, and of models without a saved release.
-func (f *Follower) tidyEncoders() {
+// pruneEncoders ends the wants of offers that are settled, and of models without a saved release.
+func (f *Follower) pruneEncoders() {
 	k := f.Trainer.Encoders
 	if k == nil {
 		return
@@ -141,7 +141,7 @@ func (f *Follower) tidyEncoders() {
 	all, _ := f.offers.list()
 	for _, name := range k.Offers() {
 		if !slices.ContainsFunc(all, func(o offer) bool {
-			return o.Model == name && (o.queued || isAwaiting(o.err) || !transport.IsFinal(o.err))
+			return o.Model == name && (o.queued || isAwaiting(o.err) || !transport.IsPermanent(o.err))
 		}) {
 			k.Want(encodercache.Offer(name))
 		}
@@ -163,17 +163,17 @@ func (f *Follower) isInUse(model string) bool {
 // wakeAwaiting queues the offers whose wait is over, or that were recalled meanwhile. It returns
 // when to call it again.
 func (f *Follower) wakeAwaiting() (wait time.Duration) {
-	wait = lastRefetch
+	wait = maxRefetchDelay
 	all, _ := f.offers.list()
 	for _, one := range all {
 		awaited, ok := errors.AsType[*awaitError](one.err)
 		switch {
 		case !ok || one.queued:
-		case f.recalling(one.Model, one.Version) != nil || awaited.changed():
+		case f.recallOrder(one.Model, one.Version) != nil || awaited.changed():
 			f.offers.requeue(one.ReleaseRef)
 			return 0
 		default:
-			wait = awaitLook
+			wait = awaitCheckInterval
 		}
 	}
 	return wait

@@ -40,7 +40,7 @@ choir.serve({"w": [1]})`
 		body, _ := nodetest.Encode(t, m)
 		err = n.install(t.Context(), candidate{ReleaseRef: fedtest.Ref(name, 1), body: body,
 			variant: "float32"})
-		if (err == nil) != runs || transport.IsFinal(err) {
+		if (err == nil) != runs || transport.IsPermanent(err) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -42,7 +42,7 @@ type Deps struct {
 	Cache     *blobs.Cache
 	Trainer   *training.Trainer // runs external models, and knows whether rows are protected
 	Evaluator *acceptance.Evaluator
-	Rests     func() bool // reports whether the owner wants no work now
+	Paused    func() bool // reports whether the owner wants no work now
 	// reports whether metrics of a release may leave the node now
 	MayReport func(model string, version uint64) bool
 
@@ -54,28 +54,28 @@ type Deps struct {
 }
 
 // Follower takes the releases that coordinators offer. It is safe for concurrent use, except that
-// FinishRecalls, LoadSaved and Take must not run beside Start.
+// FinishRecalls, LoadSaved and Apply must not run beside Start.
 type Follower struct {
 	Config
 	Deps
 	offers offers
 
 	// for the goroutine that takes releases
-	complaints map[string]bool   // warnings about releases that were logged
-	fetched    map[string][]byte // by model: a release that could not be installed yet
-	sizes      map[[32]byte]size // of downloaded files, by blob
-	loading    map[string]int64  // by model: Loading of the size that counts for it
+	warned  map[string]bool   // warnings about releases that were logged
+	fetched map[string][]byte // by model: a release that could not be installed yet
+	sizes   map[[32]byte]size // of downloaded files, by blob
+	loading map[string]int64  // by model: Loading of the size that counts for it
 
-	compared map[string]comparison // by model: the last one of its refused release
-	retried  time.Time             // when retryRefused last looked for new rows
-	asked    map[string]time.Time  // by model: when learnBases last failed
+	compared      map[string]comparison // by model: the last one of its refused release
+	retried       time.Time             // when retryRefused last looked for new rows
+	basisFailedAt map[string]time.Time  // by model: when fetchBases last failed
 }
 
 // New returns a follower that does not run yet.
 func New(cfg Config, deps Deps) *Follower {
 	f := &Follower{Config: cfg, Deps: deps, fetched: map[string][]byte{},
 		sizes: map[[32]byte]size{}, loading: map[string]int64{},
-		compared: map[string]comparison{}, asked: map[string]time.Time{}}
+		compared: map[string]comparison{}, basisFailedAt: map[string]time.Time{}}
 	f.offers = newOffers(f.serves)
 	return f
 }
@@ -85,15 +85,15 @@ func (f *Follower) serves(model string) bool {
 	return f.Models == nil || slices.Contains(f.Models, model)
 }
 
-// Hear takes the offers and canaries in the reply to a poll that named some versions.
-func (f *Follower) Hear(named map[string]uint64, reply *choirv1.PollReply) {
-	f.offers.take(named, reply, f.rosterVersion())
-	f.measure(reply.Canaries)
+// HandlePollReply takes the offers and canaries in the reply to a poll that named some versions.
+func (f *Follower) HandlePollReply(named map[string]uint64, reply *choirv1.PollReply) {
+	f.offers.update(named, reply, f.rosterVersion())
+	f.trackCanaries(reply.Canaries)
 }
 
-// OnNews has cancel called when the next poll would say something else about releases. It replaces
+// OnChange has cancel called when the next poll would say something else about releases. It replaces
 // the function before.
-func (f *Follower) OnNews(cancel func()) { f.offers.onNews(cancel) }
+func (f *Follower) OnChange(cancel func()) { f.offers.onChange(cancel) }
 
 // HasQueued reports whether a release is about to be taken.
 func (f *Follower) HasQueued() bool {
@@ -114,7 +114,7 @@ func (f *Follower) Versions() map[string]uint64 {
 		versions = f.Server.Versions()
 	}
 	for _, one := range all {
-		if !one.isAskedFor() {
+		if !one.awaitsReoffer() {
 			versions[one.Model] = max(versions[one.Model], one.Version)
 		}
 	}
@@ -143,18 +143,18 @@ func (f *Follower) followNext(ctx context.Context) {
 	defer interrupt()
 	ref, wait := f.offers.next(interrupt)
 	select {
-	case chore := <-f.offers.chore:
-		chore()
+	case job := <-f.offers.jobs:
+		job()
 		return
 	default:
 	}
 	if ref != nil {
-		f.Take(ctx, ref)
+		f.Apply(ctx, ref)
 		return
 	}
-	f.tidyEncoders()
+	f.pruneEncoders()
 	changed := f.Trainer.Encoders.Changed()
-	wait = min(wait, f.wakeAwaiting(), f.retryRefused(ctx), f.learnBases(ctx))
+	wait = min(wait, f.wakeAwaiting(), f.retryRefused(ctx), f.fetchBases(ctx))
 	select {
 	case <-changed:
 	case <-ctx.Done():
@@ -171,7 +171,7 @@ func (f *Follower) betweenDownloads(ctx context.Context, do func() error) error 
 	}
 	done := make(chan error, 1)
 	select {
-	case f.offers.chore <- func() { done <- do() }:
+	case f.offers.jobs <- func() { done <- do() }:
 	case <-ctx.Done():
 	}
 	f.offers.mu.Lock()
@@ -189,11 +189,11 @@ var errNoSchema = refusal.New("without a schema nobody knows its inputs; "+
 	"give the job one, in which a text column with keep: true hands its texts to the trainer",
 	reasons.ReleaseLacksSchema)
 
-// Take fetches a release and uses it. It reports whether the release is settled: in use, or
+// Apply fetches a release and uses it. It reports whether the release is settled: in use, or
 // unusable, so that it is not fetched again.
-func (f *Follower) Take(ctx context.Context, ref *choirv1.ReleaseRef) (settled bool) {
+func (f *Follower) Apply(ctx context.Context, ref *choirv1.ReleaseRef) (settled bool) {
 	err := f.adopt(ctx, ref)
-	settled = err == nil || transport.IsFinal(err)
+	settled = err == nil || transport.IsPermanent(err)
 	switch {
 	case !settled && ctx.Err() != nil:
 		return false // it stays queued
@@ -203,28 +203,28 @@ func (f *Follower) Take(ctx context.Context, ref *choirv1.ReleaseRef) (settled b
 		f.Log.Info("release waits for its encoder", "model", ref.Model, "version", ref.Version)
 	case err != nil:
 		f.Refusals.Inc()
-		f.complain(ref, "release refused; the old one stays in use", "error", err)
+		f.warnOnce(ref, "release refused; the old one stays in use", "error", err)
 	}
-	if transport.IsFinal(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) { // those may end
+	if transport.IsPermanent(err) && !errors.Is(err, errTooLarge) && !isAwaiting(err) { // those may end
 		f.Server.Skip(ref.Model, ref.Version)
 	}
 	f.offers.settle(ref, err, f.Client.Jitter)
 	return settled
 }
 
-// maxComplaints is the maximum number of remembered warnings about releases.
-const maxComplaints = 64
+// maxWarnings is the maximum number of remembered warnings about releases.
+const maxWarnings = 64
 
-// complain logs a warning about a release once.
-func (f *Follower) complain(ref *choirv1.ReleaseRef, message string, args ...any) {
+// warnOnce logs a warning about a release once.
+func (f *Follower) warnOnce(ref *choirv1.ReleaseRef, message string, args ...any) {
 	level, key := slog.LevelWarn, fmt.Sprint(ref.Model, ref.Version, message, args)
-	if f.complaints[key] {
+	if f.warned[key] {
 		level = slog.LevelDebug
 	}
-	if len(f.complaints) >= maxComplaints || f.complaints == nil {
-		f.complaints = map[string]bool{}
+	if len(f.warned) >= maxWarnings || f.warned == nil {
+		f.warned = map[string]bool{}
 	}
-	f.complaints[key] = true
+	f.warned[key] = true
 	f.Log.Log(context.Background(), level, message,
 		append([]any{"model", ref.Model, "version", ref.Version}, args...)...)
 }

@@ -45,7 +45,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 	c := transport.New(id, transport.Options{Log: log, Dial: p.Dial, Now: time.Now})
 	c.UseOnly(addresses)
 	w := &witness.Witness{Log: log, Now: time.Now, Roots: id.Roots.Lineage, Roster: id.Roster.Latest,
-		Ask: c.ProveHead, IsRevoked: c.IsRevoked}
+		ProveHead: c.ProveHead, IsRevoked: c.IsRevoked}
 	if err := w.Open(dir); err != nil {
 		p.T.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 	evaluator.Open(dir, box)
 	n.Follower = New(Config{Dir: dir, Variant: "float32"}, Deps{Server: server, Client: c, Witness: w,
 		Recalls: func() []*audit.Order { return nil }, Cache: blobs.NewCache(dir, box, true),
-		Trainer: trainer, Evaluator: evaluator, Log: log, Rests: func() bool { return false },
+		Trainer: trainer, Evaluator: evaluator, Log: log, Paused: func() bool { return false },
 		MayReport: func(string, uint64) bool { return true },
 		Refusals:  prometheus.NewCounter(prometheus.CounterOpts{Name: "refusals"})})
 	p.T.Cleanup(func() { _ = n.Close() })
@@ -72,7 +72,7 @@ func (p *testFederation) follower(s *fedtest.Publisher, dir string, addresses ..
 
 func (n *testNode) takeRoster(s *fedtest.Publisher) {
 	roster := fedtest.RosterOf(1, s.Coordinators, slices.Sorted(maps.Keys(s.Coordinators))...)
-	fedtest.Must(n.id.Roster.Take(roster, n.id, time.Now()))
+	fedtest.Must(n.id.Roster.Update(roster, n.id, time.Now()))
 }
 
 func (n *testNode) Store() *store.Store { return n.tables.Main() }

@@ -40,18 +40,18 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	take := func(answer *choirv1.Release, address string) (err error) {
 		c.rollback = answer.From > 0 || again
 		if c.basis, err = acceptance.BasisOf(answer); err != nil {
-			f.complain(ref, "a coordinator names wrong rows for the release", "address", address,
+			f.warnOnce(ref, "a coordinator names wrong rows for the release", "address", address,
 				"error", err)
 			return err
 		}
 		ctx := witness.WithReply(ctx, head, answer.Head)
 		if rel, err = f.committed(ctx, answer.Proof, ref); err != nil {
-			f.complain(ref, "a coordinator did not prove that the release was committed", "address", address,
+			f.warnOnce(ref, "a coordinator did not prove that the release was committed", "address", address,
 				"error", err)
 		}
 		return err
 	}
-	if err := f.Client.AskRelease(ctx, ref, head, take); err != nil {
+	if err := f.Client.GetRelease(ctx, ref, head, take); err != nil {
 		return refusal.Because(err, reasons.ReleaseUnproven)
 	}
 	if err := f.checkNotRecalled(rel.Model, rel.Version, rel.Blobs()...); err != nil {
@@ -63,10 +63,10 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		return refusal.Because(err, reasons.NoVariant)
 	}
 	if v.Name != f.Variant && len(rel.Variants) > 1 {
-		f.complain(ref, "the release was not published in the configured variant", "variant",
+		f.warnOnce(ref, "the release was not published in the configured variant", "variant",
 			f.Variant, "instead", v.Name)
 	}
-	return f.takeFitting(rel, v, func(v *audit.Variant, successor bool) error {
+	return f.tryVariants(rel, v, func(v *audit.Variant, successor bool) error {
 		if used, _ := f.Server.Model(ref.Model); again && used != nil && used.Variant == v.Name {
 			return nil
 		}
@@ -82,7 +82,7 @@ func (f *Follower) adopt(ctx context.Context, ref *choirv1.ReleaseRef) error {
 		}
 		c.body, c.variant = body, v.Name
 		err = f.install(ctx, c)
-		if err == nil || transport.IsFinal(err) && !isAwaiting(err) {
+		if err == nil || transport.IsPermanent(err) && !isAwaiting(err) {
 			delete(f.fetched, ref.Model)
 		}
 		return err
@@ -93,14 +93,14 @@ func (f *Follower) transfers(model string) partial.Dir {
 	return f.Cache.Transfers(releasePrefix + hex.EncodeToString([]byte(model)))
 }
 
-// ownCopy returns the file of a variant if it needs no download, otherwise nil.
-func (f *Follower) ownCopy(rel *audit.Released, v *audit.Variant) []byte {
+// localCopy returns the file of a variant if it needs no download, otherwise nil.
+func (f *Follower) localCopy(rel *audit.Released, v *audit.Variant) []byte {
 	if body := f.fetched[rel.Model]; blob.ID(body) == v.Blob {
 		return body
 	}
 	// A rollback may bring back what the node serves. Not to fetch it would tell that its rows made
 	// it refuse the release in between.
-	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.HidesRows() {
+	if body, ok := f.savedModel(rel.Model, v); ok && !f.Trainer.ProtectsRows() {
 		return body
 	}
 	body, _ := f.Cache.Find(v.Blob[:])
@@ -115,14 +115,14 @@ func (f *Follower) fetchRelease(
 	if done, err = f.claim(ctx, bytes); err != nil {
 		return nil, nil, err
 	}
-	if body = f.ownCopy(rel, v); body != nil {
+	if body = f.localCopy(rel, v); body != nil {
 		return body, done, nil
 	}
 	disk, name := f.transfers(rel.Model), hex.EncodeToString(v.Blob[:])
 	disk.KeepOnly(name)
-	if f.pool().Budget().Named { // otherwise nobody waits for a claim
+	if f.pool().Budget().Explicit { // otherwise nobody waits for a claim
 		p := &transport.Prefetch{ID: v.Blob[:], Disk: disk, Size: int(v.Bytes),
-			Has: len(disk.Read(name)), Omit: len(f.Cache.FrozenTensors(rel.Job))}
+			Written: len(disk.Read(name)), Omit: len(f.Cache.FrozenTensors(rel.Job))}
 		done()
 		if !p.IsDone() {
 			if err := f.Client.Prefetch(ctx, p); err != nil {
@@ -155,10 +155,10 @@ func (f *Follower) variantOf(rel *audit.Released) (*audit.Variant, error) {
 	}
 	for _, v := range rel.Variants {
 		if v.Name == f.Variant {
-			return nil, transport.Final(fmt.Errorf("variant %s was withheld: %s", v.Name, v.Reason))
+			return nil, transport.Permanent(fmt.Errorf("variant %s was withheld: %s", v.Name, v.Reason))
 		}
 	}
-	return nil, transport.Final(fmt.Errorf("the release has no variant %s", f.Variant))
+	return nil, transport.Permanent(fmt.Errorf("the release has no variant %s", f.Variant))
 }
 
 // committed returns the record of a release. The proof must show that the record is in the log
@@ -200,12 +200,12 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	m, err := model.DecodeAny(body)
 	switch err = cmp.Or(err, unread); {
 	case err != nil:
-		return transport.Final(refusal.Because(err, reasons.ReleaseUnreadable))
+		return transport.Permanent(refusal.Because(err, reasons.ReleaseUnreadable))
 	case m.Schema == nil:
-		return transport.Final(errNoSchema)
+		return transport.Permanent(errNoSchema)
 	}
 	if m.Name != ref.Model || m.Variant != c.variant && !c.kept {
-		return transport.Final(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
+		return transport.Permanent(fmt.Errorf("the file holds variant %s of model %q", m.Variant, m.Name))
 	}
 	if err := f.awaitEncoders(m); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 	}
 	m, err = f.Trainer.Runnable(m, training.ProbeNew(ctx), f.Log)
 	if errors.Is(err, training.ErrNoTrainer) {
-		return transport.Final(err)
+		return transport.Permanent(err)
 	} else if err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (f *Follower) install(ctx context.Context, c candidate) error {
 		}
 		defer os.Remove(staged)
 		// Not for a kept file: a later release may be verified, and a step back would tell of a refusal.
-		f.offers.verify(ref)
+		f.offers.markVerified(ref)
 	}
 	hidden := !c.rollback && f.countCandidate(m.Name, s)
 	f.keepEncoders(m, false)
@@ -270,18 +270,18 @@ func (f *Follower) verify(m *model.Model, c candidate, s size) error {
 	collect()
 	defer collect()
 	if err := f.Server.SelfTest(m); err != nil {
-		return transport.Final(refusal.Because(fmt.Errorf("its self-test: %w", err),
+		return transport.Permanent(refusal.Because(fmt.Errorf("its self-test: %w", err),
 			reasons.SelfTestFailed))
 	}
 	if c.rollback {
 		return nil
 	}
 	if err := f.checkLabel(m); err != nil {
-		return transport.Final(refusal.Because(err, reasons.OtherLabel))
+		return transport.Permanent(refusal.Because(err, reasons.OtherLabel))
 	}
 	collect()
 	if err := f.Evaluator.CheckWorse(m, c.Version, c.basis); err != nil {
-		return transport.Final(refusal.Because(err, reasons.DoesWorse))
+		return transport.Permanent(refusal.Because(err, reasons.DoesWorse))
 	}
 	return nil
 }
@@ -305,7 +305,7 @@ func (f *Follower) swap(m *model.Model, ref *choirv1.ReleaseRef, id [32]byte) {
 	f.removeSaved(m.Name, f.savedPath(m.Name, m.Variant))
 	f.Server.Swap(m, ref.Version, id)
 	f.Evaluator.ForgetRefused(m.Name)
-	f.keepVersion(f.savedPath(m.Name, m.Variant))
+	f.saveSpareVersion(f.savedPath(m.Name, m.Variant))
 	_ = f.changed()
 	if f.Released != nil {
 		f.Released(m.Name, ref.Version, m.Variant)

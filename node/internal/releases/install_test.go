@@ -49,7 +49,7 @@ func TestReleasesAreServedAndKept(t *testing.T) {
 			version uint64
 		}{{first, 1}, {other, 9}, {second, 2}} {
 			s.Add(t, x.m, x.version)
-			if !n.Take(t.Context(), fedtest.Ref(x.m.Name, x.version)) {
+			if !n.Apply(t.Context(), fedtest.Ref(x.m.Name, x.version)) {
 				t.Fatalf("not taken: %s", p.Log)
 			}
 			serves(t, n, x.m, x.version)
@@ -72,7 +72,7 @@ func TestReleasesAreServedAndKept(t *testing.T) {
 		_ = n.Close()
 
 		n = p.follower(s, dir, "nowhere")
-		fedtest.Flip(t, n.releasePath("toy"))
+		fedtest.FlipBit(t, n.releasePath("toy"))
 		if err := os.Rename(n.releasePath("../other"), n.releasePath("another")); err != nil {
 			t.Fatal(err)
 		}
@@ -97,10 +97,10 @@ func TestAReleaseOfTheSameModelIsNotFetched(t *testing.T) {
 		n := p.follower(s, t.TempDir(), "c1")
 		m := nodetest.Model(t, "toy", 1)
 		s.Add(t, m, 1)
-		n.Take(t.Context(), fedtest.Ref("toy", 1))
+		n.Apply(t.Context(), fedtest.Ref("toy", 1))
 		s.Add(t, m, 2)
 		clear(s.Blobs)
-		if !n.Take(t.Context(), fedtest.Ref("toy", 2)) {
+		if !n.Apply(t.Context(), fedtest.Ref("toy", 2)) {
 			t.Fatalf("not taken: %s", p.Log)
 		}
 		serves(t, n, m, 2)
@@ -115,7 +115,7 @@ func TestAnotherVariantIsFetchedAnew(t *testing.T) {
 		s.Open(p.Federation, "c1")
 		s.Add(t, nodetest.Model(t, "toy", 1), 1)
 		n := p.follower(s, dir, "c1")
-		n.Take(t.Context(), fedtest.Ref("toy", 1))
+		n.Apply(t.Context(), fedtest.Ref("toy", 1))
 		_ = n.Close()
 		n = p.follower(s, dir, "c1")
 		n.Variant = "int8"
@@ -124,7 +124,7 @@ func TestAnotherVariantIsFetchedAnew(t *testing.T) {
 			t.Errorf("holds %v", n.Versions())
 		}
 		s.Add(t, fedtest.Quantised(t), 1)
-		n.Take(t.Context(), fedtest.Ref("toy", 1))
+		n.Apply(t.Context(), fedtest.Ref("toy", 1))
 		serves(t, n, fedtest.Quantised(t), 1)
 	})
 }
@@ -148,7 +148,7 @@ func TestALackingVariantIsReplaced(t *testing.T) {
 			rel := s.Add(t, whole, uint64(version+1))
 			rel.Variants = append(rel.Variants, s.AddAs(t, small, "int8"))
 			rel.Variants[1].Published = want == small
-			n.Take(t.Context(), fedtest.Ref("toy", rel.Version))
+			n.Apply(t.Context(), fedtest.Ref("toy", rel.Version))
 			serves(t, n, want, rel.Version)
 			if p.Log.Count("level=WARN", "not published in the configured variant",
 				fmt.Sprintf("version=%d variant=pruned-int8 instead=%s", rel.Version, want.Variant)) != 1 {
@@ -212,7 +212,7 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 				fedtest.Quantised(t), "float32")
 		}, `holds variant int8 of model \"toy\"`, true},
 		"answers no numbers": {func(s *fedtest.Publisher, rel *audit.Released) {
-			rel.Variants[0] = s.AddAs(t, nodetest.WildModel(t), "float32")
+			rel.Variants[0] = s.AddAs(t, nodetest.OverflowingModel(t), "float32")
 		}, "its self-test: its predictions for synthetic rows are not numbers", true},
 		"another label": {func(s *fedtest.Publisher, rel *audit.Released) {
 			schema := nodetest.Schema(t)
@@ -233,14 +233,14 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 				n := p.follower(s, dir, "c1")
 				old := nodetest.Model(t, "toy", 1)
 				s.Add(t, old, 1)
-				n.Take(t.Context(), fedtest.Ref("toy", 1))
+				n.Apply(t.Context(), fedtest.Ref("toy", 1))
 				kept, err := os.ReadFile(n.releasePath("toy"))
 				if err != nil {
 					t.Fatal(err)
 				}
 				c.change(s, s.Add(t, good, 2))
 				start := time.Now()
-				if n.Take(t.Context(), fedtest.Ref("toy", 2)) != c.final {
+				if n.Apply(t.Context(), fedtest.Ref("toy", 2)) != c.final {
 					t.Errorf("settled is not %v", c.final)
 				}
 				if took := time.Since(start); took > transport.FetchTimeout+time.Second {
@@ -257,7 +257,7 @@ func TestBadReleasesLeaveTheOldOne(t *testing.T) {
 					t.Errorf("the kept file changed, %v", err)
 				}
 				s.Add(t, good, 3)
-				n.Take(t.Context(), fedtest.Ref("toy", 3))
+				n.Apply(t.Context(), fedtest.Ref("toy", 3))
 				serves(t, n, good, 3)
 			})
 		})
@@ -328,7 +328,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 					nodetest.Model(t, "toy", 3)
 				n := p.follower(s, dir, "c1")
 				s.Add(t, old, 1)
-				n.Take(t.Context(), fedtest.Ref("toy", 1))
+				n.Apply(t.Context(), fedtest.Ref("toy", 1))
 				_ = n.Close()
 
 				s.Add(t, good, 2)
@@ -337,7 +337,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 				liar.OnRelease = func(*choirv1.ReleaseRequest) (*choirv1.Release, error) {
 					lie := &audit.Released{Model: "toy", Version: 2, Job: "job",
 						Variants: []audit.Variant{s.AddAs(t, bad, "float32")}}
-					answer := s.Answer(lie)
+					answer := s.ReleaseReply(lie)
 					answer.Proof = c.lie(s, lie, stranger)
 					return answer, nil
 				}
@@ -345,7 +345,7 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 				n = p.follower(s, dir, "c1")
 				n.LoadSaved()
 				for range 3 {
-					if n.Take(t.Context(), fedtest.Ref("toy", 2)) {
+					if n.Apply(t.Context(), fedtest.Ref("toy", 2)) {
 						t.Error("a lie is settled")
 					}
 				}
@@ -355,15 +355,15 @@ func TestALyingCoordinatorReleasesNothing(t *testing.T) {
 					p.Log.Count("level=WARN", "release refused; the old one stays in use", c.say) != 1 {
 					t.Errorf("log: %s", p.Log)
 				}
-				n.Client.TakeAdvice([]*choirv1.UploadAddress{{Address: "c1"}, {Address: "c2"}})
-				if !n.Take(t.Context(), fedtest.Ref("toy", 2)) {
+				n.Client.PreferAdvised([]*choirv1.UploadAddress{{Address: "c1"}, {Address: "c2"}})
+				if !n.Apply(t.Context(), fedtest.Ref("toy", 2)) {
 					t.Error("the honest coordinator is not asked")
 				}
 				serves(t, n, good, 2)
 
 				liar.OnRelease = honest // with an old release, as it was committed
 				s.Add(t, old, 1)
-				if n.Take(t.Context(), fedtest.Ref("toy", 1)) ||
+				if n.Apply(t.Context(), fedtest.Ref("toy", 1)) ||
 					p.Log.Count("version 2 is known here, but a coordinator offers an older one") == 0 {
 					t.Errorf("an older release is taken: %s", p.Log)
 				}
@@ -381,12 +381,12 @@ func TestReleaseWaitsForTheRoster(t *testing.T) {
 		s.Add(t, nodetest.Model(t, "toy", 1), 1)
 		n := p.follower(s, t.TempDir(), "c1")
 		s.Open(p.Federation, "c1")
-		if n.Take(t.Context(), fedtest.Ref("toy", 1)) ||
+		if n.Apply(t.Context(), fedtest.Ref("toy", 1)) ||
 			p.Log.Count("level=WARN", "there is no roster yet") == 0 {
 			t.Errorf("log: %s", p.Log)
 		}
 		n.takeRoster(s)
-		if !n.Take(t.Context(), fedtest.Ref("toy", 1)) {
+		if !n.Apply(t.Context(), fedtest.Ref("toy", 1)) {
 			t.Errorf("log: %s", p.Log)
 		}
 		serves(t, n, nodetest.Model(t, "toy", 1), 1)
@@ -403,7 +403,7 @@ func TestReleaseThatCannotBeKept(t *testing.T) {
 		if err := os.MkdirAll(filepath.Join(n.releasePath("toy"), "in the way"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if n.Take(t.Context(), fedtest.Ref("toy", 1)) || len(n.Server.InUse()) != 0 {
+		if n.Apply(t.Context(), fedtest.Ref("toy", 1)) || len(n.Server.InUse()) != 0 {
 			t.Error("a release that is not kept is served")
 		}
 		if p.Log.Count("level=WARN", "release refused", n.releasePath("toy")) != 1 {

@@ -34,11 +34,11 @@ func sizeOf(file []byte) (size, error) {
 	return size{Served: m.Model + predictor, Loading: m.Model + max(int64(len(file)), predictor)}, err
 }
 
-// leastSize is what a file of so many bytes takes at least.
-func leastSize(bytes int64) size { return size{Served: bytes, Loading: 2 * bytes} }
+// minSize is what a file of so many bytes takes at least.
+func minSize(bytes int64) size { return size{Served: bytes, Loading: 2 * bytes} }
 
-// likelySize estimates a variant of a release from above. A pruned file lacks its zeros.
-func likelySize(rel *audit.Released, v *audit.Variant) size {
+// estimateSize estimates a variant of a release from above. A pruned file lacks its zeros.
+func estimateSize(rel *audit.Released, v *audit.Variant) size {
 	bytes := int64(v.Bytes)
 	for _, whole := range rel.Variants {
 		if v.Name == model.VariantPrunedInt8 && whole.Name == model.VariantFloat32 {
@@ -51,9 +51,9 @@ func likelySize(rel *audit.Released, v *audit.Variant) size {
 
 func (f *Follower) pool() *examples.Pool { return f.Evaluator.Examples }
 
-// need returns the memory of all models while a release of one loads. With successor it also has
+// memoryNeeded returns the memory of all models while a release of one loads. With successor it also has
 // room for the release after that, which will load beside it.
-func (f *Follower) need(model string, s size, successor bool) int64 {
+func (f *Follower) memoryNeeded(model string, s size, successor bool) int64 {
 	own, others := f.pool().Served(model)
 	if successor {
 		own = max(own, s.Served)
@@ -62,16 +62,16 @@ func (f *Follower) need(model string, s size, successor bool) int64 {
 }
 
 func (f *Follower) fits(model string, s size, successor bool) bool {
-	return f.pool().Budget().Fits(f.need(model, s, successor))
+	return f.pool().Budget().Fits(f.memoryNeeded(model, s, successor))
 }
 
 // errTooLarge says that a variant does not fit.
 var errTooLarge = errors.New("it does not fit into the node's memory")
 
-// takeFitting calls take with the wanted variant of a release, and then with smaller ones, until
+// tryVariants calls take with the wanted variant of a release, and then with smaller ones, until
 // one fits. Only the smallest may leave no room for its successor, so that a node does not change
 // between variants with each release.
-func (f *Follower) takeFitting(
+func (f *Follower) tryVariants(
 	rel *audit.Released, wanted *audit.Variant, take func(v *audit.Variant, successor bool) error,
 ) error {
 	all := []*audit.Variant{wanted}
@@ -87,49 +87,49 @@ func (f *Follower) takeFitting(
 		case errors.Is(err, errTooLarge):
 			continue
 		case err == nil && i > 0:
-			f.noteFallback(rel, v, wanted)
+			f.recordFallback(rel, v, wanted)
 		case err == nil:
-			f.offers.setShortage(rel.Model, lack{})
+			f.offers.setShortage(rel.Model, memoryShortage{})
 		}
 		return err
 	}
 	short := f.shortage(rel, wanted)
-	f.noteShortage(rel, "does not serve", short)
-	return transport.Final(refusal.Because(fmt.Errorf("%w: %w", errTooLarge, short),
-		reasons.ReleaseTooLarge, short.Figures))
+	f.recordShortage(rel, "does not serve", short)
+	return transport.Permanent(refusal.Because(fmt.Errorf("%w: %w", errTooLarge, short),
+		reasons.ReleaseTooLarge, short.Public))
 }
 
 // shortage says which memory would do for the wanted variant.
-func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *examples.ShortError {
+func (f *Follower) shortage(rel *audit.Released, wanted *audit.Variant) *examples.MemoryError {
 	s, measured := f.sizes[wanted.Blob]
 	if !measured {
-		s = likelySize(rel, wanted)
+		s = estimateSize(rel, wanted)
 	}
 	what := "variant " + wanted.Name + " with room for the next release"
 	if _, others := f.pool().Served(rel.Model); others > 0 {
 		what += " and for the other models"
 	}
-	return f.pool().Budget().Short(what, f.need(rel.Model, s, true), "release a smaller model")
+	return f.pool().Budget().ModelMemoryError(what, f.memoryNeeded(rel.Model, s, true), "release a smaller model")
 }
 
-// lack says what the node lacks memory for.
-type lack struct {
+// memoryShortage says what the node lacks memory for.
+type memoryShortage struct {
 	text     string // for the owner
 	fallback string // for operators, if the node serves a smaller variant
 }
 
-func (f *Follower) noteFallback(rel *audit.Released, taken, wanted *audit.Variant) {
+func (f *Follower) recordFallback(rel *audit.Released, taken, wanted *audit.Variant) {
 	short := f.shortage(rel, wanted)
-	f.offers.setShortage(rel.Model, lack{
+	f.offers.setShortage(rel.Model, memoryShortage{
 		text: fmt.Sprintf("serves variant %s of release %d of %s: %v", taken.Name, rel.Version,
 			rel.Model, short),
 		fallback: fmt.Sprintf("serves variant %s, because %s does not fit into its memory: %s",
-			taken.Name, wanted.Name, short.Figures)})
+			taken.Name, wanted.Name, short.Public)})
 }
 
-func (f *Follower) noteShortage(rel *audit.Released, does string, short error) {
+func (f *Follower) recordShortage(rel *audit.Released, does string, short error) {
 	text := fmt.Sprintf("%s release %d of %s: %v", does, rel.Version, rel.Model, short)
-	f.offers.setShortage(rel.Model, lack{text: text})
+	f.offers.setShortage(rel.Model, memoryShortage{text: text})
 }
 
 // Shortages says which releases the node lacks memory for, and what would do, sorted by model.
@@ -153,7 +153,7 @@ func (f *Follower) fetchFitting(
 	s, measured := f.sizes[v.Blob]
 	claimed := s.Loading
 	if !measured {
-		s, claimed = leastSize(int64(v.Bytes)), likelySize(rel, v).Loading
+		s, claimed = minSize(int64(v.Bytes)), estimateSize(rel, v).Loading
 	}
 	if !f.fits(rel.Model, s, successor) {
 		return nil, nil, errTooLarge
@@ -179,8 +179,8 @@ func (f *Follower) fetchFitting(
 	return body, done, err
 }
 
-// heldLook is how often a release looks whether masked rounds still hold its memory.
-const heldLook = 100 * time.Millisecond
+// heldCheckInterval is how often a release looks whether masked rounds still hold its memory.
+const heldCheckInterval = 100 * time.Millisecond
 
 // claim waits for the memory to load a release. Updates that wait for their masks go first.
 func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err error) {
@@ -188,11 +188,11 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 		return nil, err
 	}
 	for {
-		held := f.Trainer.Sessions.Held("")
+		held := f.Trainer.Sessions.HeldBytes("")
 		if _, served := f.pool().Served(""); held == 0 || f.pool().Budget().Fits(served+held+bytes) {
 			return done, nil
 		}
-		if err := pause.For(ctx, heldLook); err != nil {
+		if err := pause.For(ctx, heldCheckInterval); err != nil {
 			done()
 			return nil, err
 		}
@@ -203,7 +203,7 @@ func (f *Follower) claim(ctx context.Context, bytes int64) (done func(), err err
 // It reports whether they are protected, so that the count must stay as it is.
 func (f *Follower) countCandidate(name string, s size) (hidden bool) {
 	own, _ := f.pool().Served(name)
-	if own == 0 || !f.Trainer.HidesRows() {
+	if own == 0 || !f.Trainer.ProtectsRows() {
 		return false
 	}
 	was := f.Evaluator.Largest()[name]
@@ -224,9 +224,9 @@ func (f *Follower) countServed(name string, s size) {
 	was, _ := f.pool().Served(name)
 	f.count(name, s)
 	f.Evaluator.SetLargest(name, size{})
-	if s.Served < was && f.pool().Budget().Named {
+	if s.Served < was && f.pool().Budget().Explicit {
 		f.offers.forgetTooLarge()
-		f.reconsider(name)
+		f.retryFallbacks(name)
 	}
 }
 
@@ -235,7 +235,7 @@ func (f *Follower) countRecalled() {
 	for name := range f.loading {
 		if _, inUse := f.Server.Version(name); !inUse && !f.isHidden(name) {
 			f.countServed(name, size{})
-			f.offers.setShortage(name, lack{})
+			f.offers.setShortage(name, memoryShortage{})
 			delete(f.loading, name)
 		}
 	}
@@ -247,9 +247,9 @@ func (f *Follower) isHidden(name string) bool {
 	return hidden
 }
 
-// reconsider looks again at the releases that are in use in a smaller variant for lack of memory,
+// retryFallbacks looks again at the releases that are in use in a smaller variant for lack of memory,
 // except for one model's. To ask for a release tells that it is in use, so hidden ones stay.
-func (f *Follower) reconsider(except string) {
+func (f *Follower) retryFallbacks(except string) {
 	for _, m := range f.Server.InUse() {
 		if m.Name != except && f.isFallback(m.Variant) && !f.isHidden(m.Name) {
 			f.offers.repeat(&choirv1.ReleaseRef{Model: m.Name, Version: m.Version})

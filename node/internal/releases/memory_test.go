@@ -45,7 +45,7 @@ func (s *shop) poll(t *testing.T, n *testNode) {
 	for name, rel := range s.Releases {
 		reply.Releases = append(reply.Releases, fedtest.Ref(name, rel.Version))
 	}
-	n.Hear(n.Versions(), reply)
+	n.HandlePollReply(n.Versions(), reply)
 	for n.HasQueued() {
 		n.followNext(t.Context())
 	}
@@ -76,9 +76,9 @@ func TestAReleaseThatDoesNotFitLeavesTheOldOne(t *testing.T) {
 		clear(s.Blobs) // it must not even try to download it
 		s.poll(t, n)
 		r := n.ModelReports(false)[0]
-		if r.Version != 1 || r.Offered != 2 || n.Trouble() != nil || n.Versions()["toy"] != 2 ||
+		if r.Version != 1 || r.Offered != 2 || n.Err() != nil || n.Versions()["toy"] != 2 ||
 			!strings.Contains(r.Reason, "does not fit into the node's memory: it needs about") {
-			t.Errorf("reports %v, trouble %v, names %v", r, n.Trouble(), n.Versions())
+			t.Errorf("reports %v, trouble %v, names %v", r, n.Err(), n.Versions())
 		}
 		enough := cure(t, n, "does not serve release 2 of toy")
 		_ = n.Close()
@@ -146,7 +146,7 @@ func TestModelsShareTheMemory(t *testing.T) {
 		"a recall": func(t *testing.T, s *shop, n *testNode) {
 			delete(s.Releases, "toy")
 			defer n.Start(t.Context())()
-			fedtest.Must(n.ObeyRecall(t.Context(),
+			fedtest.Must(n.HandleRecall(t.Context(),
 				&audit.Order{Action: audit.OrderRecall, Model: "toy", Version: 2}, nil))
 		},
 	} {
@@ -228,7 +228,7 @@ func TestASlowDownloadHoldsUpNoTask(t *testing.T) {
 		n := p.follower(s, t.TempDir(), "c1")
 		n.Evaluator.Examples = examples.NewPool(fedtest.Must(examples.NewBudget("48MiB", 0)))
 		taken := make(chan bool)
-		go func() { taken <- n.Take(t.Context(), fedtest.Ref("toy", 1)) }()
+		go func() { taken <- n.Apply(t.Context(), fedtest.Ref("toy", 1)) }()
 		time.Sleep(10 * time.Second)
 		began := time.Now()
 		fedtest.Must(n.pool().Claim(t.Context(), 8<<20, nil))()

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	maxOffers   = 256              // models whose releases wait or have failed
-	lastRefetch = 30 * time.Minute // longest pause before a release is tried again
+	maxOffers       = 256              // models whose releases wait or have failed
+	maxRefetchDelay = 30 * time.Minute // longest pause before a release is tried again
 )
 
 // offers are the releases that coordinators have offered and the node does not serve. Polls add
@@ -21,17 +21,17 @@ const (
 // other. Polls name an offer as if the node had it, so that they wait for news.
 type offers struct {
 	added chan struct{} // signals a new offer; buffers one
-	chore chan func()   // runs between two downloads; buffers one
+	jobs  chan func()   // runs between two downloads; buffers one
 	wants func(model string) bool
 
 	mu  sync.Mutex // guards the fields below
 	all []*offer   // one for each model, in the order in which to take them
 	// by model: the newest version that the node has proven, downloaded and read
-	verified  map[string]uint64
-	shortages map[string]lack // by model: what the node lacks memory for
-	roster    uint64          // version at the last poll
-	interrupt func()          // stops the download under way
-	news      func()          // ends the poll under way
+	verified   map[string]uint64
+	shortages  map[string]memoryShortage // by model: what the node lacks memory for
+	roster     uint64                    // version at the last poll
+	interrupt  func()                    // stops the download under way
+	cancelPoll func()                    // ends the poll under way
 }
 
 // offer is a release that the node does not serve.
@@ -41,33 +41,33 @@ type offer struct {
 	repeated bool  // the release is in use, and the node looks for a better variant of it
 	err      error // of the last try
 	failures int
-	again    time.Time // when polls ask for it again; zero if they do, or never will
+	retryAt  time.Time // when polls ask for it again; zero if they do, or never will
 }
 
 func newOffers(wants func(model string) bool) offers {
-	return offers{added: make(chan struct{}, 1), chore: make(chan func(), 1), wants: wants,
-		verified: map[string]uint64{}, shortages: map[string]lack{},
-		interrupt: func() {}, news: func() {}}
+	return offers{added: make(chan struct{}, 1), jobs: make(chan func(), 1), wants: wants,
+		verified: map[string]uint64{}, shortages: map[string]memoryShortage{},
+		interrupt: func() {}, cancelPoll: func() {}}
 }
 
 // errUnwanted settles the offer of a model that the owner has left out.
-var errUnwanted = transport.Final(errors.New("the configuration names other models"))
+var errUnwanted = transport.Permanent(errors.New("the configuration names other models"))
 
-// isAskedFor reports whether a failed offer waits for a coordinator to repeat it.
-func (o *offer) isAskedFor() bool {
-	return !o.queued && !transport.IsFinal(o.err) && o.again.IsZero()
+// awaitsReoffer reports whether a failed offer waits for a coordinator to repeat it.
+func (o *offer) awaitsReoffer() bool {
+	return !o.queued && !transport.IsPermanent(o.err) && o.retryAt.IsZero()
 }
 
-// onNews sets the function that ends the next poll.
-func (o *offers) onNews(f func()) {
+// onChange sets the function that ends the next poll.
+func (o *offers) onChange(f func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.news = f
+	o.cancelPoll = f
 }
 
-// take queues the releases in the reply to a poll that named some versions. It forgets failed ones
+// update queues the releases in the reply to a poll that named some versions. It forgets failed ones
 // that were withdrawn, and tries them again if the roster has changed.
-func (o *offers) take(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
+func (o *offers) update(named map[string]uint64, reply *choirv1.PollReply, roster uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, ref := range reply.Releases {
@@ -76,10 +76,10 @@ func (o *offers) take(named map[string]uint64, reply *choirv1.PollReply, roster 
 		}
 	}
 	o.all = slices.DeleteFunc(o.all,
-		func(one *offer) bool { return one.isAskedFor() && named[one.Model] < one.Version })
+		func(one *offer) bool { return one.awaitsReoffer() && named[one.Model] < one.Version })
 	for _, one := range o.all {
 		if roster != o.roster && !one.repeated {
-			one.again = time.Time{}
+			one.retryAt = time.Time{}
 		}
 	}
 	o.roster = roster
@@ -91,7 +91,7 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 	one := &offer{ReleaseRef: ref}
 	at := len(o.all)
 	if i := slices.IndexFunc(o.all, func(x *offer) bool { return x.Model == ref.Model }); i >= 0 {
-		if ref.Version <= o.all[i].Version && !o.all[i].isAskedFor() {
+		if ref.Version <= o.all[i].Version && !o.all[i].awaitsReoffer() {
 			return
 		}
 		if ref.Version == o.all[i].Version {
@@ -118,19 +118,19 @@ func (o *offers) queue(ref *choirv1.ReleaseRef, rollback bool) {
 func (o *offers) next(interrupt func()) (_ *choirv1.ReleaseRef, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.interrupt, wait = interrupt, lastRefetch
+	o.interrupt, wait = interrupt, maxRefetchDelay
 	for _, one := range o.all {
-		switch left := time.Until(one.again); {
+		switch left := time.Until(one.retryAt); {
 		case one.queued:
 			return one.ReleaseRef, 0
 		case left > 0:
 			wait = min(wait, left)
-		case !one.again.IsZero() && one.repeated: // no coordinator offers it
-			one.again, one.queued = time.Time{}, true
+		case !one.retryAt.IsZero() && one.repeated: // no coordinator offers it
+			one.retryAt, one.queued = time.Time{}, true
 			return one.ReleaseRef, 0
-		case !one.again.IsZero():
-			one.again = time.Time{}
-			o.news()
+		case !one.retryAt.IsZero():
+			one.retryAt = time.Time{}
+			o.cancelPoll()
 		}
 	}
 	return nil, wait
@@ -143,7 +143,7 @@ func (o *offers) forget(model string) {
 	o.all = slices.DeleteFunc(o.all,
 		func(one *offer) bool { return one.Model == model && !one.queued })
 	delete(o.verified, model)
-	o.news()
+	o.cancelPoll()
 }
 
 // forgetTooLarge lets polls ask again for the releases that did not fit.
@@ -151,7 +151,7 @@ func (o *offers) forgetTooLarge() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.all = slices.DeleteFunc(o.all, func(one *offer) bool { return errors.Is(one.err, errTooLarge) })
-	o.news()
+	o.cancelPoll()
 }
 
 // repeat queues a release that is in use, unless its model has an offer.
@@ -172,7 +172,7 @@ func (o *offers) isRepeated(ref *choirv1.ReleaseRef) bool {
 }
 
 // setShortage records what the node lacks memory for; an empty text removes it.
-func (o *offers) setShortage(model string, l lack) {
+func (o *offers) setShortage(model string, l memoryShortage) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.shortages[model] = l
@@ -188,8 +188,8 @@ func (o *offers) fallback(model string) string {
 	return o.shortages[model].fallback
 }
 
-// verify records that a release is proven, downloaded and readable.
-func (o *offers) verify(ref *choirv1.ReleaseRef) {
+// markVerified records that a release is proven, downloaded and readable.
+func (o *offers) markVerified(ref *choirv1.ReleaseRef) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.verified[ref.Model] = ref.Version
@@ -201,7 +201,7 @@ func (o *offers) settle(
 ) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	defer o.news()
+	defer o.cancelPoll()
 	i := slices.IndexFunc(o.all, func(one *offer) bool { return one.ReleaseRef == ref })
 	if i < 0 {
 		return // a newer one has replaced it
@@ -210,8 +210,8 @@ func (o *offers) settle(
 	one.queued, one.err, one.failures = false, err, one.failures+1
 	if err == nil {
 		o.all = slices.Delete(o.all, i, i+1)
-	} else if !transport.IsFinal(err) {
-		one.again = time.Now().Add(jitter(min(time.Second<<min(one.failures, 16), lastRefetch)))
+	} else if !transport.IsPermanent(err) {
+		one.retryAt = time.Now().Add(jitter(min(time.Second<<min(one.failures, 16), maxRefetchDelay)))
 	}
 }
 

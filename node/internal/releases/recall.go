@@ -17,9 +17,9 @@ import (
 	"choir.example/privacy/audit"
 )
 
-// recalling returns the verified order that recalls a release or one of its files, nil if none
+// recallOrder returns the verified order that recalls a release or one of its files, nil if none
 // does.
-func (f *Follower) recalling(model string, version uint64, ids ...[32]byte) *audit.Order {
+func (f *Follower) recallOrder(model string, version uint64, ids ...[32]byte) *audit.Order {
 	for _, o := range f.Recalls() {
 		if o.Recalls(model, version, ids...) {
 			return o
@@ -31,17 +31,17 @@ func (f *Follower) recalling(model string, version uint64, ids ...[32]byte) *aud
 // checkNotRecalled refuses a recalled model. Coordinators offer one only if they lie, or if a
 // restore has lost the recall.
 func (f *Follower) checkNotRecalled(model string, version uint64, ids ...[32]byte) error {
-	o := f.recalling(model, version, ids...)
+	o := f.recallOrder(model, version, ids...)
 	if o == nil {
 		return nil
 	}
 	why := refusal.Public(reasons.ReleaseRecalled, o.Version, o.Model)
 	why.Text += " by " + o.By
-	return transport.Final(why)
+	return transport.Permanent(why)
 }
 
-// ObeyRecall stops serving a release and destroys its copies.
-func (f *Follower) ObeyRecall(ctx context.Context, o *audit.Order, _ []byte) (string, error) {
+// HandleRecall stops serving a release and destroys its copies.
+func (f *Follower) HandleRecall(ctx context.Context, o *audit.Order, _ []byte) (string, error) {
 	f.stopServing(o) // predictions must not wait for a download
 	err := f.betweenDownloads(ctx, func() error {
 		f.stopServing(o)
@@ -65,7 +65,7 @@ func (f *Follower) stopServing(o *audit.Order) {
 		return
 	}
 	if f.Evaluator.Refused(o.Model) != nil {
-		if f.Trainer.HidesRows() {
+		if f.Trainer.ProtectsRows() {
 			return
 		}
 		f.Evaluator.ForgetRefused(o.Model)
@@ -82,7 +82,7 @@ func (f *Follower) FinishRecalls() {
 		if err := f.destroyCopies(o); err != nil {
 			f.Log.Error("a recalled release is not destroyed", "model", o.Model, "error", err)
 		}
-		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil && f.Trainer.HidesRows() {
+		if r := f.Evaluator.Refused(o.Model); r != nil && f.Server != nil && f.Trainer.ProtectsRows() {
 			f.Server.Skip(o.Model, r.Release)
 		}
 	}
@@ -110,7 +110,7 @@ func (f *Follower) destroyCopies(o *audit.Order) (err error) {
 // RefuseRecalled returns an error for a blob of a recalled release, and destroys the release's
 // copies.
 func (f *Follower) RefuseRecalled(id [32]byte) error {
-	o := f.recalling("", 0, id)
+	o := f.recallOrder("", 0, id)
 	if o == nil {
 		return nil
 	}

@@ -16,32 +16,32 @@ import (
 // further release may come. So the node keeps its file, and compares it again when the rows have
 // changed. To fetch it again would tell of the refusal.
 
-// retryLook is how often a node looks whether its rows have changed since it refused a release.
-const retryLook = 10 * time.Minute
+// retryCheckInterval is how often a node looks whether its rows have changed since it refused a release.
+const retryCheckInterval = 10 * time.Minute
 
 // refusedPath is where the refused release of a model is kept, in the form of a saved one.
 func (f *Follower) refusedPath(model string) string { return f.releasePath(model) + ".refused" }
 
 // comparison is a try of a refused release.
 type comparison struct {
-	rows acceptance.TableVersion
-	at   time.Time     // when it ended
-	rest time.Duration // before the next; tasks may wait for the memory of each
+	rows  acceptance.TableVersion
+	at    time.Time     // when it ended
+	delay time.Duration // before the next; tasks may wait for the memory of each
 }
 
 // isOutdated reports whether a comparison on some rows may end otherwise now. After a change, rows
 // also cease to count as they age.
 func (c comparison) isOutdated(rows acceptance.TableVersion, b acceptance.Basis) bool {
 	age := time.Since(c.at)
-	return age >= c.rest && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
+	return age >= c.delay && (rows != c.rows || b.FollowsDrift() && age >= 24*time.Hour)
 }
 
 // retryRefused compares the refused releases again whose rows have changed, unless it has looked a
 // moment ago, or rests. If a recall has left the node without a release, it takes the refused one
 // at once. It returns when to call it again.
 func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
-	wait = lastRefetch
-	due := time.Since(f.retried) >= retryLook
+	wait = maxRefetchDelay
+	due := time.Since(f.retried) >= retryCheckInterval
 	if due {
 		f.retried = time.Now()
 	}
@@ -51,11 +51,11 @@ func (f *Follower) retryRefused(ctx context.Context) (wait time.Duration) {
 		if r == nil || r.Release <= version || f.Evaluator.ServeWorse || !f.serves(name) {
 			continue
 		}
-		wait = retryLook - time.Since(f.retried)
+		wait = retryCheckInterval - time.Since(f.retried)
 		last, tried := f.compared[name]
 		rows := f.Evaluator.TableVersion(name)
 		lost := used == nil && (!tried || rows != last.rows) // once: no rows belong to no release
-		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Rests() {
+		if lost || due && last.isOutdated(rows, f.Evaluator.RefusedBasis(name)) && !f.Paused() {
 			f.compareAgain(ctx, &choirv1.ReleaseRef{Model: name, Version: r.Release}, rows)
 		}
 	}
@@ -68,11 +68,11 @@ func (f *Follower) compareAgain(
 ) {
 	start := time.Now()
 	err := f.retry(ctx, ref)
-	if err == nil || transport.IsFinal(err) && !isAwaiting(err) {
+	if err == nil || transport.IsPermanent(err) && !isAwaiting(err) {
 		f.compared[ref.Model] = comparison{rows, time.Now(), acceptance.RestFactor * time.Since(start)}
 	}
 	if err != nil && !errors.Is(err, acceptance.ErrWorse) && ctx.Err() == nil {
-		f.complain(ref, "a refused release was not compared again", "error", err)
+		f.warnOnce(ref, "a refused release was not compared again", "error", err)
 	}
 }
 
@@ -85,7 +85,7 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 	}
 	s, measured := f.sizes[id]
 	if !measured {
-		s = leastSize(fileSize(path))
+		s = minSize(fileSize(path))
 	}
 	if !f.fits(ref.Model, s, false) {
 		return errTooLarge
@@ -113,8 +113,8 @@ func (f *Follower) retry(ctx context.Context, ref *choirv1.ReleaseRef) error {
 // fetchAgain has coordinators offer a refused release whose file is lost, unless that would tell
 // something about protected rows.
 func (f *Follower) fetchAgain(ref *choirv1.ReleaseRef) error {
-	if f.Trainer.HidesRows() {
-		return transport.Final(errors.New("its file is lost; the node waits for the next release"))
+	if f.Trainer.ProtectsRows() {
+		return transport.Permanent(errors.New("its file is lost; the node waits for the next release"))
 	}
 	f.Server.Unskip(ref.Model)
 	f.offers.forget(ref.Model)

@@ -25,7 +25,7 @@ func TestARefusedReleaseReplacesARecalledOne(t *testing.T) {
 		calls := s.Asked + s.Fetched
 		defer n.Start(t.Context())()
 		synctest.Wait()
-		fedtest.Must(n.ObeyRecall(t.Context(),
+		fedtest.Must(n.HandleRecall(t.Context(),
 			&audit.Order{Action: audit.OrderRecall, Model: "toy", Version: 1}, nil))
 		synctest.Wait()
 		serves(t, n, bad, 2)
@@ -42,27 +42,27 @@ func TestARestingNodeComparesNothingAgain(t *testing.T) {
 		s := newShop(t, 20, before)
 		n := s.start(false)
 		var works atomic.Bool
-		n.Rests = func() bool { return !works.Load() }
+		n.Paused = func() bool { return !works.Load() }
 		s.release(t, n, after, 2)
 		defer n.Start(t.Context())()
 		change(t, n, store.Validation, 100)
 		time.Sleep(time.Hour)
 		keeps(t, n, 1)
 		works.Store(true)
-		time.Sleep(retryLook + time.Second)
+		time.Sleep(retryCheckInterval + time.Second)
 		serves(t, n, after, 2)
 	})
 }
 
 func TestALongComparisonIsFollowedByARest(t *testing.T) {
 	t.Parallel()
-	c := comparison{at: time.Now().Add(-2 * day), rest: 3 * day}
+	c := comparison{at: time.Now().Add(-2 * day), delay: 3 * day}
 	var changed acceptance.Basis
 	changed.Train.Newest = 1
 	if c.isOutdated(acceptance.TableVersion{}, changed) {
 		t.Error("it does not rest")
 	}
-	c.rest = day
+	c.delay = day
 	if !c.isOutdated(acceptance.TableVersion{}, changed) {
 		t.Error("it rests for ever")
 	}
@@ -80,8 +80,8 @@ func TestAComparisonRecordsItsRest(t *testing.T) {
 		time.AfterFunc(time.Minute, fedtest.Must(n.pool().Claim(t.Context(), 48<<20, nil)))
 		n.compareAgain(t.Context(), fedtest.Ref("toy", 2), n.Evaluator.TableVersion("toy"))
 		c := n.compared["toy"]
-		if c.rest != acceptance.RestFactor*time.Minute || !c.at.Equal(time.Now()) {
-			t.Errorf("it rests for %v from %v", c.rest, c.at)
+		if c.delay != acceptance.RestFactor*time.Minute || !c.at.Equal(time.Now()) {
+			t.Errorf("it rests for %v from %v", c.delay, c.at)
 		}
 	})
 }
@@ -95,7 +95,7 @@ func TestAComparisonDoesNotLowerTheVerifiedRelease(t *testing.T) {
 		n := s.start(false)
 		n.Trainer.Policy.Epsilon = 8
 		s.release(t, n, bad, 2)
-		n.offers.verify(fedtest.Ref("toy", 3)) // and then it failed its self-test
+		n.offers.markVerified(fedtest.Ref("toy", 3)) // and then it failed its self-test
 		defer n.Start(t.Context())()
 		change(t, n, store.Validation, 1)
 		time.Sleep(time.Hour)

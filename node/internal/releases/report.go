@@ -26,12 +26,12 @@ func publicReason(err error) *reasons.Reason {
 	return reasons.New(reasons.InstallFailed)
 }
 
-// Trouble explains why the node cannot take releases, nil if it can. That one release does not
+// Err explains why the node cannot take releases, nil if it can. That one release does not
 // suit the node is no such trouble, nor is a single failure.
-func (f *Follower) Trouble() *refusal.Error {
+func (f *Follower) Err() *refusal.Error {
 	all, _ := f.offers.list()
 	for _, one := range all {
-		if one.failures > 1 && !one.repeated && !transport.IsFinal(one.err) {
+		if one.failures > 1 && !one.repeated && !transport.IsPermanent(one.err) {
 			return &refusal.Error{Public: publicReason(one.err),
 				Text: fmt.Sprintf("release %d of %s: %v", one.Version, one.Model, one.err)}
 		}
@@ -75,7 +75,7 @@ func (f *Follower) ModelReports(verifiedOnly bool) (reports []*choirv1.ModelRepo
 			offered[one.Model] = &one
 		}
 	}
-	verifiedOnly = verifiedOnly || f.Trainer.HidesRows()
+	verifiedOnly = verifiedOnly || f.Trainer.ProtectsRows()
 	for _, name := range slices.Sorted(maps.Keys(offered)) {
 		reports = append(reports, f.modelReport(name, offered[name], verified[name], verifiedOnly))
 	}

@@ -39,7 +39,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 				if !restarted {
 					s.offer(t, n, 2)
 				}
-				if r := n.ModelReports(false); n.Trouble() != nil || !proto.Equal(r[0], c.want) {
+				if r := n.ModelReports(false); n.Err() != nil || !proto.Equal(r[0], c.want) {
 					t.Errorf("%d rows, epsilon %v, restarted %v: %v", c.rows, c.epsilon, restarted, r)
 				}
 				_ = n.Close()
@@ -50,7 +50,7 @@ func TestReportHidesProtectedRows(t *testing.T) {
 
 // offer lets a node hear of a release and try it.
 func (s *shop) offer(t *testing.T, n *testNode, version uint64) {
-	n.offers.take(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
+	n.offers.update(nil, &choirv1.PollReply{Releases: []*choirv1.ReleaseRef{fedtest.Ref("toy",
 		version)}}, 1)
 	n.followNext(t.Context())
 }

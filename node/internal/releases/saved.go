@@ -75,7 +75,7 @@ func (f *Follower) savedModel(model string, v *audit.Variant) (body []byte, ok b
 // LoadSaved uses the saved releases that are valid, have the configured variant and fit. Others are
 // fetched again.
 func (f *Follower) LoadSaved() {
-	f.tidyEncoders()
+	f.pruneEncoders()
 	if f.Server == nil {
 		return
 	}
@@ -86,7 +86,7 @@ func (f *Follower) LoadSaved() {
 		}
 	}
 	f.skipRefused()
-	f.reconsider("")
+	f.retryFallbacks("")
 }
 
 // savedFiles returns the names of the saved releases. The largest come first, because loading takes
@@ -158,8 +158,8 @@ func (f *Follower) loadRelease(path string) error {
 		return nil // the file stays, in case the owner wants the model again
 	}
 	hidden := f.isHidden(name) // then it is counted already
-	if !hidden && !f.fits(name, leastSize(fileSize(path)), false) {
-		return f.savedTooLarge(name, path, leastSize(fileSize(path)))
+	if !hidden && !f.fits(name, minSize(fileSize(path)), false) {
+		return f.savedTooLarge(name, path, minSize(fileSize(path)))
 	}
 	file, err := os.ReadFile(path)
 	if err != nil {
@@ -208,11 +208,11 @@ func (f *Follower) loadRelease(path string) error {
 // release takes its place.
 func (f *Follower) savedTooLarge(name, path string, s size) error {
 	version, _ := releaseHeader(path)
-	likely := likelySize(&audit.Released{}, &audit.Variant{Bytes: uint64(fileSize(path))})
+	likely := estimateSize(&audit.Released{}, &audit.Variant{Bytes: uint64(fileSize(path))})
 	s.Loading = max(s.Loading, likely.Loading)
-	short := f.pool().Budget().Short("the saved file", f.need(name, s, false),
+	short := f.pool().Budget().ModelMemoryError("the saved file", f.memoryNeeded(name, s, false),
 		"wait for the coordinators to offer a smaller variant")
-	f.noteShortage(&audit.Released{Model: name, Version: version}, "does not serve", short)
+	f.recordShortage(&audit.Released{Model: name, Version: version}, "does not serve", short)
 	return short
 }
 
@@ -229,7 +229,7 @@ func releaseHeader(path string) (version uint64, id [32]byte) {
 // SavedBlob returns a blob if it is the saved release of a model, otherwise nil. A node whose rows
 // are protected fetches it all the same, so as not to tell which release it serves.
 func (f *Follower) SavedBlob(model string, id [32]byte) []byte {
-	if f.Trainer.HidesRows() {
+	if f.Trainer.ProtectsRows() {
 		return nil
 	}
 	body, _ := f.savedModel(model, &audit.Variant{Name: f.Variant, Blob: id})

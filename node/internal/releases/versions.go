@@ -25,16 +25,16 @@ func spareVersion(version uint64, id [32]byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// keepVersion writes the spare of a saved release. After a failure the release has none.
-func (f *Follower) keepVersion(path string) {
+// saveSpareVersion writes the spare of a saved release. After a failure the release has none.
+func (f *Follower) saveSpareVersion(path string) {
 	spare := f.spareVersionPath(path)
 	if osfile.MkdirAll(filepath.Dir(spare)) == nil {
 		_ = os.WriteFile(spare, spareVersion(releaseHeader(path)), 0o600)
 	}
 }
 
-// MendVersions restores the damaged versions of saved releases. Call it before they are read.
-func (f *Follower) MendVersions() {
+// RepairVersions restores the damaged versions of saved releases. Call it before they are read.
+func (f *Follower) RepairVersions() {
 	names, _ := fs.Glob(os.DirFS(f.Dir), releasePrefix+"*"+releaseSuffix) // the pattern is valid
 	for _, name := range names {
 		path := filepath.Join(f.Dir, name)
@@ -42,7 +42,7 @@ func (f *Follower) MendVersions() {
 		spare, _ := os.ReadFile(f.spareVersionPath(path))
 		switch {
 		case len(spare) < 8 || string(spare) != string(spareVersion(binary.BigEndian.Uint64(spare), id)):
-			f.keepVersion(path) // it was damaged, or of another release
+			f.saveSpareVersion(path) // it was damaged, or of another release
 		case binary.BigEndian.Uint64(spare) != version && overwriteStart(path, spare[:8]) == nil:
 			sealedfile.RecordRepair(f.Dir, name, "its version was restored from its spare")
 		}

@@ -35,10 +35,10 @@ type Schedule struct {
 	// Damage returns the damage that stops all training, or nil. It may be nil itself.
 	Damage func() *refusal.Error
 
-	mu      sync.Mutex // guards the fields below
-	mode    Mode
-	same    lasting // until the mode changes
-	working lasting // until the next pause
+	mu          sync.Mutex // guards the fields below
+	mode        Mode
+	untilChange renewableContext // until the mode changes
+	untilPause  renewableContext // until the next pause
 }
 
 // CheckPower warns if the node is to train only on mains power, but cannot tell.
@@ -52,8 +52,8 @@ func (s *Schedule) CheckPower(log *slog.Logger) {
 	}
 }
 
-// Rests explains why the node takes no tasks now. It returns an empty string if it does.
-func (s *Schedule) Rests() string {
+// PauseReason explains why the node takes no tasks now. It returns an empty string if it does.
+func (s *Schedule) PauseReason() string {
 	if fork := s.Fork(); fork != "" {
 		return fork
 	}
@@ -96,9 +96,9 @@ func (s *Schedule) Set(mode Mode) {
 		return
 	}
 	s.mode = mode
-	s.same.end()
+	s.untilChange.end()
 	if mode == Paused {
-		s.working.end()
+		s.untilPause.end()
 	}
 }
 
@@ -106,14 +106,14 @@ func (s *Schedule) Set(mode Mode) {
 func (s *Schedule) Unchanged() context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.same.get()
+	return s.untilChange.get()
 }
 
 // UntilPause runs work with a context that a pause ends. If work fails after that, the error is
 // ErrPaused. Work that begins during a pause runs on: it may only have an update to deliver.
 func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) error) error {
 	s.mu.Lock()
-	working := s.working.get()
+	working := s.untilPause.get()
 	s.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -125,22 +125,22 @@ func (s *Schedule) UntilPause(ctx context.Context, work func(context.Context) er
 	return err
 }
 
-// lasting hands out one context until it ends, and then a new one.
-type lasting struct {
+// renewableContext hands out one context until it ends, and then a new one.
+type renewableContext struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 }
 
-func (l *lasting) get() context.Context {
+func (l *renewableContext) get() context.Context {
 	if l.ctx == nil {
 		l.ctx, l.cancel = context.WithCancel(context.Background())
 	}
 	return l.ctx
 }
 
-func (l *lasting) end() {
+func (l *renewableContext) end() {
 	if l.ctx != nil {
 		l.cancel()
-		*l = lasting{}
+		*l = renewableContext{}
 	}
 }

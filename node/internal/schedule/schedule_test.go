@@ -36,13 +36,13 @@ func TestModeOverridesHoursButNotAFork(t *testing.T) {
 		ByConfig: "it is outside this node's hours, 22-6", Paused: "it is paused", Ready: "",
 	} {
 		s.Set(mode)
-		if got := s.Rests(); got != want {
+		if got := s.PauseReason(); got != want {
 			t.Errorf("in mode %d it rests because %q, want %q", mode, got, want)
 		}
 	}
 	s.Set(Ready)
 	fork = "the log forked"
-	if got := s.Rests(); got != fork {
+	if got := s.PauseReason(); got != fork {
 		t.Errorf("after a fork it rests because %q", got)
 	}
 }
@@ -71,7 +71,7 @@ func TestHoursMayNameAZone(t *testing.T) {
 	for text, rests := range map[string]bool{"1-3 Asia/Tokyo": false, "1-3 +01:00": true} {
 		s := &Schedule{Hours: text, Fork: func() string { return "" },
 			Now: func() time.Time { return now }}
-		if why := s.Rests(); (why != "") != rests || s.DescribeHours() != text {
+		if why := s.PauseReason(); (why != "") != rests || s.DescribeHours() != text {
 			t.Errorf("%s: it rests because %q, and says %q", text, why, s.DescribeHours())
 		}
 	}

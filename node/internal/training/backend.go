@@ -24,8 +24,8 @@ import (
 type backend interface {
 	// check refuses a job that it has no program or no examples for. schema may be nil.
 	check(w *Trainer, job *Spec, schema *schemas.Schema) error
-	// bound limits the time of a task.
-	bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
+	// withDeadline limits the time of a task.
+	withDeadline(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc)
 	// stage is what the node reports while it computes.
 	stage() choirv1.Stage
 	open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error)
@@ -37,30 +37,30 @@ type runner interface {
 	// evaluateOwn measures the model on the runner's own examples, in a job without a schema.
 	evaluateOwn(ctx context.Context) (model.Evaluation, error)
 	update(ctx context.Context, client *fedavg.Client, work fedavg.Work) (*fedavg.Update, error)
-	// trained returns the runner's own metrics of that update.
-	trained() []trainermetrics.Metric
+	// trainMetrics returns the runner's own metrics of that update.
+	trainMetrics() []trainermetrics.Metric
 	close()
 }
 
-// handOver gives the model of a task to a new runner.
-func (w *Trainer) handOver(t *choirv1.Task, s *ParsedJob, m *model.Model) (err error) {
-	w.takeBack()
+// openRunner gives the model of a task to a new runner.
+func (w *Trainer) openRunner(t *choirv1.Task, s *ParsedJob, m *model.Model) (err error) {
+	w.closeRunner()
 	w.runner, err = s.spec.backend.open(w, t, s, m)
 	return err
 }
 
-// takeBack closes the runner, if there is one.
-func (w *Trainer) takeBack() {
+// closeRunner closes the runner, if there is one.
+func (w *Trainer) closeRunner() {
 	if w.runner != nil {
 		w.runner.close()
 		w.runner = nil
 	}
 }
 
-// byChoir is the backend of choir's own models. With a model it is their runner.
-type byChoir struct{ model *model.Model }
+// builtinBackend is the backend of choir's own models. With a model it is their runner.
+type builtinBackend struct{ model *model.Model }
 
-func (byChoir) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
+func (builtinBackend) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
 	if schema == nil {
 		return refusal.New(fmt.Sprintf("job %s trains on tensors, but this node has rows", job.Name),
 			reasons.NoTensors)
@@ -68,43 +68,43 @@ func (byChoir) check(_ *Trainer, job *Spec, schema *schemas.Schema) error {
 	return nil
 }
 
-func (byChoir) bound(ctx context.Context, _ *choirv1.Task) (context.Context, context.CancelFunc) {
+func (builtinBackend) withDeadline(ctx context.Context, _ *choirv1.Task) (context.Context, context.CancelFunc) {
 	return ctx, func() {}
 }
 
-func (byChoir) stage() choirv1.Stage             { return choirv1.Stage_STAGE_COMPUTING }
-func (byChoir) trained() []trainermetrics.Metric { return nil }
-func (byChoir) close()                           {}
+func (builtinBackend) stage() choirv1.Stage                  { return choirv1.Stage_STAGE_COMPUTING }
+func (builtinBackend) trainMetrics() []trainermetrics.Metric { return nil }
+func (builtinBackend) close()                                {}
 
-func (byChoir) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
-	return byChoir{m}, capability.Check(family.Part(m.Network.Family()),
+func (builtinBackend) open(_ *Trainer, _ *choirv1.Task, _ *ParsedJob, m *model.Model) (runner, error) {
+	return builtinBackend{m}, capability.Check(family.Part(m.Network.Family()),
 		capability.Part{Name: "this job", Needs: capability.Native,
 			Instead: "evaluate it in a job of its own"})
 }
 
-func (r byChoir) predictor(context.Context) func(x, out []float32) error {
+func (r builtinBackend) predictor(context.Context) func(x, out []float32) error {
 	p := r.model.Predictor()
 	return func(x, out []float32) error { p.Predict(x, out); return nil }
 }
 
-func (byChoir) evaluateOwn(context.Context) (model.Evaluation, error) {
+func (builtinBackend) evaluateOwn(context.Context) (model.Evaluation, error) {
 	return model.Evaluation{}, errors.New("the job has no schema, so there are no rows to evaluate")
 }
 
-func (byChoir) update(
+func (builtinBackend) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
 	work.Spend = true // each task decodes its own model
 	return client.Update(ctx, work)
 }
 
-// byTrainer is the backend of external models. With a session it is their runner.
-type byTrainer struct {
+// externalBackend is the backend of external models. With a session it is their runner.
+type externalBackend struct {
 	w       *Trainer
 	session *outside.Session
 }
 
-func (byTrainer) check(w *Trainer, job *Spec, schema *schemas.Schema) error {
+func (externalBackend) check(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	if w.Programs.rounds == nil {
 		return ErrNoTrainer
 	}
@@ -115,18 +115,18 @@ func (byTrainer) check(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	return nil
 }
 
-// bound leaves a little of the round, to tell the coordinators of a trainer that hangs.
-func (byTrainer) bound(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
+// withDeadline leaves a little of the round, to tell the coordinators of a trainer that hangs.
+func (externalBackend) withDeadline(ctx context.Context, t *choirv1.Task) (context.Context, context.CancelFunc) {
 	left := time.Duration(min(cmp.Or(t.RemainingMs, maxRoundMs), maxRoundMs)) * time.Millisecond
 	return context.WithTimeout(ctx, left-left/20)
 }
 
-func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error) {
+func (externalBackend) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model) (runner, error) {
 	if len(t.Candidates) > 0 && t.Job.Imported &&
 		family.Part(m.Network.Family()).Has(capability.Native) {
-		return byChoir{m}, nil // a variant of the trainer's model
+		return builtinBackend{m}, nil // a variant of the trainer's model
 	}
-	if err := s.fits(t.Model, m.Network); err != nil {
+	if err := s.checkArchitecture(t.Model, m.Network); err != nil {
 		return nil, err
 	}
 	program := cmp.Or(w.slot.Trainer, w.Programs.of(t.GetJob().GetModel()).rounds)
@@ -138,28 +138,28 @@ func (byTrainer) open(w *Trainer, t *choirv1.Task, s *ParsedJob, m *model.Model)
 	session.Settings = []byte(s.spec.Declared.Settings)
 	// older coordinators cannot read them
 	session.Reports = s.Reports() && protocol.TrainerExchange.In(t.Protocol)
-	return byTrainer{w, session}, nil
+	return externalBackend{w, session}, nil
 }
 
-func (r byTrainer) trained() []trainermetrics.Metric { return r.session.Trained }
+func (r externalBackend) trainMetrics() []trainermetrics.Metric { return r.session.Trained }
 
-func (byTrainer) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
+func (externalBackend) stage() choirv1.Stage { return choirv1.Stage_STAGE_TRAINER }
 
 // close also drops the client, which holds the model's memory.
-func (r byTrainer) close() {
+func (r externalBackend) close() {
 	r.session.Close()
 	r.w.ownSlot.client = nil
 }
 
-func (r byTrainer) predictor(ctx context.Context) func(x, out []float32) error {
+func (r externalBackend) predictor(ctx context.Context) func(x, out []float32) error {
 	return func(x, out []float32) error { return r.session.Predict(ctx, x, out) }
 }
 
-func (r byTrainer) evaluateOwn(ctx context.Context) (model.Evaluation, error) {
+func (r externalBackend) evaluateOwn(ctx context.Context) (model.Evaluation, error) {
 	return r.session.Evaluate(ctx)
 }
 
-func (r byTrainer) update(
+func (r externalBackend) update(
 	ctx context.Context, client *fedavg.Client, work fedavg.Work,
 ) (*fedavg.Update, error) {
 	s := r.session

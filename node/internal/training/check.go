@@ -55,7 +55,7 @@ func (w *Trainer) Check(t Task) (*ParsedJob, error) {
 		return s, fmt.Errorf("job %s has no schema to gather statistics of", t.Job.Name)
 	}
 	fits := func() error {
-		return refusalOf(w.Examples.CheckModel(memoryFor(t.Task, s), w.Sessions.Held(t.Job.Name)))
+		return refusalOf(w.Examples.CheckModel(memoryFor(t.Task, s), w.Sessions.HeldBytes(t.Job.Name)))
 	}
 	if err := fits(); err != nil {
 		return s, err
@@ -100,17 +100,17 @@ func unreadable(err error) error {
 
 // refusalOf turns an error about the node's rows or memory into a refusal.
 func refusalOf(err error) error {
-	var short *examples.ShortError
+	var short *examples.MemoryError
 	var read *examples.ReadError
 	switch {
 	case errors.Is(err, store.ErrErased):
 		return err
-	case errors.Is(err, examples.ErrNone):
+	case errors.Is(err, examples.ErrNoRows):
 		return errNoExamples
 	case errors.As(err, &short):
 		sizes := ""
-		if short.Figures != "" {
-			sizes = ": " + short.Figures
+		if short.Public != "" {
+			sizes = ": " + short.Public
 		}
 		return refusal.New(short.Error(), reasons.JobTooLarge, sizes)
 	case errors.As(err, &read):
@@ -146,18 +146,18 @@ func (w *Trainer) checkTable(job *Spec, schema *schemas.Schema) error {
 		}
 	}
 	if how := store.Misfit(table.Schema(), schema); how != "" {
-		return w.otherSchema(job, schema, how)
+		return w.schemaMismatch(job, schema, how)
 	}
 	return w.Policy.AllowsSchema(table, schema)
 }
 
-// otherSchema refuses a job whose schema the node's does not fit.
-func (w *Trainer) otherSchema(job *Spec, want *schemas.Schema, how string) error {
+// schemaMismatch refuses a job whose schema the node's does not fit.
+func (w *Trainer) schemaMismatch(job *Spec, want *schemas.Schema, how string) error {
 	text := fmt.Sprintf("job %s is for schema %s, which this node's data do not match: %s",
 		job.Name, want.Name, how)
-	how = job.guard.tell(w, how)
+	how = job.guard.publicDifference(w, how)
 	if job.Declared.Masks.On {
-		how = askTheOwner
+		how = redactedDifference
 	}
 	return refusal.New(text, reasons.OtherSchema, how).Shortened()
 }

@@ -40,7 +40,7 @@ func TestRefusalHidesProtectedSchema(t *testing.T) {
 }
 
 func afterPrivateJob(w *Trainer) {
-	err := w.Ledger.Change(func(p *budget.Portable) error {
+	err := w.Ledger.Change(func(p *budget.Snapshot) error {
 		p.Jobs = map[string]budget.JobAccount{"old": {Model: "other"}}
 		return nil
 	})

@@ -49,8 +49,8 @@ func TestMaskedSumsAreEqualOrManyRowsApart(t *testing.T) {
 				task := underMasks(b.taskOf(choirv1.RoundKind_ROUND_KIND_STATISTICS))
 				task.TrainWindow, task.Job.MinimumExamples = w.Message(), int64(1+13*i)
 				cuts["training"][b.do(task).Weight] = true
-				r, judged := b.maskedReview(w)
-				cuts["validation"][judged], cuts["new"][r.NewRows] = true, true
+				r, inEvalWindow := b.maskedReview(w)
+				cuts["validation"][inEvalWindow], cuts["new"][r.NewRows] = true, true
 				cuts["all"][r.WindowRows], cuts["all"][r.CheckedRows] = true, true
 				var validation, all int64
 				for band, rows := range r.Rows {
@@ -59,12 +59,12 @@ func TestMaskedSumsAreEqualOrManyRowsApart(t *testing.T) {
 				}
 			}
 		}
-		for part, least := range map[string]int64{"training": 40, "validation": 10, "all": 50, "new": 50} {
+		for part, minRows := range map[string]int64{"training": 40, "validation": 10, "all": 50, "new": 50} {
 			cuts[part][0] = true
 			sizes := slices.Sorted(maps.Keys(cuts[part]))
 			for i := 1; i < len(sizes); i++ {
-				if sizes[i]-sizes[i-1] < least {
-					t.Errorf("sums of %v %s rows, want them %d apart", sizes, part, least)
+				if sizes[i]-sizes[i-1] < minRows {
+					t.Errorf("sums of %v %s rows, want them %d apart", sizes, part, minRows)
 					break
 				}
 			}

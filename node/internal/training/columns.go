@@ -9,13 +9,13 @@ import (
 
 // countColumns returns the node's section about columns in a review.
 func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64, error) {
-	counts, err := columncheck.CountLeftOut(w.rows.Snapshot(), s.Schema)
+	counts, err := columncheck.CountExcluded(w.rows.Snapshot(), s.Schema)
 	if err != nil {
 		return nil, unreadable(err)
 	}
 	if stats != nil {
-		beyond := columncheck.NewBeyond(stats, counts)
-		err = w.rows.Judged(func(rows []schemas.Row) error {
+		beyond := columncheck.NewRangeCounter(stats, counts)
+		err = w.rows.EachInEvalWindow(func(rows []schemas.Row) error {
 			beyond.Add(rows)
 			return nil
 		})
@@ -23,9 +23,9 @@ func (w *Trainer) countColumns(s *ParsedJob, stats *schemas.Statistics) ([]int64
 	return counts.Integers(), err
 }
 
-// follow has the node's columns compared with a job's statistics, which are nil before it has any.
+// watchColumns has the node's columns compared with a job's statistics, which are nil before it has any.
 // Nothing that a task does or tells depends on the outcome.
-func (w *Trainer) follow(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
+func (w *Trainer) watchColumns(ctx context.Context, s *ParsedJob, stats *schemas.Statistics) {
 	if w.Columns != nil && s.Schema != nil {
 		w.Columns.Follow(ctx, columncheck.Job{Name: s.spec.Name, Model: s.spec.Model, Schema: s.Schema,
 			Masked: s.Masks().On, Private: s.spec.IsPrivate()}, stats)

@@ -32,8 +32,8 @@ func TestRoundsLetANodeFindItsOddLabel(t *testing.T) {
 	for i, x := range schemas.Collect(schema, []schemas.Row{{1, 8}, {5, 40}, {9, 72}}) {
 		sums[i] += 40 * x
 	}
-	b.follow(t.Context(), b.lastJob, fedtest.Must(schemas.NewStatistics(schema, sums)))
-	if told := b.Columns.Told(); len(told) != 1 || told[0].Column != "total" {
-		t.Errorf("it tells %v", told)
+	b.watchColumns(t.Context(), b.lastJob, fedtest.Must(schemas.NewStatistics(schema, sums)))
+	if public := b.Columns.Reportable(); len(public) != 1 || public[0].Column != "total" {
+		t.Errorf("it tells %v", public)
 	}
 }

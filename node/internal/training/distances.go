@@ -12,28 +12,28 @@ import (
 // comparer measures how far the answers of variants are from those of their full models. It hears
 // the candidates in their order.
 type comparer struct {
-	layout      gate.Layout
-	full, heard *gate.Recorder  // full is nil before each full model
-	distances   []gate.Distance // from full, so far
-	scalars     []int64
+	layout        gate.Layout
+	full, current *gate.Recorder  // full is nil before each full model
+	distances     []gate.Distance // from full, so far
+	scalars       []int64
 }
 
-// listen returns a predictor whose answers c hears. c may be nil.
-func (c *comparer) listen(m *model.Model, p task.Predictor) task.Predictor {
+// wrap returns a predictor whose answers c hears. c may be nil.
+func (c *comparer) wrap(m *model.Model, p task.Predictor) task.Predictor {
 	if c == nil {
 		return p
 	}
-	c.heard = gate.NewRecorder(m, p)
-	return c.heard
+	c.current = gate.NewRecorder(m, p)
+	return c.current
 }
 
 // next ends a candidate.
 func (c *comparer) next() {
 	if c.full == nil {
-		c.full = c.heard
+		c.full = c.current
 		return
 	}
-	c.distances = append(c.distances, gate.DistanceBetween(c.full, c.heard))
+	c.distances = append(c.distances, gate.DistanceBetween(c.full, c.current))
 	if len(c.distances) == c.layout.Variants-1 {
 		c.scalars = append(c.scalars, gate.Scalars(c.distances)...)
 		c.full, c.distances = nil, nil
@@ -48,12 +48,12 @@ func (w *Trainer) compare(
 	if reviewed {
 		_, err = w.review(ctx, t, s, m, r)
 	} else {
-		err = w.handOver(t, s, m)
+		err = w.openRunner(t, s, m)
 	}
 	if err != nil {
 		return e, err
 	}
-	if e, err = w.ask(ctx, t, s, m, &r.comparer); err == nil {
+	if e, err = w.runValidation(ctx, t, s, m, &r.comparer); err == nil {
 		r.comparer.next()
 	}
 	return e, err

@@ -21,11 +21,11 @@ type guard interface {
 	// checkCount refuses a job that wants more rows than the node has.
 	checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error
 	// checkRows says why the node can do no round of a job with its present rows.
-	checkRows(w *Trainer, of Needs) error
-	// tell returns what coordinators may hear of a difference between two schemas.
-	tell(w *Trainer, difference string) string
-	// mark begins the strategy's state of a job.
-	mark(job *Spec) []byte
+	checkRows(w *Trainer, of Requirements) error
+	// publicDifference returns what coordinators may hear of a difference between two schemas.
+	publicDifference(w *Trainer, difference string) string
+	// statePrefix begins the strategy's state of a job.
+	statePrefix(job *Spec) []byte
 	compute(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob) (*fedavg.Update, error)
 	// settle receives the outcome of a training, and returns the one that may be told.
 	settle(ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error) error
@@ -45,34 +45,34 @@ func (w *Trainer) admit(job *Spec) error {
 	return job.guard.admit(w, job)
 }
 
-// plain is the guard of a job without differential privacy.
-type plain struct{}
+// plainGuard is the guard of a job without differential privacy.
+type plainGuard struct{}
 
-func (plain) admit(*Trainer, *Spec) error { return nil }
-func (plain) mark(*Spec) []byte           { return nil }
+func (plainGuard) admit(*Trainer, *Spec) error { return nil }
+func (plainGuard) statePrefix(*Spec) []byte    { return nil }
 
-func (plain) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error {
+func (plainGuard) checkCount(w *Trainer, job *Spec, schema *schemas.Schema) error {
 	n, err := w.countRows(schema, store.Train)
-	most := w.Examples.Budget().Limit(schema, store.Train)
-	if err == nil && int64(most) < job.MinimumExamples {
+	maxRows := w.Examples.Budget().Limit(schema, store.Train)
+	if err == nil && int64(maxRows) < job.MinimumExamples {
 		return refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but round_rows in "+
-			"this node's configuration is %d", job.Name, job.MinimumExamples, most),
+			"this node's configuration is %d", job.Name, job.MinimumExamples, maxRows),
 			reasons.RoundRowsTooLow, job.MinimumExamples)
 	}
-	if err == nil && w.toldRows(job, schema, min(n, most)) < job.MinimumExamples {
+	if err == nil && w.reportedRows(job, schema, min(n, maxRows)) < job.MinimumExamples {
 		err = refusal.New(fmt.Sprintf("job %s needs at least %d training examples, but this node has %d",
 			job.Name, job.MinimumExamples, n), reasons.TooFewExamples, job.MinimumExamples)
-		return w.blameHashes(job, schema, err)
+		return w.withHashedRowsHint(job, schema, err)
 	}
-	if err == nil && n < leastOwners && vectors.Needed(schema) {
-		return w.blameHashes(job, schema, tooFewOwners(job, n))
+	if err == nil && n < minOwners && vectors.Needed(schema) {
+		return w.withHashedRowsHint(job, schema, tooFewOwners(job, n))
 	}
 	return err
 }
 
 // checkRows is content with validation rows alone. Such a node evaluates, and declines the other
 // rounds one by one.
-func (plain) checkRows(w *Trainer, of Needs) error {
+func (plainGuard) checkRows(w *Trainer, of Requirements) error {
 	for _, part := range []store.Part{store.Train, store.Validation} {
 		if n, err := w.countRows(of.schema, part); err != nil || n > 0 {
 			return err
@@ -81,18 +81,18 @@ func (plain) checkRows(w *Trainer, of Needs) error {
 	return errNoExamples
 }
 
-func (plain) tell(w *Trainer, difference string) string {
-	if w.HidesRows() {
-		return askTheOwner
+func (plainGuard) publicDifference(w *Trainer, difference string) string {
+	if w.ProtectsRows() {
+		return redactedDifference
 	}
 	return difference
 }
 
-// askTheOwner stands for a difference of schemas. A drafted schema's ranges and categories may come
+// redactedDifference stands for a difference of schemas. A drafted schema's ranges and categories may come
 // from a single row, so only the owner of protected rows hears them.
-const askTheOwner = "choir node status on its machine names the difference"
+const redactedDifference = "choir node status on its machine names the difference"
 
-func (plain) compute(
+func (plainGuard) compute(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob,
 ) (*fedavg.Update, error) {
 	if err := w.checkOwners(s); err != nil {
@@ -106,18 +106,18 @@ func (plain) compute(
 	}
 	return w.train(ctx, t, s, func(work *fedavg.Work) (model.Evaluation, error) {
 		if s.Schema == nil {
-			return w.fromTensors(ctx, t, s, work)
+			return w.prepareFromTensors(ctx, t, s, work)
 		}
-		return w.fromRows(ctx, t, s, work)
+		return w.prepareFromRows(ctx, t, s, work)
 	})
 }
 
-func (plain) settle(_ context.Context, _ *Trainer, _ *choirv1.Task, _ *ParsedJob, err error) error {
+func (plainGuard) settle(_ context.Context, _ *Trainer, _ *choirv1.Task, _ *ParsedJob, err error) error {
 	return err
 }
 
-// HidesRows reports whether the node's rows are protected, by its policy or since its first private
+// ProtectsRows reports whether the node's rows are protected, by its policy or since its first private
 // or masked job. Then no refusal or report may tell of them, whatever job or model it is about.
-func (w *Trainer) HidesRows() bool {
+func (w *Trainer) ProtectsRows() bool {
 	return w.Policy.Protects() || w.Ledger.ProtectsRows() || w.Policy.Masks().On || w.Records.Any()
 }

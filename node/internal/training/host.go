@@ -28,14 +28,14 @@ type Host interface {
 // many as the job wants. If absent is not empty, the node declines for that reason.
 type Tensors func(job string, round uint64) (epochs int, absent string)
 
-// ownHost is a machine that one node has to itself. It trains at low priority.
-type ownHost struct{ slot *Slot }
+// localHost is a machine that one node has to itself. It trains at low priority.
+type localHost struct{ slot *Slot }
 
-func (h ownHost) Take(context.Context) (*Slot, error) { return h.slot, nil }
-func (ownHost) Run(compute func())                    { lowpriority.Run(compute) }
-func (ownHost) Return()                               {}
+func (h localHost) Take(context.Context) (*Slot, error) { return h.slot, nil }
+func (localHost) Run(compute func())                    { lowpriority.Run(compute) }
+func (localHost) Return()                               {}
 
-func (ownHost) Computed(
+func (localHost) Computed(
 	*choirv1.Task, *fedavg.Update, error,
 ) func(context.Context) (*fedavg.Update, error) {
 	return nil

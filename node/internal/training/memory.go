@@ -5,12 +5,12 @@ import "context"
 // Claim waits until a task's model fits beside the node's other work, and holds that memory until
 // done is called. It leaves it to Check to refuse a task that cannot fit.
 func (w *Trainer) Claim(ctx context.Context, t Task) (done func(), _ error) {
-	if !w.Examples.Budget().Named || t.Job == nil || t.Grouped {
+	if !w.Examples.Budget().Explicit || t.Job == nil || t.Grouped {
 		return func() {}, nil
 	}
-	needs, err := w.NeedsOf(t)
+	needs, err := w.RequirementsOf(t)
 	if err != nil || w.Examples.CheckModel(needs.memory, 0) != nil {
 		return func() {}, nil
 	}
-	return w.Examples.Claim(ctx, needs.memory+w.Sessions.Held(t.Job.Name), nil)
+	return w.Examples.Claim(ctx, needs.memory+w.Sessions.HeldBytes(t.Job.Name), nil)
 }

@@ -21,33 +21,33 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// private is the guard of a job with differential privacy. It reads its rows by examples.Private
+// privateGuard is the guard of a job with differential privacy. It reads its rows by examples.Private
 // alone, and they reach the outside only through package protect. No refusal depends on them
 // other than by the noised count, so checkCount leaves that to admit.
-type private struct{}
+type privateGuard struct{}
 
-func (private) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
+func (privateGuard) checkCount(*Trainer, *Spec, *schemas.Schema) error { return nil }
 
-func (private) checkRows(w *Trainer, of Needs) error {
+func (privateGuard) checkRows(w *Trainer, of Requirements) error {
 	return w.checkImports(of.job, of.schema)
 }
 
-func (private) tell(*Trainer, string) string { return askTheOwner }
+func (privateGuard) publicDifference(*Trainer, string) string { return redactedDifference }
 
-// mark keeps out state without noise, which an earlier job of the same name may have left.
-func (private) mark(job *Spec) []byte {
-	return []byte(privateMark + budget.AccountKey(job.JobSpec))
+// statePrefix keeps out state without noise, which an earlier job of the same name may have left.
+func (privateGuard) statePrefix(job *Spec) []byte {
+	return []byte(privatePrefix + budget.AccountKey(job.JobSpec))
 }
 
 // admit lets a node begin only a job that it can afford to the end.
-func (private) admit(w *Trainer, job *Spec) error {
+func (privateGuard) admit(w *Trainer, job *Spec) error {
 	if err := cmp.Or(mechanism.Check(job.privacy), job.Declared.CheckWindow(job.JobSpec)); err != nil {
 		return err
 	}
-	return w.Ledger.Admit(w.priced(job, job.privacy), w.today())
+	return w.Ledger.Admit(w.budgetJob(job, job.privacy), w.today())
 }
 
-func (w *Trainer) priced(job *Spec, p fedavg.Privacy) budget.Job {
+func (w *Trainer) budgetJob(job *Spec, p fedavg.Privacy) budget.Job {
 	return budget.Job{Spec: job.JobSpec, Declared: job.Declared, Privacy: p, Policy: w.Policy}
 }
 
@@ -59,15 +59,15 @@ func (w *Trainer) today() dp.Day {
 	return dp.DayOf(w.Now())
 }
 
-// mostLate is how many days a task's window may end before today. A round lasts at most a week.
-const mostLate = 8
+// maxWindowLagDays is how many days a task's window may end before today. A round lasts at most a week.
+const maxWindowLagDays = 8
 
 // checkDay refuses a window that is far from the node's time. Privacy does not rest on this, since
 // the days that are read are the days that pay. It keeps a coordinator from spending the budget of
 // rows to come.
 func (w *Trainer) checkDay(t *choirv1.Task, p fedavg.Privacy) error {
 	today := int64(w.today())
-	if p.Window == 0 || t.Day >= max(today-mostLate, int64(p.Window)) && t.Day <= today+1 {
+	if p.Window == 0 || t.Day >= max(today-maxWindowLagDays, int64(p.Window)) && t.Day <= today+1 {
 		return nil
 	}
 	return fmt.Errorf("the window of job %s ends on %v, and today is %v; check this machine's clock "+
@@ -79,7 +79,7 @@ func (w *Trainer) checkBudget(job *Spec, day dp.Day) error {
 	if job.malformed != nil {
 		return nil // admit refuses it
 	}
-	return w.Ledger.CheckRound(w.priced(job, job.privacy), day)
+	return w.Ledger.CheckRound(w.budgetJob(job, job.privacy), day)
 }
 
 // checkImports refuses a private job that the node's imports do not suit. The job's own schema has
@@ -133,14 +133,14 @@ func (w *Trainer) enter(
 		}
 		return rows.Enter(w.Rand)
 	}
-	e, fresh, err := w.Ledger.Enter(w.priced(s.spec, s.Privacy), dp.Day(t.Day), draw)
+	e, fresh, err := w.Ledger.Enter(w.budgetJob(s.spec, s.Privacy), dp.Day(t.Day), draw)
 	if fresh {
 		err = w.admit(s.spec) // by the noised count
 	}
 	return e, err
 }
 
-func (private) compute(
+func (privateGuard) compute(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob,
 ) (*fedavg.Update, error) {
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
@@ -169,7 +169,7 @@ func (private) compute(
 	if err != nil {
 		return nil, err
 	}
-	return u, w.keepPaid(t, s, (&fedavg.Payload{Update: *u}).Encode(),
+	return u, w.savePaidUpdate(t, s, (&fedavg.Payload{Update: *u}).Encode(),
 		fedavg.EncodeState(w.slot.client.Memory()))
 }
 
@@ -197,21 +197,21 @@ func (w *Trainer) beginPrivate(
 	} else if err := rows.Train(e, s.Algorithm, m.Statistics, work, w.Rand); err != nil {
 		return err
 	}
-	return w.handOver(t, s, m)
+	return w.openRunner(t, s, m)
 }
 
 // settle pays for a training before its outcome is stored or told, and returns that outcome. A
 // failure costs as much as an update, because it says something about the noised gradients. A
 // training that was stopped says nothing.
-func (private) settle(
+func (privateGuard) settle(
 	ctx context.Context, w *Trainer, t *choirv1.Task, s *ParsedJob, outcome error,
 ) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	err := w.Ledger.PayRound(w.priced(s.spec, s.Privacy), dp.Day(t.Day))
+	err := w.Ledger.PayRound(w.budgetJob(s.spec, s.Privacy), dp.Day(t.Day))
 	if err != nil || outcome == nil {
 		return err
 	}
-	return cmp.Or(w.keepPaid(t, s, nil, []byte(outcome.Error())), outcome)
+	return cmp.Or(w.savePaidUpdate(t, s, nil, []byte(outcome.Error())), outcome)
 }

@@ -207,7 +207,7 @@ func TestFurtherAttemptIsFree(t *testing.T) {
 	if got := b.Ledger.Spent(b.Policy).Epsilon; got > 3 || got < 2.99 {
 		t.Errorf("the job cost %v, want just below 3", got)
 	}
-	fedtest.Lose(t, b.dir, "ledger")
+	fedtest.Corrupt(t, b.dir, "ledger")
 	lost, err := budget.OpenLedger(b.dir, fedtest.Box(t, b.dir))
 	if err != nil {
 		t.Fatal(err)
@@ -368,7 +368,7 @@ func TestPrivateRowsAreNotDealt(t *testing.T) {
 	}
 	deal(101, store.Shares{Train: 80, Held: 20})
 	b.refuses(b.round(0, 0), "--part")
-	polled := Needs{job: readSpec(b.round(0, 0).Job), schema: nodetest.Schema(t)}
+	polled := Requirements{job: readSpec(b.round(0, 0).Job), schema: nodetest.Schema(t)}
 	nodetest.WantError(t, b.checkExamples(polled), "--part") // so that it is not invited again
 }
 
@@ -377,7 +377,7 @@ func TestSpentNamesWhatItLeavesOut(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 300, .5)
 	b.Ledger.SentPlain = func() []string { return []string{"plain", "plain", "q1", "q2"} }
-	b.Ledger.Answered = func() []string { return []string{"q1", "q2"} }
+	b.Ledger.AnsweredQueries = func() []string { return []string{"q1", "q2"} }
 	b.do(b.round(1, 0))
 	b.restart()
 	for user, other := range map[string]int{"": 0, "customer": 1} {

@@ -23,9 +23,9 @@ type Consent struct {
 	NoReports bool // it has report: false
 }
 
-// AllowFigures notes whether the officers' decisions let figures about rows leave nodes, as the
+// AllowMetrics notes whether the officers' decisions let figures about rows leave nodes, as the
 // last poll told. It is safe for concurrent use.
-func (w *Trainer) AllowFigures(allowed bool) { w.figuresAllowed.Store(allowed) }
+func (w *Trainer) AllowMetrics(allowed bool) { w.metricsAllowed.Store(allowed) }
 
 // AdmitQuery refuses a query unless this node may answer. It passes other jobs. No reason depends
 // on rows.
@@ -37,9 +37,9 @@ func (w *Trainer) AdmitQuery(job *Spec) error {
 		return refusal.Public(reasons.QueriesOff)
 	case w.Consent.NoReports:
 		return refusal.Public(reasons.ReportsOff)
-	case w.HidesRows():
+	case w.ProtectsRows():
 		return refusal.Public(reasons.RowsProtected)
-	case !w.figuresAllowed.Load():
+	case !w.metricsAllowed.Load():
 		return refusal.Public(reasons.OfficerForbids)
 	case job.Declared.Guarded():
 		return refusal.Public(reasons.QueryNotExact)
@@ -55,18 +55,18 @@ func (w *Trainer) checkQuery(t Task, s *ParsedJob) error {
 	if t.Kind != choirv1.RoundKind_ROUND_KIND_STATISTICS {
 		return fmt.Errorf("query %s has a round of kind %v", t.Job.Name, t.Kind)
 	}
-	return refusalOf(w.Examples.CheckModel(s.Query.Memory(), w.Sessions.Held(t.Job.Name)))
+	return refusalOf(w.Examples.CheckModel(s.Query.Memory(), w.Sessions.HeldBytes(t.Job.Name)))
 }
 
-// answer counts all rows of a query's table that are not hidden. If rows are erased or expire
+// runQuery counts all rows of a query's table that are not hidden. If rows are erased or expire
 // meanwhile, it starts again without them.
-func (w *Trainer) answer(ctx context.Context, s *ParsedJob) (u *fedavg.Update, err error) {
+func (w *Trainer) runQuery(ctx context.Context, s *ParsedJob) (u *fedavg.Update, err error) {
 	table, err := w.table(s.Schema)
 	if err != nil {
 		return nil, err
 	}
-	for range examples.ErasureTries {
-		if u, err = w.answerOnce(ctx, s.Query, table); !errors.Is(err, store.ErrErased) {
+	for range examples.MaxErasureRetries {
+		if u, err = w.runQueryOnce(ctx, s.Query, table); !errors.Is(err, store.ErrErased) {
 			break
 		}
 	}
@@ -84,7 +84,7 @@ func unanswerable(table *schemas.Schema, err error) *refusal.Error {
 	return &refusal.Error{Text: err.Error(), Public: reasons.Plain("its " + err.Error())}
 }
 
-func (w *Trainer) answerOnce(
+func (w *Trainer) runQueryOnce(
 	ctx context.Context, plan *query.Plan, table *store.Store,
 ) (*fedavg.Update, error) {
 	rows := table.Snapshot()

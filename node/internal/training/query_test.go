@@ -57,7 +57,7 @@ func withOrders(
 	w := &Trainer{Tables: tables, Consent: Consent{Exact: true},
 		Examples: examples.NewPool(fedtest.Must(examples.NewBudget(memory, 0))),
 		Ledger:   fedtest.Must(budget.OpenLedger(dir, fedtest.Box(t, dir)))}
-	w.AllowFigures(true)
+	w.AllowMetrics(true)
 	return &testTrainer{Trainer: w, t: t}
 }
 
@@ -79,7 +79,7 @@ func TestWhoAnswersNoQuery(t *testing.T) {
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.Epsilon = 1 }},
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.Updates = "masked" }},
 		{protects, func(w *Trainer, _ *choirv1.JobSpec) { afterPrivateJob(w) }},
-		{"an officer has set a cap", func(w *Trainer, _ *choirv1.JobSpec) { w.AllowFigures(false) }},
+		{"an officer has set a cap", func(w *Trainer, _ *choirv1.JobSpec) { w.AllowMetrics(false) }},
 		{"minimum_cohort of 3", func(w *Trainer, _ *choirv1.JobSpec) { w.Policy.MinimumCohort = 3 }},
 		{"answers only exactly", func(_ *Trainer, job *choirv1.JobSpec) {
 			job.Algorithm = []byte(`{"privacy":{"updates":"masked"}}`)

@@ -18,9 +18,9 @@ import (
 
 // reviewer gathers a node's review while the candidates of an evaluation round pass, one at a time.
 type reviewer struct {
-	own    review.NodeReview
-	unit   *schemas.Statistics // of the first candidate
-	judged [][]float32         // each model's losses in the judging window, if they will be compared
+	own        review.NodeReview
+	unit       *schemas.Statistics // of the first candidate
+	evalLosses [][]float32         // each model's losses in the judging window, if they will be compared
 
 	comparer comparer
 }
@@ -47,7 +47,7 @@ func checkReviewed(t *choirv1.Task, s *ParsedJob) error {
 func (w *Trainer) review(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, r *reviewer,
 ) (e model.Evaluation, err error) {
-	if err := w.handOver(t, s, m); err != nil {
+	if err := w.openRunner(t, s, m); err != nil {
 		return e, err
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
@@ -57,16 +57,16 @@ func (w *Trainer) review(
 	}
 	var ages [review.Bands]eval.Sample
 	var losses, kept []float32
-	err = w.rows.ByAge(func(band int, judged bool, c examples.Chunk) error {
+	err = w.rows.ByAge(func(band int, inEvalWindow bool, c examples.Chunk) error {
 		var sum *model.Evaluation
-		if judged {
+		if inEvalWindow {
 			sum = &e
 		}
-		losses = loss.Evaluate(losses[:0], c.Rows, c.Has, sum)
+		losses = loss.Evaluate(losses[:0], c.Rows, c.OwnedItems, sum)
 		for _, l := range losses {
 			ages[band].Add(float64(l))
 		}
-		if judged && t.AgainstServed {
+		if inEvalWindow && t.AgainstServed {
 			kept = append(kept, losses...)
 		}
 		return cmp.Or(p.Err(), ctx.Err())
@@ -77,11 +77,11 @@ func (w *Trainer) review(
 	e = updatecodec.EvaluationIn(t.Protocol, s.Task, e)
 	r.own.Ages = append(r.own.Ages, ages)
 	if len(r.own.Ages) < len(t.Reviewed) || !t.AgainstServed {
-		r.judged = append(r.judged, kept)
+		r.evalLosses = append(r.evalLosses, kept)
 		return e, nil
 	}
-	for _, contender := range r.judged { // all models get the same rows in the same order
-		r.own.Gains = append(r.own.Gains, eval.Compare(kept, contender))
+	for _, losses := range r.evalLosses { // all models get the same rows in the same order
+		r.own.Gains = append(r.own.Gains, eval.Compare(kept, losses))
 	}
 	r.own.MinEffect = loss.MinEffect()
 	return e, nil
@@ -97,6 +97,6 @@ func (w *Trainer) finishReview(ctx context.Context, s *ParsedJob, r *reviewer) (
 	if r.own.Columns, err = w.countColumns(s, r.unit); err != nil {
 		return nil, err
 	}
-	w.follow(ctx, s, r.unit)
+	w.watchColumns(ctx, s, r.unit)
 	return r.own.Scalars(s.Masks().On), nil
 }

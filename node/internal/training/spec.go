@@ -50,12 +50,12 @@ type Spec struct {
 }
 
 func readSpec(job *choirv1.JobSpec) *Spec {
-	s := &Spec{JobSpec: job, Declared: jobspec.Declare(job), guard: plain{}, backend: byChoir{}}
+	s := &Spec{JobSpec: job, Declared: jobspec.Declare(job), guard: plainGuard{}, backend: builtinBackend{}}
 	if s.IsPrivate() {
-		s.guard = private{}
+		s.guard = privateGuard{}
 	}
 	if s.Declared.Family.Has(capability.Trainer) && !s.Declared.Query {
-		s.backend = byTrainer{}
+		s.backend = externalBackend{}
 	}
 	settings, err := jobspec.Settings(job)
 	if err != nil {

@@ -77,26 +77,26 @@ func attemptFile(k *choirv1.RoundKey) string {
 	return fmt.Sprintf("%s.%d.%d", jobFile(k.Job), k.Round, k.Attempt)
 }
 
-// privateMark begins the state of a private job.
-const privateMark = "private "
+// privatePrefix begins the state of a private job.
+const privatePrefix = "private "
 
-// runMark follows in the state of a run with a plan. Coordinators begin each such run without their
+// runPrefix follows in the state of a run with a plan. Coordinators begin each such run without their
 // part of the state, so a node's part of another run would not match.
-const runMark = "run "
+const runPrefix = "run "
 
-// markOf returns what the state of a job begins with.
-func markOf(job *Spec) []byte {
+// statePrefixOf returns what the state of a job begins with.
+func statePrefixOf(job *Spec) []byte {
 	if job.began == 0 {
-		return job.guard.mark(job)
+		return job.guard.statePrefix(job)
 	}
-	return fmt.Appendf(job.guard.mark(job), "%s%d ", runMark, job.began)
+	return fmt.Appendf(job.guard.statePrefix(job), "%s%d ", runPrefix, job.began)
 }
 
 // load returns the state for a job: n vectors of a length. It returns nil if there is none.
 func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 	body, err := c.read(jobFile(job.Name))
-	body, own := bytes.CutPrefix(body, markOf(job))
-	own = own && !isNoised(body) && !bytes.HasPrefix(body, []byte(runMark))
+	body, own := bytes.CutPrefix(body, statePrefixOf(job))
+	own = own && !isNoised(body) && !bytes.HasPrefix(body, []byte(runPrefix))
 	if err != nil || body == nil || !own {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (c *StrategyState) load(job *Spec, n, length int) ([][]float32, error) {
 func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]float32) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	body := append(markOf(job), fedavg.EncodeState(vectors)...)
+	body := append(statePrefixOf(job), fedavg.EncodeState(vectors)...)
 	if err := c.Discard(k.Job); err != nil || c.stale && !isNoised(body) {
 		return err
 	}
@@ -122,7 +122,7 @@ func (c *StrategyState) savePending(k *choirv1.RoundKey, job *Spec, vectors [][]
 	return nil
 }
 
-func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privateMark)) }
+func isNoised(state []byte) bool { return bytes.HasPrefix(state, []byte(privatePrefix)) }
 
 // BeginTask is called before a task reads rows.
 func (c *StrategyState) BeginTask() {

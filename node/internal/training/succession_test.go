@@ -11,14 +11,14 @@ import (
 // sends nothing.
 func TestEstateStopsAJobThatHasBegun(t *testing.T) {
 	t.Parallel()
-	for want, estate := range map[string]budget.Estate{
+	for want, estate := range map[string]budget.SuccessionState{
 		"privacy ledger to n2": {Successor: "n2"},
 		"count as spent":       {Holds: []budget.Hold{{Until: 1}}},
 	} {
 		b := newPrivateTrainer(t, 200, 1)
 		b.do(b.round(0, 1))
-		b.ok(b.Ledger.Change(func(p *budget.Portable) error {
-			p.Estate = estate
+		b.ok(b.Ledger.Change(func(p *budget.Snapshot) error {
+			p.Succession = estate
 			return nil
 		}))
 		b.restart()
@@ -33,8 +33,8 @@ func TestEstateStopsAJobThatHasBegun(t *testing.T) {
 func TestJobEnteredOnALostMachineIsDeclined(t *testing.T) {
 	t.Parallel()
 	b := newPrivateTrainer(t, 200, 1)
-	b.ok(b.Ledger.Change(func(p *budget.Portable) error {
-		p.Estate.Entered = []string{b.round(1, 1).Job.Name}
+	b.ok(b.Ledger.Change(func(p *budget.Snapshot) error {
+		p.Succession.Entered = []string{b.round(1, 1).Job.Name}
 		return nil
 	}))
 	b.refuses(b.round(1, 1), "entered this job on a lost machine")

@@ -18,8 +18,8 @@ import (
 	choirv1 "choir.example/proto/choir/v1"
 )
 
-// mostPatience bounds how long a large backlog of texts keeps the node from other jobs.
-const mostPatience = time.Minute
+// maxEncodeWait bounds how long a large backlog of texts keeps the node from other jobs.
+const maxEncodeWait = time.Minute
 
 // encodeTexts encodes what the background has not come to, so that no round uses a part of the
 // rows. It refuses the task if that would take half of the round's time. Where rows are hidden, the
@@ -35,15 +35,15 @@ func (w *Trainer) encodeTexts(
 		_, _ = embedding.Want(ctx, table, s.Schema) // the next task tells what is wrong
 		return nil
 	}
-	patience, hidden := mostPatience, w.hidesBacklog(s.spec)
+	timeout, hidden := maxEncodeWait, w.hidesBacklog(s.spec)
 	if hidden {
-		patience = math.MaxInt64
+		timeout = math.MaxInt64
 	} else if left := (Task{Task: t}).TimeLeft(); left > 0 {
-		patience = min(patience, left/2)
+		timeout = min(timeout, left/2)
 	}
-	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, patience); {
-	case errors.Is(err, embedding.ErrLong):
-		return stillEncoding(s.spec, embedding.Left(table, s.Schema))
+	switch err := w.Examples.Backlog.Finish(ctx, table, s.Schema, timeout); {
+	case errors.Is(err, embedding.ErrBacklogTooLong):
+		return backlogError(s.spec, embedding.Remaining(table, s.Schema))
 	case errors.Is(err, embedding.ErrNotSaved) && hidden: // its readers encode what they need
 		return nil
 	default:
@@ -52,10 +52,10 @@ func (w *Trainer) encodeTexts(
 }
 
 func (w *Trainer) hidesBacklog(job *Spec) bool {
-	return job.IsPrivate() || job.Declared.Masks.On || w.HidesRows()
+	return job.IsPrivate() || job.Declared.Masks.On || w.ProtectsRows()
 }
 
-func stillEncoding(job *Spec, rows int) error {
+func backlogError(job *Spec, rows int) error {
 	return &refusal.Error{Public: reasons.New(reasons.EncodesTexts), Preparing: true,
 		Text: fmt.Sprintf("job %s needs the vectors of %d more texts; the node takes part when it has "+
 			"encoded them", job.Name, rows)}
@@ -70,25 +70,25 @@ func (w *Trainer) checkBacklog(job *Spec, schema *schemas.Schema) error {
 	if err != nil {
 		return err
 	}
-	if left := embedding.Left(table, schema); left > embedding.Small && embedding.IsWanted(table, schema) {
-		return stillEncoding(job, left)
+	if left := embedding.Remaining(table, schema); left > embedding.SmallBacklog && embedding.IsWanted(table, schema) {
+		return backlogError(job, left)
 	}
 	return nil
 }
 
-// leastOwners is the fewest owners, or rows without one, whose vectors an update without noise sums
+// minOwners is the fewest owners, or rows without one, whose vectors an update without noise sums
 // up. The sum of fewer comes close to a single text's vector, which reveals the text.
-const leastOwners = 10
+const minOwners = 10
 
 func tooFewOwners(job *Spec, n int) error {
 	return refusal.New(fmt.Sprintf("job %s has an encoder and no privacy, so a round needs training "+
 		"rows of %d owners, or as many rows without one, but this node has %d; import more",
-		job.Name, leastOwners, n), reasons.TooFewOwners, leastOwners)
+		job.Name, minOwners, n), reasons.TooFewOwners, minOwners)
 }
 
-// blameHashes adds the cure to a refusal for too few rows, if the job's encoder leaves out rows
+// withHashedRowsHint adds the cure to a refusal for too few rows, if the job's encoder leaves out rows
 // that have only hashes. Where rows are hidden, only the node's owner hears of those.
-func (w *Trainer) blameHashes(job *Spec, schema *schemas.Schema, tooFew error) error {
+func (w *Trainer) withHashedRowsHint(job *Spec, schema *schemas.Schema, tooFew error) error {
 	why, refused := errors.AsType[*refusal.Error](tooFew)
 	if !refused || !vectors.Needed(schema) {
 		return tooFew
@@ -101,12 +101,12 @@ func (w *Trainer) blameHashes(job *Spec, schema *schemas.Schema, tooFew error) e
 		return tooFew
 	}
 	hashed := reasons.New(reasons.HashedRows)
-	told := *why
-	told.Text += "; " + hashed.String()
+	public := *why
+	public.Text += "; " + hashed.String()
 	if !w.hidesBacklog(job) {
-		told.Public = reasons.Join(told.Public, hashed)
+		public.Public = reasons.Join(public.Public, hashed)
 	}
-	return &told
+	return &public
 }
 
 // checkOwners refuses a round of a plain job with an encoder, unless it has enough owners. Windows
@@ -115,18 +115,18 @@ func (w *Trainer) checkOwners(s *ParsedJob) error {
 	if !vectors.Needed(s.Schema) {
 		return nil
 	}
-	n, err := w.rows.Owners(leastOwners)
-	if errors.Is(err, examples.ErrNone) || err == nil && n < leastOwners {
-		return w.blameHashes(s.spec, s.Schema, tooFewOwners(s.spec, n))
+	n, err := w.rows.Owners(minOwners)
+	if errors.Is(err, examples.ErrNoRows) || err == nil && n < minOwners {
+		return w.withHashedRowsHint(s.spec, s.Schema, tooFewOwners(s.spec, n))
 	}
 	return err
 }
 
-// leastRows is the number of training rows that a round's window holds, if the table has them.
-func leastRows(t *choirv1.Task, s *ParsedJob) int {
-	least := int(min(t.Job.MinimumExamples, fedavg.MaxWeight))
+// minTrainRows is the number of training rows that a round's window holds, if the table has them.
+func minTrainRows(t *choirv1.Task, s *ParsedJob) int {
+	minRows := int(min(t.Job.MinimumExamples, fedavg.MaxWeight))
 	if vectors.Needed(s.Schema) {
-		return max(least, leastOwners)
+		return max(minRows, minOwners)
 	}
-	return least
+	return minRows
 }

@@ -48,7 +48,7 @@ func wantPublic(t *testing.T, err error, public string) {
 // A text takes 30 ms, and a round 20 s.
 func TestABacklogIsEncodedOrTold(t *testing.T) {
 	tier.Long.Require(t)
-	const large = embedding.Small + 400
+	const large = embedding.SmallBacklog + 400
 	for name, c := range map[string]struct {
 		rows             int
 		hidden, declines bool
@@ -63,7 +63,7 @@ func TestABacklogIsEncodedOrTold(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b, task := newTextTrainer(t, e, e.Schema, texttest.CSV(0, c.rows))
 				task.RemainingMs, e.Each = 20_000, func() { time.Sleep(30 * time.Millisecond) }
-				needs := fedtest.Must(b.NeedsOf(NewTask(task)))
+				needs := fedtest.Must(b.RequirementsOf(NewTask(task)))
 				fedtest.Must(embedding.Want(t.Context(), b.store, e.Schema))
 				if c.hidden {
 					afterPrivateJob(b.Trainer)
@@ -72,14 +72,14 @@ func TestABacklogIsEncodedOrTold(t *testing.T) {
 					_, err := b.work(t.Context(), task)
 					wantPublic(t, err, "it is still encoding its texts")
 				}
-				why := b.WhyUnfit(needs)
+				why := b.UnfitReason(needs)
 				if (why.GetReason() == "it is still encoding its texts") != c.declines {
 					t.Errorf("before the work it tells %v", why)
 				}
 				if u := b.do(task); u.Weight != int64(c.rows) || e.Texts.Load() != int64(c.rows) {
 					t.Errorf("it trained on %d rows and encoded %d, want %d", u.Weight, e.Texts.Load(), c.rows)
 				}
-				if why := b.WhyUnfit(needs); why != nil {
+				if why := b.UnfitReason(needs); why != nil {
 					t.Errorf("after the work it tells %v", why)
 				}
 			})
@@ -123,15 +123,15 @@ func TestHashesAreNamedUnlessRowsAreHidden(t *testing.T) {
 	e := texttest.NewEncoders(t)
 	b, task := newTextTrainer(t, e, texttest.Schema(t, texttest.Hashes), texttest.CSV(0, 40))
 	b.store = fedtest.Must(b.Tables.SetSchema("", e.Schema))
-	const cure = "only hashes of their texts do not count, so import their files again"
+	const hint = "only hashes of their texts do not count, so import their files again"
 	_, err := b.work(t.Context(), task)
-	wantPublic(t, err, cure)
-	needs := fedtest.Must(b.NeedsOf(NewTask(task)))
-	if why := b.WhyUnfit(needs).GetReason(); !strings.Contains(why, cure) {
+	wantPublic(t, err, hint)
+	needs := fedtest.Must(b.RequirementsOf(NewTask(task)))
+	if why := b.UnfitReason(needs).GetReason(); !strings.Contains(why, hint) {
 		t.Errorf("it tells %q", why)
 	}
 	afterPrivateJob(b.Trainer)
-	if why := b.WhyUnfit(needs).GetReason(); why == "" || strings.Contains(why, "hashes") {
+	if why := b.UnfitReason(needs).GetReason(); why == "" || strings.Contains(why, "hashes") {
 		t.Errorf("with protected rows it tells %q", why)
 	}
 }

@@ -22,13 +22,13 @@ import (
 
 // statistics sums up what preprocessing needs to know about the training rows.
 func (w *Trainer) statistics(ctx context.Context, s *ParsedJob) (*fedavg.Update, error) {
-	w.follow(ctx, s, nil)
+	w.watchColumns(ctx, s, nil)
 	sums, rows, err := w.rows.Statistics(s.spec.WeightCap)
 	if err != nil {
 		return nil, err
 	}
 	if w.Columns != nil {
-		w.Columns.Sent(s.spec.Name, sums)
+		w.Columns.RecordSums(s.spec.Name, sums)
 	}
 	return &fedavg.Update{Scalars: sums, Weight: rows}, nil
 }
@@ -46,7 +46,7 @@ func (w *Trainer) train(
 	if err != nil {
 		return nil, err
 	}
-	if work.Shared, err = w.shared(ctx, t, s); err != nil {
+	if work.Shared, err = w.fetchServerState(ctx, t, s); err != nil {
 		return nil, err
 	}
 	needs := s.Strategy.Needs()
@@ -76,7 +76,7 @@ func (w *Trainer) train(
 			return nil, err
 		}
 	}
-	before.Add(model.Evaluation{Reported: w.runner.trained()})
+	before.Add(model.Evaluation{Reported: w.runner.trainMetrics()})
 	u.Evaluations = []model.Evaluation{before}
 	return u, nil
 }
@@ -86,8 +86,8 @@ func NodeSeed(t *choirv1.Task, node string) uint64 {
 	return seeds.Derive("choir/node/v1", t.Seed, node, t.Key.Round)
 }
 
-// fromRows prepares training on the node's rows, and evaluates the model on the validation part.
-func (w *Trainer) fromRows(
+// prepareFromRows prepares training on the node's rows, and evaluates the model on the validation part.
+func (w *Trainer) prepareFromRows(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
 ) (before model.Evaluation, err error) {
 	m, err := w.globalModel(ctx, t, s)
@@ -98,26 +98,26 @@ func (w *Trainer) fromRows(
 		return before, err
 	}
 	work.Global = m.Params
-	return w.measure(ctx, t, s, m)
+	return w.evaluateModel(ctx, t, s, m)
 }
 
-// measure evaluates a model on the validation part, or on the trainer's own data. The model stays
+// evaluateModel evaluates a model on the validation part, or on the trainer's own data. The model stays
 // with the runner.
-func (w *Trainer) measure(
+func (w *Trainer) evaluateModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model,
 ) (e model.Evaluation, err error) {
-	if err := w.handOver(t, s, m); err != nil {
+	if err := w.openRunner(t, s, m); err != nil {
 		return e, err
 	}
 	if s.Schema == nil {
 		return w.runner.evaluateOwn(ctx)
 	}
-	return w.ask(ctx, t, s, m, nil)
+	return w.runValidation(ctx, t, s, m, nil)
 }
 
-// ask evaluates the model that the runner has on the validation part. If c is not nil, it gets the
+// runValidation evaluates the model that the runner has on the validation part. If c is not nil, it gets the
 // model's answers.
-func (w *Trainer) ask(
+func (w *Trainer) runValidation(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, m *model.Model, c *comparer,
 ) (e model.Evaluation, err error) {
 	measured, err := task.OfModel(&model.Model{Network: m.Network, Schema: s.Schema,
@@ -126,7 +126,7 @@ func (w *Trainer) ask(
 		return e, err
 	}
 	p := &task.Asking{Ask: w.runner.predictor(ctx)}
-	e, err = w.rows.Evaluate(m.Statistics, measured, c.listen(m, p), m.Network.Outputs())
+	e, err = w.rows.Evaluate(m.Statistics, measured, c.wrap(m, p), m.Network.Outputs())
 	if !protocol.AllLabelKinds.In(t.Protocol) {
 		e.Sums = nil // an older coordinator cannot read them
 	}
@@ -138,7 +138,7 @@ func (w *Trainer) ask(
 func (w *Trainer) globalModel(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (*model.Model, error) {
-	m, err := w.model(ctx, t.Model, s.Schema, false)
+	m, err := w.fetchModel(ctx, t.Model, s.Schema, false)
 	switch {
 	case err != nil:
 		return nil, err
@@ -153,13 +153,13 @@ func (w *Trainer) globalModel(
 			return nil, fmt.Errorf("statistics %x: %w", t.Statistics, err)
 		}
 	}
-	w.follow(ctx, s, m.Statistics)
-	return m, s.fits(t.Model, m.Network)
+	w.watchColumns(ctx, s, m.Statistics)
+	return m, s.checkArchitecture(t.Model, m.Network)
 }
 
-// fromTensors prepares training on the slot's examples, which have no validation part, or
+// prepareFromTensors prepares training on the slot's examples, which have no validation part, or
 // on a trainer's own data.
-func (w *Trainer) fromTensors(
+func (w *Trainer) prepareFromTensors(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, work *fedavg.Work,
 ) (none model.Evaluation, err error) {
 	m, err := w.globalModel(ctx, t, s)
@@ -168,22 +168,22 @@ func (w *Trainer) fromTensors(
 	}
 	work.Global, work.X, work.Y, work.Cache = m.Params, w.slot.X, w.slot.Y, &w.cache
 	if w.Tensors == nil {
-		return w.measure(ctx, t, s, m)
+		return w.evaluateModel(ctx, t, s, m)
 	}
 	work.Epochs, _ = w.Tensors(t.Job.Name, t.Key.Round)
-	return none, w.handOver(t, s, m)
+	return none, w.openRunner(t, s, m)
 }
 
-// fits refuses a model with another architecture than the job's.
-func (s *ParsedJob) fits(id []byte, network *model.Network) error {
+// checkArchitecture refuses a model with another architecture than the job's.
+func (s *ParsedJob) checkArchitecture(id []byte, network *model.Network) error {
 	if !reflect.DeepEqual(network.Spec(), s.Network.Spec()) {
 		return fmt.Errorf("model %x does not have the job's architecture", id)
 	}
 	return nil
 }
 
-// shared fetches the server state that the strategy shares with nodes.
-func (w *Trainer) shared(ctx context.Context, t *choirv1.Task, s *ParsedJob) ([][]float32, error) {
+// fetchServerState fetches the server state that the strategy shares with nodes.
+func (w *Trainer) fetchServerState(ctx context.Context, t *choirv1.Task, s *ParsedJob) ([][]float32, error) {
 	needs := s.Strategy.Needs()
 	if needs.Shared == 0 {
 		return nil, nil
@@ -214,10 +214,10 @@ func (w *Trainer) evaluate(
 		r.comparer.layout = s.Distances(len(t.Candidates))
 	}
 	for i := range t.Candidates {
-		w.takeBack() // one model at a time
+		w.closeRunner() // one model at a time
 		w.file = nil
 		memory.Release(4 * s.Network.Size())
-		e, err := w.candidate(ctx, t, s, i, r)
+		e, err := w.evaluateCandidate(ctx, t, s, i, r)
 		if err != nil {
 			return nil, err
 		}
@@ -227,25 +227,25 @@ func (w *Trainer) evaluate(
 	if len(t.Reviewed) == 0 {
 		return u, nil
 	}
-	w.takeBack()
+	w.closeRunner()
 	var err error
 	u.Scalars, err = w.finishReview(ctx, s, r)
 	u.Scalars = append(u.Scalars, r.comparer.scalars...)
 	return u, err
 }
 
-// candidate evaluates a candidate, and reviews it if the task says so. The last of several may be
+// evaluateCandidate evaluates a candidate, and reviews it if the task says so. The last of several may be
 // a served model of an older schema.
-func (w *Trainer) candidate(
+func (w *Trainer) evaluateCandidate(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob, i int, r *reviewer,
 ) (e model.Evaluation, err error) {
 	id := t.Candidates[i]
-	m, err := w.model(ctx, id, s.Schema, i > 0 && i == len(t.Candidates)-1)
+	m, err := w.fetchModel(ctx, id, s.Schema, i > 0 && i == len(t.Candidates)-1)
 	switch {
 	case err != nil:
 		return e, err
 	case s.Schema == nil:
-		return w.measure(ctx, t, s, m)
+		return w.evaluateModel(ctx, t, s, m)
 	case m.Schema == nil:
 		return e, fmt.Errorf("model %x has no schema", id)
 	case i == 0:
@@ -260,12 +260,12 @@ func (w *Trainer) candidate(
 	if m.Schema.Digest() != s.Schema.Digest() {
 		return w.review(ctx, t, s, m, &reviewer{unit: r.unit}) // for its evaluation alone
 	}
-	return w.measure(ctx, t, s, m)
+	return w.evaluateModel(ctx, t, s, m)
 }
 
-// model fetches a model. If the model has a schema, it must be the job's, or if older is set one
+// fetchModel fetches a model. If the model has a schema, it must be the job's, or if older is set one
 // that the job's rows suit.
-func (w *Trainer) model(
+func (w *Trainer) fetchModel(
 	ctx context.Context, id []byte, schema *schemas.Schema, older bool,
 ) (*model.Model, error) {
 	body, err := w.fetch(ctx, id)

@@ -39,7 +39,7 @@ import (
 )
 
 // Trainer works on tasks with the node's own data. It keeps features and buffers between rounds.
-// Fill in the exported fields first. One goroutine at a time may call Check, Work and NeedsOf.
+// Fill in the exported fields first. One goroutine at a time may call Check, Work and RequirementsOf.
 type Trainer struct {
 	Name    string // of the node; its random seeds derive from the round's seed and this name
 	Key     ed25519.PublicKey
@@ -52,10 +52,10 @@ type Trainer struct {
 	Ledger        *budget.Ledger
 	StrategyState *StrategyState
 	Programs      Programs
-	Columns       *columncheck.Watch   // may be nil
-	Encoders      *encodercache.Keeper // may be nil
-	Records       *masking.Records     // may be nil
-	Sessions      *masking.Sessions    // their held updates take memory; may be nil
+	Columns       *columncheck.Watch  // may be nil
+	Encoders      *encodercache.Cache // may be nil
+	Records       *masking.Records    // may be nil
+	Sessions      *masking.Sessions   // their held updates take memory; may be nil
 
 	// Fetch returns a blob that a task of a job names.
 	Fetch func(ctx context.Context, id []byte, job *jobspec.Job) ([]byte, error)
@@ -68,7 +68,7 @@ type Trainer struct {
 	// EpochClock times epochs, so that a slow node trains fewer. If it is nil, time does not count.
 	EpochClock func() time.Time
 
-	figuresAllowed atomic.Bool // see AllowFigures
+	metricsAllowed atomic.Bool // see AllowMetrics
 
 	busy       atomic.Bool // works on a task now
 	epochTimes epochTimes
@@ -80,7 +80,7 @@ type Trainer struct {
 	cache      fedavg.Cache     // of the slot's examples
 	rows       *examples.Reader // of the present task; nil if its job has no schema
 	source     *store.Snapshot  // that its update came from, until use returns
-	weighed    int64            // training rows of that source in a masked job; 0 if unknown
+	weightRows int64            // training rows of that source in a masked job; 0 if unknown
 }
 
 // IsBusy reports whether the trainer computes now. It is safe for concurrent use.
@@ -125,7 +125,7 @@ func (w *Trainer) Work(
 	if err != nil {
 		return err
 	}
-	host := cmp.Or[Host](w.Host, ownHost{&w.ownSlot})
+	host := cmp.Or[Host](w.Host, localHost{&w.ownSlot})
 	if w.slot, err = host.Take(ctx); err != nil {
 		return err
 	}
@@ -134,13 +134,13 @@ func (w *Trainer) Work(
 		w.slot = nil
 	})
 	defer func() {
-		w.takeBack()
+		w.closeRunner()
 		leave()
-		w.source, w.weighed, w.file = nil, 0, nil
+		w.source, w.weightRows, w.file = nil, 0, nil
 	}()
 	var u *fedavg.Update
 	w.busy.Store(true)
-	bounded, cancel := s.spec.backend.bound(ctx, t.Task)
+	bounded, cancel := s.spec.backend.withDeadline(ctx, t.Task)
 	defer cancel()
 	host.Run(func() { u, err = w.compute(bounded, t.Task, s) })
 	w.busy.Store(false)
@@ -179,12 +179,12 @@ func (w *Trainer) compute(
 	ctx context.Context, t *choirv1.Task, s *ParsedJob,
 ) (u *fedavg.Update, err error) {
 	if s.Query != nil {
-		return w.answer(ctx, s)
+		return w.runQuery(ctx, s)
 	}
 	if s.Schema == nil {
 		return s.spec.guard.compute(ctx, w, t, s)
 	}
-	for range examples.ErasureTries {
+	for range examples.MaxErasureRetries {
 		if u, err = w.computeOnce(ctx, t, s); !errors.Is(err, store.ErrErased) {
 			break
 		}
@@ -213,10 +213,10 @@ func (w *Trainer) computeOnce(
 		w.rows = nil
 	}()
 	w.rows, w.source = rows, rows.Snapshot()
-	if err := w.countWeighed(t, s); err != nil {
+	if err := w.countWeightRows(t, s); err != nil {
 		return nil, err
 	}
-	if err := w.narrow(t, s); err != nil {
+	if err := w.applyWindows(t, s); err != nil {
 		return nil, err
 	}
 	u, err := s.spec.guard.compute(ctx, w, t, s)
@@ -226,28 +226,28 @@ func (w *Trainer) computeOnce(
 	return u, err
 }
 
-// leastJudged is the fewest validation rows in a window. On fewer, a node could hardly ever call a
+// minEvalRows is the fewest validation rows in a window. On fewer, a node could hardly ever call a
 // model worse. More would have small nodes judge by rows from long before a change.
-const leastJudged = 5
+const minEvalRows = 5
 
-// narrow applies a task's windows. They hold the job's minimum_examples, which the table has. In a
+// applyWindows applies a task's windows. They hold the job's minimum_examples, which the table has. In a
 // private job, one row must not decide which others are read. Where rows are to stay hidden, no
 // choice of windows may pick single ones.
-func (w *Trainer) narrow(t *choirv1.Task, s *ParsedJob) error {
-	train, judge := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
-	if err := cmp.Or(train.Check(), judge.Check()); err != nil {
+func (w *Trainer) applyWindows(t *choirv1.Task, s *ParsedJob) error {
+	train, evalWindow := review.WindowOf(t.TrainWindow), review.WindowOf(t.JudgeWindow)
+	if err := cmp.Or(train.Check(), evalWindow.Check()); err != nil {
 		return fmt.Errorf("job %s: %w", t.Job.Name, err)
 	}
 	if s.spec.IsPrivate() {
 		return nil
 	}
-	if s.Masks().On || w.HidesRows() {
+	if s.Masks().On || w.ProtectsRows() {
 		w.rows.Coarse()
-		train, judge = train.Coarse(), judge.Coarse()
+		train, evalWindow = train.Coarse(), evalWindow.Coarse()
 	}
-	w.rows.Within(w.boundWindows(t, s, train, judge))
-	w.rows.NewSince(judge.At)
-	w.rows.AtLeast(store.Train, leastRows(t, s))
-	w.rows.AtLeast(store.Validation, leastJudged)
+	w.rows.SetWindows(w.boundWindows(t, s, train, evalWindow))
+	w.rows.NewSince(evalWindow.At)
+	w.rows.SetMinRows(store.Train, minTrainRows(t, s))
+	w.rows.SetMinRows(store.Validation, minEvalRows)
 	return nil
 }

@@ -22,35 +22,35 @@ func (w *Trainer) Weigh(
 	if t.Spec.IsPrivate() {
 		return round, nil
 	}
-	rows, atLeast := max(w.weighed, round.Rows(u)), false
-	if w.weighed == 0 { // only the update tells
+	rows, atLeast := max(w.weightRows, round.Rows(u)), false
+	if w.weightRows == 0 { // only the update tells
 		atLeast = rows >= t.Job.WeightCap || t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE
 	} else if t.Kind == choirv1.RoundKind_ROUND_KIND_EVALUATE {
-		rows = w.weighed
+		rows = w.weightRows
 	}
-	public, err := w.Records.Weigh(counted(t.Spec, s.Schema), rows, atLeast)
+	public, err := w.Records.Weigh(weightKey(t.Spec, s.Schema), rows, atLeast)
 	if err != nil {
 		return round, fmt.Errorf("record the public weight: %w", err)
 	}
 	return round.Weigh(u, public, w.Policy.MaxShare > 0 && s.Schema != nil), nil
 }
 
-// countWeighed counts the training rows of a masked task. It counts those outside its windows, too:
+// countWeightRows counts the training rows of a masked task. It counts those outside its windows, too:
 // coordinators choose windows freely, so weights that followed them would count single rows.
 //
 // weight_cap alone limits neither tallies nor evaluations. So if the owner bounds the node's share,
 // a tally reads no more rows than the cap, and an evaluation the same part of the validation rows.
-func (w *Trainer) countWeighed(t *choirv1.Task, s *ParsedJob) error {
+func (w *Trainer) countWeightRows(t *choirv1.Task, s *ParsedJob) error {
 	if !s.Masks().On || s.spec.IsPrivate() {
 		return nil
 	}
 	rows, err := w.rows.Count(store.Train)
-	w.weighed = int64(rows)
-	if err != nil || w.Policy.MaxShare == 0 || w.weighed <= t.Job.WeightCap {
+	w.weightRows = int64(rows)
+	if err != nil || w.Policy.MaxShare == 0 || w.weightRows <= t.Job.WeightCap {
 		return err
 	}
 	validation, err := w.rows.Count(store.Validation)
-	w.rows.Limit(store.Validation, int(max(int64(validation)*t.Job.WeightCap/w.weighed, 1)))
+	w.rows.Limit(store.Validation, int(max(int64(validation)*t.Job.WeightCap/w.weightRows, 1)))
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN && s.Counts(t.Key.Round) {
 		w.rows.Limit(store.Train, int(t.Job.WeightCap))
 	}
@@ -61,16 +61,16 @@ func (w *Trainer) countWeighed(t *choirv1.Task, s *ParsedJob) error {
 // at least in a window: its share of theirs. So the node sums up no more than that share of its own
 // weight, however many rows it got since the window's time. A gradient counts by its weight alone.
 func (w *Trainer) boundWindows(
-	t *choirv1.Task, s *ParsedJob, train, judge review.Window,
+	t *choirv1.Task, s *ParsedJob, train, evalWindow review.Window,
 ) (_, _ review.Window) {
-	if w.weighed == 0 || w.Policy.MaxShare == 0 {
-		return train, judge
+	if w.weightRows == 0 || w.Policy.MaxShare == 0 {
+		return train, evalWindow
 	}
 	bound := func(window review.Window) review.Window {
 		if window.All() {
 			return window
 		}
-		share := int64(window.Newest) * min(t.Job.WeightCap, w.weighed) / w.weighed
+		share := int64(window.Newest) * min(t.Job.WeightCap, w.weightRows) / w.weightRows
 		return review.Window{At: math.MaxInt64, Newest: uint32(max(share, 1))}
 	}
 	// A review tells the window of the last training round.
@@ -78,21 +78,21 @@ func (w *Trainer) boundWindows(
 	if t.Kind == choirv1.RoundKind_ROUND_KIND_STATISTICS || s.Counts(round) {
 		train = bound(train)
 	}
-	return train, bound(judge)
+	return train, bound(evalWindow)
 }
 
-// toldRows returns the number of training rows by which a node meets a job's minimum_examples.
+// reportedRows returns the number of training rows by which a node meets a job's minimum_examples.
 // Under masks that is its public weight, or else refusals would count its rows.
-func (w *Trainer) toldRows(job *Spec, schema *schemas.Schema, rows int) int64 {
+func (w *Trainer) reportedRows(job *Spec, schema *schemas.Schema, rows int) int64 {
 	if !job.Declared.Masks.On || rows < weight.Least {
 		return int64(rows)
 	}
-	return max(w.Records.Weight(counted(job, schema), int64(rows)), int64(rows))
+	return max(w.Records.Weight(weightKey(job, schema), int64(rows)), int64(rows))
 }
 
-func counted(job *Spec, schema *schemas.Schema) masking.Counted {
+func weightKey(job *Spec, schema *schemas.Schema) masking.WeightKey {
 	if schema == nil {
-		return masking.Counted{Schema: job.Model}
+		return masking.WeightKey{Schema: job.Model}
 	}
-	return masking.Counted{Table: schema.Name, Schema: fmt.Sprintf("%x", schema.Digest())}
+	return masking.WeightKey{Table: schema.Name, Schema: fmt.Sprintf("%x", schema.Digest())}
 }

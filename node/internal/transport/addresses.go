@@ -13,18 +13,18 @@ import (
 // A coordinator that failed is tried after all others for some time. That time doubles if it then
 // fails again, because each try may cost a handshake.
 const (
-	FailureMemory        = 30 * time.Second
-	longestFailureMemory = time.Hour
+	FailureCooldown    = 30 * time.Second
+	maxFailureCooldown = time.Hour
 )
 
 // failure is a failed call to a coordinator.
 type failure struct {
-	address string
-	at      time.Time // running time
-	memory  time.Duration
+	address  string
+	at       time.Time // running time
+	cooldown time.Duration
 }
 
-func (f failure) isRecent() bool { return time.Since(f.at) < f.memory }
+func (f failure) isRecent() bool { return time.Since(f.at) < f.cooldown }
 
 // rankAddresses sorts addresses in an order that depends on the node, so that nodes spread over the
 // coordinators (rendezvous hashing; Thaler and Ravishankar 1998, "Using Name-Based Mappings to
@@ -62,9 +62,9 @@ func UnknownAddresses(addresses, known []string) (out []string) {
 	return out
 }
 
-// TakeAdvice prefers the addresses that a coordinator recommends. They leave out coordinators
+// PreferAdvised prefers the addresses that a coordinator recommends. They leave out coordinators
 // that cannot open the task's updates.
-func (c *Client) TakeAdvice(advised []*choirv1.UploadAddress) {
+func (c *Client) PreferAdvised(advised []*choirv1.UploadAddress) {
 	var named []string
 	for _, a := range advised {
 		named = append(named, a.Address)
@@ -83,7 +83,7 @@ func (c *Client) UseOnly(all []string) {
 	defer c.mu.Unlock()
 	c.addresses = slices.Clone(all)
 	gone := func(address string) bool { return !slices.Contains(c.addresses, address) }
-	c.hangUp(gone) // these are not used any more
+	c.disconnect(gone) // these are not used any more
 	c.failed = slices.DeleteFunc(c.failed, func(f failure) bool { return gone(f.address) })
 }
 
@@ -115,15 +115,15 @@ func (c *Client) lastCallFailed(address string) bool {
 	return slices.ContainsFunc(c.failed, func(f failure) bool { return f.address == address })
 }
 
-// noteFailure records a failed call, and returns the number of addresses.
-func (c *Client) noteFailure(address string) int {
+// recordFailure records a failed call, and returns the number of addresses.
+func (c *Client) recordFailure(address string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	memory := FailureMemory
+	memory := FailureCooldown
 	if i := slices.IndexFunc(c.failed, func(f failure) bool { return f.address == address }); i >= 0 {
-		memory = c.failed[i].memory
+		memory = c.failed[i].cooldown
 		if !c.failed[i].isRecent() {
-			memory = min(2*memory, longestFailureMemory)
+			memory = min(2*memory, maxFailureCooldown)
 		}
 	}
 	c.clearFailure(address)
@@ -131,8 +131,8 @@ func (c *Client) noteFailure(address string) int {
 	return len(c.addresses)
 }
 
-// noteSuccess records a successful call.
-func (c *Client) noteSuccess(address string) {
+// recordSuccess records a successful call.
+func (c *Client) recordSuccess(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clearFailure(address)

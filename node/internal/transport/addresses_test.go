@@ -44,16 +44,16 @@ func TestFailedCoordinatorsComeLast(t *testing.T) {
 				t.Errorf("%s: %q, want %q", what, got, want)
 			}
 		}
-		c.noteFailure("c1")
+		c.recordFailure("c1")
 		wants("one failed", "c2", "c3", "c1")
-		time.Sleep(FailureMemory / 2)
-		c.noteFailure("c2")
+		time.Sleep(FailureCooldown / 2)
+		c.recordFailure("c2")
 		wants("two failed", "c3", "c1", "c2")
-		c.noteFailure("c3")
+		c.recordFailure("c3")
 		wants("all failed", "c1", "c2", "c3")
-		c.noteSuccess("c2")
+		c.recordSuccess("c2")
 		wants("the second is back", "c2", "c1", "c3")
-		time.Sleep(FailureMemory / 2)
+		time.Sleep(FailureCooldown / 2)
 		wants("the first is forgiven", "c1", "c2", "c3")
 	})
 }

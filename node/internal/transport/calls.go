@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// AskRelease asks one coordinator after the other for a release, once each, until take accepts the
+// GetRelease asks one coordinator after the other for a release, once each, until take accepts the
 // answer.
-func (c *Client) AskRelease(
+func (c *Client) GetRelease(
 	ctx context.Context, ref *choirv1.ReleaseRef, head *choirv1.ProveHeadRequest,
 	take func(rel *choirv1.Release, address string) error,
 ) error {
-	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+	return c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
 			rel, err := l.GetRelease(ctx,
 				&choirv1.ReleaseRequest{Model: ref.Model, Version: ref.Version, Head: head})
 			if err != nil {
@@ -35,8 +35,8 @@ func (c *Client) SyncOrders(
 	if c.IsRevoked() {
 		return c.inquireOrders(ctx, req, take)
 	}
-	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+	return c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
 			reply, err := choirv1.NewOrdersClient(l.conn).Sync(ctx, req)
 			if err != nil {
 				return err
@@ -59,7 +59,7 @@ func (c *Client) inquireOrders(
 			return err
 		}
 		defer conn.Close()
-		ctx, cancel := context.WithTimeout(ctx, c.Patience(InquiryTimeout))
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout(InquiryTimeout))
 		defer cancel()
 		reply, err := choirv1.NewOrdersClient(conn).Sync(ctx, req)
 		if err != nil {
@@ -80,8 +80,8 @@ func (c *Client) inquireOrders(
 func (c *Client) ProveHead(
 	ctx context.Context, req *choirv1.ProveHeadRequest, take func(*choirv1.ProveHeadReply) error,
 ) error {
-	return c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+	return c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
 			reply, err := choirv1.NewHeadsClient(l.conn).Prove(ctx, req)
 			if err != nil && status.Code(err) != codes.Unimplemented {
 				return err
@@ -91,34 +91,34 @@ func (c *Client) ProveHead(
 	})
 }
 
-// Succeed asks one coordinator after the other, once each, until one accepts or refuses a claim.
+// ClaimSuccession asks one coordinator after the other, once each, until one accepts or refuses a claim.
 // isAnswer tells a refusal from a failed call.
-func (c *Client) Succeed(
+func (c *Client) ClaimSuccession(
 	ctx context.Context, req *choirv1.SucceedRequest, isAnswer func(error) bool,
 ) (reply *choirv1.SucceedReply, err error) {
-	var said error
-	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
-			reply, said = choirv1.NewSuccessionsClient(l.conn).Succeed(ctx, req)
-			if isAnswer(said) {
+	var refusal error
+	err = c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
+			reply, refusal = choirv1.NewSuccessionsClient(l.conn).Succeed(ctx, req)
+			if isAnswer(refusal) {
 				return nil
 			}
-			return said
+			return refusal
 		})
 	})
 	if err != nil {
 		return nil, err
 	}
-	return reply, said
+	return reply, refusal
 }
 
-// AskLearnt asks which models have learnt from this node. A person waits for the answer, so it
+// GetLearnt asks which models have learnt from this node. A person waits for the answer, so it
 // tries each coordinator only once.
-func (c *Client) AskLearnt(ctx context.Context) (all *choirv1.LearntReply, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Patience(CallTimeout))
+func (c *Client) GetLearnt(ctx context.Context) (all *choirv1.LearntReply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout(CallTimeout))
 	defer cancel()
-	err = c.once(ctx, &route{}, func(ctx context.Context, l *link) error {
-		return l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) error {
+	err = c.tryEach(ctx, &route{}, func(ctx context.Context, l *link) error {
+		return l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) error {
 			reply, err := choirv1.NewLineageClient(l.conn).Learnt(ctx, &choirv1.LearntRequest{})
 			all = reply
 			return err

@@ -32,20 +32,20 @@ type Client struct {
 
 	ignoreSilence bool // see Options
 	plainPolls    bool // likewise
-	enclosed      atomic.Pointer[enclosure]
-	line          line
+	inlined       atomic.Pointer[inlineModel]
+	path          netPath
 	probes        sync.WaitGroup // they end when their links close
 	jitters       atomic.Uint64  // counts the draws of jitter
 
 	reachability  reachability
 	OnPollFailure PollFailure // set before the first poll
 	// when the last task ended; only for the goroutine that polls, like the next fields
-	worked                  time.Time
+	lastTaskEnd             time.Time
 	polled                  string // the last polled address
-	reported, conditionSent carried
+	reported, conditionSent lastSent
 	polls                   route
-	known                   known
-	takesOnward             bool // the coordinator of the last task does
+	tasks                   taskCache
+	supportsPipelining      bool // the coordinator of the last task does
 
 	mu        sync.Mutex // guards the fields below
 	chain     [][]byte   // the node's certificate
@@ -74,8 +74,8 @@ func New(id *identity.Identity, o Options) *Client {
 		addresses: firstAddresses(id), links: map[string]*link{},
 		ignoreSilence: o.IgnoreSilence, plainPolls: o.PlainPolls,
 	}
-	c.line.limit(o.Bandwidth)
-	c.dial = c.line.over(o.Dial)
+	c.path.limit(o.Bandwidth)
+	c.dial = c.path.wrapDialer(o.Dial)
 	return c
 }
 
@@ -95,33 +95,33 @@ func (c *Client) Leaf() *x509.Certificate {
 	return leaf
 }
 
-// Certify uses a new certificate from now on. It closes the connections made with the old one.
-func (c *Client) Certify(chain [][]byte) {
+// SetCertificate uses a new certificate from now on. It closes the connections made with the old one.
+func (c *Client) SetCertificate(chain [][]byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.chain = chain
-	c.hangUp(func(string) bool { return true })
+	c.disconnect(func(string) bool { return true })
 }
 
-// hangUpAll closes all connections, so that the next calls make new ones.
-func (c *Client) hangUpAll() {
+// disconnectAll closes all connections, so that the next calls make new ones.
+func (c *Client) disconnectAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hangUp(func(string) bool { return true })
+	c.disconnect(func(string) bool { return true })
 }
 
-// hangUpIfSilent closes a connection with an unanswered probe. A router may have forgotten it.
-func (c *Client) hangUpIfSilent(address string) {
+// disconnectIfSilent closes a connection with an unanswered probe. A router may have forgotten it.
+func (c *Client) disconnectIfSilent(address string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hangUp(func(other string) bool {
+	c.disconnect(func(other string) bool {
 		_, _, probing := c.links[other].silence()
 		return other == address && probing
 	})
 }
 
-// hangUp closes some connections. The caller holds c.mu.
-func (c *Client) hangUp(which func(address string) bool) {
+// disconnect closes some connections. The caller holds c.mu.
+func (c *Client) disconnect(which func(address string) bool) {
 	for address, l := range c.links {
 		if which(address) {
 			_ = l.conn.Close() // ends its calls
@@ -130,11 +130,11 @@ func (c *Client) hangUp(which func(address string) bool) {
 	}
 }
 
-// to returns a connection to an address.
-func (c *Client) to(address string) (*link, error) {
+// linkTo returns a connection to an address.
+func (c *Client) linkTo(address string) (*link, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.hangUp(func(address string) bool { return !c.links[address].isUsable() })
+	c.disconnect(func(address string) bool { return !c.links[address].isUsable() })
 	l, ok := c.links[address]
 	if !ok {
 		var err error
@@ -148,6 +148,6 @@ func (c *Client) to(address string) (*link, error) {
 
 // Close closes all connections, and waits for their probes.
 func (c *Client) Close() {
-	c.hangUpAll()
+	c.disconnectAll()
 	c.probes.Wait()
 }

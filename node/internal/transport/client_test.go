@@ -83,7 +83,7 @@ func TestRecommendationsKeepTheTokensAddresses(t *testing.T) {
 			for _, x := range addresses {
 				a = append(a, &choirv1.UploadAddress{Address: x})
 			}
-			c.TakeAdvice(a)
+			c.PreferAdvised(a)
 		}
 		advise("c2", "", "c2")
 		if !slices.Equal(c.addresses, []string{"c2", "c1"}) {

@@ -15,25 +15,25 @@ import (
 
 // Copy is a blob on its way to a file, one chunk at a time. The caller verifies the file.
 type Copy struct {
-	ID  []byte
-	To  io.WriterAt
-	Has int64 // bytes that are written; Copy sets it back if the blob is shorter
+	ID      []byte
+	To      io.WriterAt
+	Written int64 // bytes that are written; Copy sets it back if the blob is shorter
 	// Progress hears of the blob's length before its first byte, and of each chunk. An error ends the
 	// copy.
 	Progress func(done, total int64) error
 
-	route  route
-	giveUp *time.Timer
+	route   route
+	timeout *time.Timer
 }
 
 // Copy writes the rest of a blob. It resumes at any coordinator.
 func (c *Client) Copy(ctx context.Context, p *Copy) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p.giveUp = time.AfterFunc(FetchTimeout, cancel)
-	defer p.giveUp.Stop()
-	err := c.try(ctx, &p.route, func(ctx context.Context, l *link) error {
-		return l.call(ctx, stallTimeout, always, p.receive)
+	p.timeout = time.AfterFunc(FetchTimeout, cancel)
+	defer p.timeout.Stop()
+	err := c.retry(ctx, &p.route, func(ctx context.Context, l *link) error {
+		return l.call(ctx, stallTimeout, forever, p.receive)
 	})
 	if err != nil {
 		return fmt.Errorf("fetch blob %x: %w", p.ID, err)
@@ -42,35 +42,35 @@ func (c *Client) Copy(ctx context.Context, p *Copy) error {
 }
 
 func (p *Copy) receive(ctx context.Context, w *watchdog) error {
-	stream, err := w.link.GetBlob(ctx, &choirv1.BlobRequest{Id: p.ID, Offset: uint64(p.Has)})
+	stream, err := w.link.GetBlob(ctx, &choirv1.BlobRequest{Id: p.ID, Offset: uint64(p.Written)})
 	if err != nil {
 		return err
 	}
 	m, err := stream.Recv()
 	switch {
-	case status.Code(err) == codes.OutOfRange && p.Has > 0:
-		p.Has = 0
+	case status.Code(err) == codes.OutOfRange && p.Written > 0:
+		p.Written = 0
 		return p.receive(ctx, w)
 	case err != nil:
 		return err
-	case m.Total > maxBlob || m.Offset != uint64(p.Has):
+	case m.Total > maxBlob || m.Offset != uint64(p.Written):
 		return errors.New("the coordinator sent another blob than requested")
 	}
 	total := int64(m.Total)
-	if err := p.Progress(p.Has, total); err != nil {
-		return Final(err)
+	if err := p.Progress(p.Written, total); err != nil {
+		return Permanent(err)
 	}
 	for {
-		if size := p.Has + int64(len(m.Data)); size > total || size == p.Has && size < total {
-			return fmt.Errorf("chunk of %d bytes after %d of %d", len(m.Data), p.Has, total)
+		if size := p.Written + int64(len(m.Data)); size > total || size == p.Written && size < total {
+			return fmt.Errorf("chunk of %d bytes after %d of %d", len(m.Data), p.Written, total)
 		}
-		if _, err := p.To.WriteAt(m.Data, p.Has); err != nil {
-			return Final(err)
+		if _, err := p.To.WriteAt(m.Data, p.Written); err != nil {
+			return Permanent(err)
 		}
-		p.Has, p.route.advanced = p.Has+int64(len(m.Data)), true
-		p.giveUp.Reset(FetchTimeout)
-		if err := p.Progress(p.Has, total); err != nil || p.Has == total {
-			return finalOrNil(err)
+		p.Written, p.route.advanced = p.Written+int64(len(m.Data)), true
+		p.timeout.Reset(FetchTimeout)
+		if err := p.Progress(p.Written, total); err != nil || p.Written == total {
+			return permanentOrNil(err)
 		}
 		w.expect(stallTimeout, "the coordinator stopped sending")
 		if m, err = stream.Recv(); err != nil {
@@ -79,9 +79,9 @@ func (p *Copy) receive(ctx context.Context, w *watchdog) error {
 	}
 }
 
-func finalOrNil(err error) error {
+func permanentOrNil(err error) error {
 	if err == nil {
 		return nil
 	}
-	return Final(err)
+	return Permanent(err)
 }

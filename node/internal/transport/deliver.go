@@ -11,14 +11,14 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// SettleTimeout is how long AskOutcome tries on a fast line.
+// SettleTimeout is how long GetOutcome tries on a fast line.
 const SettleTimeout = 30 * time.Second
 
 // Deliver repeats a sealed upload until accept takes a coordinator's outcome, or ctx ends.
 func (c *Client) Deliver(
 	ctx context.Context, u *Upload, accept func(*choirv1.Outcome) error,
 ) error {
-	return c.try(ctx, &u.route, func(ctx context.Context, l *link) error {
+	return c.retry(ctx, &u.route, func(ctx context.Context, l *link) error {
 		out, err := u.send(ctx, l)
 		if err == nil {
 			return accept(out)
@@ -27,27 +27,27 @@ func (c *Client) Deliver(
 			// try again: after the round there is a signed refusal
 			c.log.Warn("update refused without a signature", "job", u.Key.GetJob(),
 				"round", u.Key.GetRound(), "attempt", u.Key.GetAttempt(), "error", err)
-			_ = pause.For(ctx, LastBackoff) // try checks ctx
+			_ = pause.For(ctx, MaxInitialBackoff) // try checks ctx
 		}
 		return err
 	})
 }
 
-// AskOutcome asks what became of an update until accept takes a coordinator's outcome. The error is
+// GetOutcome asks what became of an update until accept takes a coordinator's outcome. The error is
 // final if the coordinators do not know the round.
-func (c *Client) AskOutcome(
+func (c *Client) GetOutcome(
 	ctx context.Context, key *choirv1.RoundKey, update [32]byte, accept func(*choirv1.Outcome) error,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Patience(SettleTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout(SettleTimeout))
 	defer cancel()
-	return c.try(ctx, &route{}, func(ctx context.Context, l *link) error {
+	return c.retry(ctx, &route{}, func(ctx context.Context, l *link) error {
 		var out *choirv1.Outcome
-		err := l.call(ctx, CallTimeout, always, func(ctx context.Context, _ *watchdog) (err error) {
+		err := l.call(ctx, CallTimeout, forever, func(ctx context.Context, _ *watchdog) (err error) {
 			out, err = l.GetOutcome(ctx, &choirv1.OutcomeRequest{Key: key, Update: update[:]})
 			return err
 		})
 		if status.Code(err) == codes.NotFound {
-			return Final(err)
+			return Permanent(err)
 		}
 		if err != nil {
 			return err

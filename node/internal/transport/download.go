@@ -19,33 +19,33 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// keepAfter is the time from which a transfer is worth keeping on disk, and how often a download is
+// persistAfter is the time from which a transfer is worth keeping on disk, and how often a download is
 // written. On a fast line the disk sees nothing.
-const keepAfter = time.Second
+const persistAfter = time.Second
 
 const (
 	// without data of a blob on a fast line, until it is fetched from another coordinator
 	stallTimeout = 5 * time.Second
 	FetchTimeout = 5 * time.Minute // without progress at any coordinator
 	maxBlob      = min(2<<30, math.MaxInt)
-	unproven     = 8 << 20 // bytes that are reserved on a coordinator's word alone
+	maxPrealloc  = 8 << 20 // bytes that are reserved on a coordinator's word alone
 )
 
 // Download is a blob on its way. It resumes at any coordinator.
 type Download struct {
-	ID       []byte
-	Base     []byte // if set, the download is the chain of differences from this blob to id
-	Tail     []byte // what the blob probably ends with; that is fetched only if it does not
-	Disk     partial.Dir
-	Progress func(done, total uint64) // may be nil
-	Fits     func(total int64) error  // refuses a large blob before its first byte; may be nil
+	ID        []byte
+	Base      []byte // if set, the download is the chain of differences from this blob to id
+	Tail      []byte // what the blob probably ends with; that is fetched only if it does not
+	Disk      partial.Dir
+	Progress  func(done, total uint64) // may be nil
+	CheckSize func(total int64) error  // refuses a large blob before its first byte; may be nil
 
-	route   route
-	giveUp  *time.Timer
-	body    []byte
-	most    int // that body has had
-	written int // to disk
-	wrote   time.Time
+	route       route
+	timeout     *time.Timer
+	body        []byte
+	maxReceived int // that body has had
+	written     int // to disk
+	wrote       time.Time
 }
 
 // Fetch returns a blob, whose id it verifies, or a chain, whose result the caller must verify.
@@ -53,7 +53,7 @@ func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	if len(d.ID) != 32 {
 		return nil, fmt.Errorf("fetch blob: id of %d bytes", len(d.ID))
 	}
-	if d.body = c.takeEnclosed(d); d.body != nil {
+	if d.body = c.takeInlined(d); d.body != nil {
 		return d.body, nil
 	}
 	d.body = d.Disk.Read(d.File())
@@ -63,10 +63,10 @@ func (c *Client) Fetch(ctx context.Context, d *Download) ([]byte, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	d.giveUp, d.written, d.wrote = time.AfterFunc(FetchTimeout, cancel), len(d.body), time.Now()
-	defer d.giveUp.Stop()
-	err := c.try(ctx, &d.route, func(ctx context.Context, l *link) error {
-		return l.call(ctx, stallTimeout, always, d.resume)
+	d.timeout, d.written, d.wrote = time.AfterFunc(FetchTimeout, cancel), len(d.body), time.Now()
+	defer d.timeout.Stop()
+	err := c.retry(ctx, &d.route, func(ctx context.Context, l *link) error {
+		return l.call(ctx, stallTimeout, forever, d.resume)
 	})
 	if d.written > 0 {
 		d.save()
@@ -99,7 +99,7 @@ func (d *Download) resume(ctx context.Context, w *watchdog) error {
 	resumed := len(d.body) > 0
 	err := d.receive(ctx, w)
 	if d.Base != nil && status.Code(err) == codes.DataLoss {
-		return Final(err)
+		return Permanent(err)
 	}
 	if err == nil && (d.Base != nil || d.isComplete()) ||
 		err != nil && status.Code(err) != codes.OutOfRange {
@@ -120,7 +120,7 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 	if err != nil {
 		return err
 	}
-	var total, brought uint64
+	var total, received uint64
 	began := time.Now()
 	for first := true; first || uint64(len(d.body))+omit < total; first = false {
 		m := &choirv1.BlobChunk{Data: d.body[len(d.body):]} // so the chunk arrives in its place
@@ -137,16 +137,16 @@ func (d *Download) receive(ctx context.Context, w *watchdog) error {
 				d.restart()
 			}
 			if err := d.admit(total); err != nil {
-				return Final(err)
+				return Permanent(err)
 			}
 		}
 		if err := d.add(m.Data, total); err != nil {
 			return err
 		}
-		brought += uint64(len(m.Data))
+		received += uint64(len(m.Data))
 		w.expect(stallTimeout, "the coordinator stopped sending")
 	}
-	w.link.client.line.noteDownload(int(brought), time.Since(began))
+	w.link.client.path.recordDownload(int(received), time.Since(began))
 	if missing := int(total) - len(d.body); missing > 0 && !d.addTail(missing) {
 		return d.receive(ctx, w)
 	}
@@ -165,10 +165,10 @@ func (d *Download) addTail(bytes int) bool {
 }
 
 func (d *Download) admit(total uint64) error {
-	if d.Fits == nil || total < memory.Large || total > maxBlob {
+	if d.CheckSize == nil || total < memory.Large || total > maxBlob {
 		return nil
 	}
-	return d.Fits(int64(total))
+	return d.CheckSize(int64(total))
 }
 
 // add appends a chunk.
@@ -180,18 +180,18 @@ func (d *Download) add(chunk []byte, total uint64) error {
 	case size > total || len(chunk) == 0 && size < total:
 		return fmt.Errorf("chunk of %d bytes after %d of %d", len(chunk), len(d.body), total)
 	case size <= uint64(cap(d.body)):
-	case size <= unproven:
-		d.body = append(memory.Buffer(int(min(total, unproven))), d.body...)
+	case size <= maxPrealloc:
+		d.body = append(memory.Buffer(int(min(total, maxPrealloc))), d.body...)
 	default: // so much has come that the size is believed
 		d.body = append(memory.Buffer(int(total)), d.body...)
 	}
 	d.body = append(d.body, chunk...)
-	if time.Since(d.wrote) > keepAfter && size < total {
+	if time.Since(d.wrote) > persistAfter && size < total {
 		d.save()
 	}
-	if len(d.body) > d.most {
-		d.most, d.route.advanced = len(d.body), true
-		d.giveUp.Reset(FetchTimeout)
+	if len(d.body) > d.maxReceived {
+		d.maxReceived, d.route.advanced = len(d.body), true
+		d.timeout.Reset(FetchTimeout)
 		if d.Progress != nil {
 			d.Progress(size, total)
 		}

@@ -11,40 +11,40 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// leastExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new
+// minExchangeWait is the shortest time for which a coordinator may hold an exchange. Each new
 // call carries the message again.
-const leastExchangeWait = 5 * time.Second
+const minExchangeWait = 5 * time.Second
 
 // Exchange sends the message of a step of a masked round, to any coordinator, until the round is
 // over or asks for another step. It watches its coordinator as a poll does.
 func (c *Client) Exchange(
 	ctx context.Context, req *choirv1.ExchangeRequest, wait time.Duration,
 ) (reply *choirv1.ExchangeReply, err error) {
-	wait = max(wait, leastExchangeWait)
+	wait = max(wait, minExchangeWait)
 	req.WaitMs = uint64(wait.Milliseconds())
 	began, r := time.Now(), &route{}
 	ask := func(ctx context.Context, l *link) (err error) {
-		attended := max(EagerTime-time.Since(began), c.Patience(2*quiet))
-		err = l.call(ctx, wait+CallTimeout, attended, func(ctx context.Context, _ *watchdog) error {
+		probeFor := max(EagerTime-time.Since(began), c.Timeout(2*quietTimeout))
+		err = l.call(ctx, wait+CallTimeout, probeFor, func(ctx context.Context, _ *watchdog) error {
 			reply, err = choirv1.NewMaskingClient(l.conn).Exchange(ctx, req)
 			return err
 		})
 		if status.Code(err) == codes.InvalidArgument {
-			return Final(err)
+			return Permanent(err)
 		}
 		return err
 	}
 	for {
 		asked := time.Now()
-		if err := c.try(ctx, r, ask); err != nil {
+		if err := c.retry(ctx, r, ask); err != nil {
 			return nil, err
 		}
-		c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
+		c.path.recordBusy(time.Duration(reply.BusyMs) * time.Millisecond)
 		if reply.Over || reply.Step != req.Step {
 			return reply, nil
 		}
 		// A coordinator that does not hold the call must not make the node spin.
-		if err := pause.For(ctx, 5*FirstBackoff-time.Since(asked)); err != nil {
+		if err := pause.For(ctx, 5*MinBackoff-time.Since(asked)); err != nil {
 			return nil, err
 		}
 	}

@@ -28,7 +28,7 @@ const (
 	InquiryTimeout = 30 * time.Second
 	InquiryDial    = 5 * time.Second // of that, for the TCP connection
 
-	longestInquiryPause = 4 * time.Hour
+	maxInquiryPause     = 4 * time.Hour
 	offlineInquiryPause = 30 * time.Second
 
 	HandshakeBytes = 6000
@@ -38,21 +38,21 @@ const (
 	inquiryPausePerByte = 200 * time.Millisecond
 )
 
-// Pace spaces inquiries that fail. It counts running time, because the node's clock may be
+// Backoff spaces inquiries that fail. It counts running time, because the node's clock may be
 // set meanwhile.
-type Pace struct {
+type Backoff struct {
 	next time.Time
 	wait time.Duration
 	paid time.Time // when the bytes so far will have been waited for
 }
 
 // IsDue reports whether the pause is over.
-func (p *Pace) IsDue() bool { return !time.Now().Before(p.next) }
+func (p *Backoff) IsDue() bool { return !time.Now().Before(p.next) }
 
 // Postpone returns the pause until the next inquiry, which grows from first. An inquiry that
 // reached nobody costs almost nothing, so a long outage does not delay the node's return.
-func (p *Pace) Postpone(first time.Duration, reached bool) time.Duration {
-	longest := longestInquiryPause
+func (p *Backoff) Postpone(first time.Duration, reached bool) time.Duration {
+	longest := maxInquiryPause
 	if !reached {
 		longest = max(p.wait, offlineInquiryPause)
 	}
@@ -62,9 +62,9 @@ func (p *Pace) Postpone(first time.Duration, reached bool) time.Duration {
 	return pause
 }
 
-// Pay puts the next inquiry off if the last ones were large, as with a long chain of rosters. It
+// AddTraffic puts the next inquiry off if the last ones were large, as with a long chain of rosters. It
 // waits a day at most.
-func (p *Pace) Pay(bytes int) {
+func (p *Backoff) AddTraffic(bytes int) {
 	now := time.Now()
 	if free := now.Add(-freeInquiryBytes * inquiryPausePerByte); p.paid.Before(free) {
 		p.paid = free
@@ -139,7 +139,7 @@ func (c *Client) RestorationAt(
 		return answer, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, c.Patience(InquiryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout(InquiryTimeout))
 	defer cancel()
 	reply, err := choirv1.NewRestorationsClient(conn).Restoration(ctx,
 		&choirv1.RestorationRequest{Later: later})
@@ -159,7 +159,7 @@ func (c *Client) WithdrawAt(
 		return nil, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, c.Patience(InquiryTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout(InquiryTimeout))
 	defer cancel()
 	reply, err := choirv1.NewWithdrawalsClient(conn).Withdraw(ctx,
 		&choirv1.WithdrawRequest{Record: audit.Encode(w)})
@@ -168,5 +168,5 @@ func (c *Client) WithdrawAt(
 
 // dialAnonymously connects to a listed coordinator for one inquiry.
 func (c *Client) dialAnonymously(address string) (*grpc.ClientConn, error) {
-	return rpc.Dial(address, DialWithin(c.Patience(InquiryDial), c.dial), c.TLS(nil))
+	return rpc.Dial(address, DialWithin(c.Timeout(InquiryDial), c.dial), c.TLS(nil))
 }

@@ -32,14 +32,14 @@ type link struct {
 	client  *Client
 
 	dials    atomic.Int64           // counts its connections
-	cuts     atomic.Int64           // counts those that ended after they had lasted
+	drops    atomic.Int64           // counts those that ended after they had lasted
 	received atomic.Int64           // bytes
 	signer   atomic.Pointer[signer] // never nil
 
-	mu     sync.Mutex // guards the fields below
-	heard  time.Time  // when data last arrived
-	probed time.Time  // when the probe under way was sent; zero without one
-	dead   bool       // it was closed for its silence
+	mu       sync.Mutex // guards the fields below
+	lastData time.Time  // when data last arrived
+	probed   time.Time  // when the probe under way was sent; zero without one
+	dead     bool       // it was closed for its silence
 }
 
 // errSilent ends a call to a coordinator that stopped answering.
@@ -59,7 +59,7 @@ func (c *Client) connect(address string) (*link, error) {
 	}
 	cred := &seal.Credential{Chain: c.chain, Key: c.id.Key}
 	// The node's own timeouts and back-off decide, not gRPC's.
-	params := grpc.ConnectParams{MinConnectTimeout: longestBusy, Backoff: backoff.Config{
+	params := grpc.ConnectParams{MinConnectTimeout: maxBusy, Backoff: backoff.Config{
 		BaseDelay: refusedBackoff, Multiplier: 1, MaxDelay: refusedBackoff}}
 	var err error
 	l.conn, err = rpc.Dial(address, dial, c.TLS(cred),
@@ -89,15 +89,15 @@ func (c *watchedConn) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.link.received.Add(int64(n))
 		c.link.mu.Lock()
-		c.link.heard = time.Now()
+		c.link.lastData = time.Now()
 		c.link.mu.Unlock()
 	}
 	return n, err
 }
 
 func (c *watchedConn) Close() error {
-	if time.Since(c.opened) > quiet {
-		c.link.cuts.Add(1)
+	if time.Since(c.opened) > quietTimeout {
+		c.link.drops.Add(1)
 	}
 	return c.Conn.Close()
 }
@@ -106,7 +106,7 @@ func (c *watchedConn) Close() error {
 func (l *link) silence() (all, probed time.Duration, probing bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all = time.Since(l.heard)
+	all = time.Since(l.lastData)
 	return all, min(all, time.Since(l.probed)), !l.probed.IsZero()
 }
 
@@ -133,27 +133,27 @@ func (l *link) probe() {
 		_, _ = choirv1.NewEnrolmentClient(l.conn).Membership(open, &choirv1.MembershipRequest{})
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if ready && !l.heard.Before(l.probed) {
-			l.client.line.noteRoundTrip(l.heard.Sub(l.probed))
+		if ready && !l.lastData.Before(l.probed) {
+			l.client.path.recordRoundTrip(l.lastData.Sub(l.probed))
 		}
 		l.probed = time.Time{}
 	})
 	l.client.probes.Go(func() {
 		for left := deadTimeout; pause.For(open, left) == nil; {
 			_, silent, _ := l.silence()
-			if left = l.client.line.deadTimeout() - silent; left <= 0 {
-				l.bury(silent)
+			if left = l.client.path.deadTimeout() - silent; left <= 0 {
+				l.closeDead(silent)
 				return
 			}
 		}
 	})
 }
 
-// bury closes a link that has been silent for so long. If all others have been, too, it closes
+// closeDead closes a link that has been silent for so long. If all others have been, too, it closes
 // them: the node's address may have changed, which breaks all connections.
-func (l *link) bury(silent time.Duration) {
+func (l *link) closeDead(silent time.Duration) {
 	c := l.client
-	c.line.deaths.Add(1)
+	c.path.deadConns.Add(1)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := true
@@ -164,7 +164,7 @@ func (l *link) bury(silent time.Duration) {
 	l.mu.Lock()
 	l.dead = true
 	l.mu.Unlock()
-	c.hangUp(func(address string) bool { return all || c.links[address] == l })
+	c.disconnect(func(address string) bool { return all || c.links[address] == l })
 }
 
 // TLS returns the configuration for connections to coordinators in the roster. Each handshake uses
@@ -175,7 +175,7 @@ func (c *Client) TLS(cred *seal.Credential) *tls.Config {
 		c.reachability.handshakes.Add(1)
 		verifier := seal.ClientTLS(nil, c.id.Trusted(), c.now, "h2", c.id.Roster.Check)
 		if err := verifier.VerifyConnection(cs); err != nil {
-			return c.id.Clock.Blame(err)
+			return c.id.Clock.ExplainError(err)
 		}
 		if c.id.Roots != nil {
 			c.id.Roots.Learn(cs.PeerCertificates, c.now())

@@ -21,9 +21,9 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 	for name, call := range map[string]func(t *testing.T, p *testFederation, c *Client,
 		halt *fedtest.Halt) error{
 		"outcome": func(t *testing.T, p *testFederation, c *Client, halt *fedtest.Halt) error {
-			c.line.noteRoundTrip(0) // as at an earlier call
+			c.path.recordRoundTrip(0) // as at an earlier call
 			halt.Stopped.Store(true)
-			return c.AskOutcome(t.Context(), &choirv1.RoundKey{Job: "job"}, [32]byte{1}, wantReceipt)
+			return c.GetOutcome(t.Context(), &choirv1.RoundKey{Job: "job"}, [32]byte{1}, wantReceipt)
 		},
 		"blob": func(t *testing.T, p *testFederation, c *Client, halt *fedtest.Halt) error {
 			got, err := c.Fetch(t.Context(), &Download{ID: id[:]})
@@ -66,7 +66,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 					if err != nil {
 						return err
 					}
-					return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c2",
+					return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c2",
 						fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 				}
 				c := p.client("c1", "c2")
@@ -75,7 +75,7 @@ func TestSilentCoordinatorIsLeft(t *testing.T) {
 				if err := call(t, p, c, halt); err != nil {
 					t.Fatal(err)
 				}
-				if took := time.Since(start); took < quiet || took > 2*time.Second {
+				if took := time.Since(start); took < quietTimeout || took > 2*time.Second {
 					t.Errorf("it took %v", took)
 				}
 			})
@@ -90,11 +90,11 @@ func TestSlowIsNotSilent(t *testing.T) {
 		p, body := newTestFederation(t, "test"), bytes.Repeat([]byte("x"), 10)
 		id, calls := blob.ID(body), 0
 		p.Coordinator("c1", &fedtest.Service{
-			OnEnded: func(*choirv1.MembershipRequest) bool { time.Sleep(2 * AnswerTimeout); return false },
+			OnEnded: func(*choirv1.MembershipRequest) bool { time.Sleep(2 * ResponseTimeout); return false },
 			OnBlob: func(_ *choirv1.BlobRequest, stream choirv1.Nodes_GetBlobServer) error {
 				calls++
 				for i := range body {
-					time.Sleep(quiet + AnswerTimeout/2)
+					time.Sleep(quietTimeout + ResponseTimeout/2)
 					if err := stream.Send(&choirv1.BlobChunk{Data: body[i : i+1], Total: 10}); err != nil {
 						return err
 					}
@@ -107,6 +107,6 @@ func TestSlowIsNotSilent(t *testing.T) {
 			calls != 1 {
 			t.Errorf("%q after %d calls, %v", got, calls, err)
 		}
-		time.Sleep(2 * AnswerTimeout) // the last question is answered
+		time.Sleep(2 * ResponseTimeout) // the last question is answered
 	})
 }

@@ -35,10 +35,10 @@ func (c *Client) Poll(
 			c.OnPollFailure.Recover(ctx)
 		}
 		if all {
-			c.handleNoAnswer(ctx, err)
+			c.handleUnreachable(ctx, err)
 		}
 	}
-	err = c.try(ctx, &c.polls, func(ctx context.Context, l *link) (err error) {
+	err = c.retry(ctx, &c.polls, func(ctx context.Context, l *link) (err error) {
 		req.WaitMs, req.Report, req.Condition = wait, report, condition
 		reply, err = c.pollAt(ctx, l, req)
 		return err
@@ -46,8 +46,8 @@ func (c *Client) Poll(
 	return reply, err
 }
 
-// carried is a part of a poll as a connection has carried it last.
-type carried struct {
+// lastSent is a part of a poll as a connection has carried it last.
+type lastSent struct {
 	link    *link
 	dial    int64
 	message proto.Message
@@ -57,12 +57,12 @@ type carried struct {
 // An unchanged report is repeated after a while. An older poll may have reached the coordinator
 // after it, over a connection that the node has given up. A condition is larger, and less urgent.
 const (
-	reportAgain    = 3 * time.Minute
-	conditionAgain = time.Hour
+	reportResendInterval    = 3 * time.Minute
+	conditionResendInterval = time.Hour
 )
 
 // has reports whether a link's connection has carried a message within a time.
-func (c carried) has(l *link, m proto.Message, within time.Duration) bool {
+func (c lastSent) has(l *link, m proto.Message, within time.Duration) bool {
 	return c.link == l && c.dial == l.dials.Load() && proto.Equal(c.message, m) &&
 		time.Since(c.at) < within
 }
@@ -71,67 +71,67 @@ func (c carried) has(l *link, m proto.Message, within time.Duration) bool {
 func (c *Client) pollAt(
 	ctx context.Context, l *link, req *choirv1.PollRequest,
 ) (reply *choirv1.PollReply, err error) {
-	attended, sent := EagerTime-time.Since(c.worked), c.reported
+	probeFor, sent := EagerTime-time.Since(c.lastTaskEnd), c.reported
 	if c.reachability.isUnreachable() || c.lastCallFailed(l.address) {
 		req.WaitMs = 0
 	}
 	if req.WaitMs == 0 || req.Working != nil {
-		attended = always
+		probeFor = forever
 	}
-	if sent.has(l, req.Report, reportAgain) {
+	if sent.has(l, req.Report, reportResendInterval) {
 		req.Report = nil
 	}
-	if c.conditionSent.has(l, req.Condition, conditionAgain) {
+	if c.conditionSent.has(l, req.Condition, conditionResendInterval) {
 		req.Condition = nil
 	} else if req.Condition != nil { // the call may fail after it has arrived
-		c.conditionSent = carried{}
+		c.conditionSent = lastSent{}
 	}
-	roundTrip, _ := c.line.state()
-	c.polled, c.reported, req.RoundTripMs = l.address, carried{}, uint32(roundTrip.Milliseconds())
-	c.askForLess(req)
+	roundTrip, _ := c.path.state()
+	c.polled, c.reported, req.RoundTripMs = l.address, lastSent{}, uint32(roundTrip.Milliseconds())
+	c.requestCompactTask(req)
 	within := time.Duration(req.WaitMs)*time.Millisecond + CallTimeout
-	err = l.call(ctx, within, attended, func(ctx context.Context, _ *watchdog) error {
+	err = l.call(ctx, within, probeFor, func(ctx context.Context, _ *watchdog) error {
 		reply, err = l.Poll(ctx, req)
 		return err
 	})
 	if err == nil && reply.Task != nil {
-		err = c.noteTask(reply)
+		err = c.completeTask(reply)
 	}
 	if err != nil {
 		if ctx.Err() == nil { // an enclosure cannot resume
-			c.line.forgetDownloads()
+			c.path.resetDownloads()
 		}
 		return nil, err
 	}
 	c.reported = sent
 	if req.Report != nil {
-		c.reported = carried{l, l.dials.Load(), req.Report, time.Now()}
+		c.reported = lastSent{l, l.dials.Load(), req.Report, time.Now()}
 	}
 	if req.Condition != nil {
-		c.conditionSent = carried{l, l.dials.Load(), req.Condition, time.Now()}
+		c.conditionSent = lastSent{l, l.dials.Load(), req.Condition, time.Now()}
 	}
-	c.line.noteBusy(time.Duration(reply.BusyMs) * time.Millisecond)
-	c.reachability.noteAnswer()
+	c.path.recordBusy(time.Duration(reply.BusyMs) * time.Millisecond)
+	c.reachability.recordSuccess()
 	return reply, nil
 }
 
-// askForLess tells a poll what its task need not bring, and what it may enclose. An idle node says
+// requestCompactTask tells a poll what its task need not bring, and what it may enclose. An idle node says
 // nothing of that: it would cost each poll, and the line may have changed.
-func (c *Client) askForLess(req *choirv1.PollRequest) {
+func (c *Client) requestCompactTask(req *choirv1.PollRequest) {
 	req.Parts, req.Models, req.EncloseBytes = nil, nil, 0
 	switch {
 	case c.plainPolls || req.Working != nil && !req.Onward:
-	case req.Onward || time.Since(c.worked) < EagerTime:
-		c.known.tell(req)
-		req.EncloseBytes = c.line.enclosable()
+	case req.Onward || time.Since(c.lastTaskEnd) < EagerTime:
+		c.tasks.addToPoll(req)
+		req.EncloseBytes = c.path.maxInlineBytes()
 	default:
-		c.line.forgetDownloads()
+		c.path.resetDownloads()
 	}
 }
 
-// PollsOnward reports whether the poll for the next task should leave with the present one's
+// PipelinesPolls reports whether the poll for the next task should leave with the present one's
 // update. Only the polling goroutine may call it.
-func (c *Client) PollsOnward() bool { return c.takesOnward && c.IsFar() }
+func (c *Client) PipelinesPolls() bool { return c.supportsPipelining && c.IsHighLatency() }
 
 // GoodbyeTimeout is how long a stopping node waits for one coordinator. It tries two.
 const GoodbyeTimeout = 250 * time.Millisecond
@@ -155,21 +155,21 @@ func (c *Client) Goodbye(ctx context.Context, req *choirv1.PollRequest) {
 func (c *Client) lastPoll(ctx context.Context, address string, req *choirv1.PollRequest) error {
 	ctx, cancel := context.WithTimeout(ctx, GoodbyeTimeout)
 	defer cancel()
-	l, err := c.to(address)
+	l, err := c.linkTo(address)
 	if err == nil {
 		_, err = l.Poll(ctx, req)
 	}
 	return err
 }
 
-// NoteTaskEnd records that a task has ended now, so that the next may come at any moment. Only the
+// RecordTaskEnd records that a task has ended now, so that the next may come at any moment. Only the
 // polling goroutine may call it.
-func (c *Client) NoteTaskEnd() { c.worked = time.Now() }
+func (c *Client) RecordTaskEnd() { c.lastTaskEnd = time.Now() }
 
-// StartOver closes all connections, which were verified by another roster or time. It also ends the
+// Reset closes all connections, which were verified by another roster or time. It also ends the
 // pauses after calls that may have failed for that reason. Only the polling goroutine may call it.
-func (c *Client) StartOver() {
-	c.hangUpAll()
-	c.reachability.askAgain()
+func (c *Client) Reset() {
+	c.disconnectAll()
+	c.reachability.resetBackoff()
 	c.polls.since = time.Time{}
 }

@@ -15,7 +15,7 @@ func TestAnUnchangedReportIsRepeatedNowAndThen(t *testing.T) {
 		p, polls := newTestFederation(t, "test"), &fedtest.PollRecorder{}
 		p.Coordinator("c1", polls.Service())
 		c, reports := p.client("c1"), 0
-		for end := time.Now().Add(2*reportAgain + time.Minute); time.Now().Before(end); {
+		for end := time.Now().Add(2*reportResendInterval + time.Minute); time.Now().Before(end); {
 			fedtest.Must(c.Poll(t.Context(),
 				&choirv1.PollRequest{WaitMs: 20_000, Report: &choirv1.NodeReport{Version: "4"}}))
 			if polls.Last().Report != nil {
@@ -33,7 +33,7 @@ func TestAConditionIsSentWhenItChangesAndHourly(t *testing.T) {
 		p, polls := newTestFederation(t, "test"), &fedtest.PollRecorder{}
 		p.Coordinator("c1", polls.Service())
 		c, sent, start := p.client("c1"), 0, time.Now()
-		for time.Since(start) < conditionAgain+30*time.Minute {
+		for time.Since(start) < conditionResendInterval+30*time.Minute {
 			fedtest.Must(c.Poll(t.Context(), &choirv1.PollRequest{WaitMs: 30_000,
 				Condition: &choirv1.Condition{DiskLow: time.Since(start) > 10*time.Minute}}))
 			if polls.Last().Condition != nil {

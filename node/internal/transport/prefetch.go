@@ -17,27 +17,27 @@ import (
 // Prefetch is a part of a blob on its way to the disk, one chunk at a time. Fetch finds it there,
 // verifies it, and fetches whatever is missing or wrong.
 type Prefetch struct {
-	ID   []byte
-	Disk partial.Dir
-	Size int // of the blob; 0 if it is unknown
-	Most int // without Size: a larger blob is left to Fetch
-	Has  int // bytes that are on the disk
-	Omit int // bytes at the end that are not needed
+	ID      []byte
+	Disk    partial.Dir
+	Size    int // of the blob; 0 if it is unknown
+	MaxSize int // without Size: a larger blob is left to Fetch
+	Written int // bytes that are on the disk
+	Omit    int // bytes at the end that are not needed
 	// hears of each chunk, and with the first of the bytes to come; may be nil
-	Progress func(more, ofMore int)
+	Progress func(more, total int)
 
-	route  route
-	giveUp *time.Timer
+	route   route
+	timeout *time.Timer
 }
 
 // Prefetch writes a blob to the disk. It ends early, without an error, if the disk keeps nothing.
 func (c *Client) Prefetch(ctx context.Context, p *Prefetch) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p.giveUp = time.AfterFunc(FetchTimeout, cancel)
-	defer p.giveUp.Stop()
-	err := c.try(ctx, &p.route, func(ctx context.Context, l *link) error {
-		return l.call(ctx, stallTimeout, always, p.receive)
+	p.timeout = time.AfterFunc(FetchTimeout, cancel)
+	defer p.timeout.Stop()
+	err := c.retry(ctx, &p.route, func(ctx context.Context, l *link) error {
+		return l.call(ctx, stallTimeout, forever, p.receive)
 	})
 	if err != nil {
 		return fmt.Errorf("fetch blob %x: %w", p.ID, err)
@@ -46,22 +46,22 @@ func (c *Client) Prefetch(ctx context.Context, p *Prefetch) error {
 }
 
 // IsDone reports whether the disk has all that is needed.
-func (p *Prefetch) IsDone() bool { return p.Size > 0 && p.Has+p.Omit >= p.Size }
+func (p *Prefetch) IsDone() bool { return p.Size > 0 && p.Written+p.Omit >= p.Size }
 
 func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 	stream, err := w.link.GetBlob(ctx,
-		&choirv1.BlobRequest{Id: p.ID, Offset: uint64(p.Has), Omit: uint64(p.Omit)})
+		&choirv1.BlobRequest{Id: p.ID, Offset: uint64(p.Written), Omit: uint64(p.Omit)})
 	if err != nil {
 		return err
 	}
-	for first, most := true, p.Has; !p.IsDone(); first = false {
+	for first, most := true, p.Written; !p.IsDone(); first = false {
 		m, err := stream.Recv()
-		ofMore := 0
+		total := 0
 		if err == nil && p.Size == 0 {
-			if m.Total > uint64(p.Most) || m.Offset >= m.Total {
+			if m.Total > uint64(p.MaxSize) || m.Offset >= m.Total {
 				return nil
 			}
-			p.Size, ofMore = int(m.Total), int(m.Total-m.Offset)
+			p.Size, total = int(m.Total), int(m.Total-m.Offset)
 		}
 		switch {
 		case status.Code(err) == codes.OutOfRange:
@@ -71,17 +71,17 @@ func (p *Prefetch) receive(ctx context.Context, w *watchdog) error {
 		case len(m.Data) == 0 || first && m.Total != uint64(p.Size):
 			return errors.New("the coordinator sent another blob than requested")
 		case first && m.Offset == 0: // older coordinators ignore the offset
-			p.Has = 0
+			p.Written = 0
 		}
-		if !p.Disk.Write(hex.EncodeToString(p.ID), p.Has, m.Data) {
+		if !p.Disk.Write(hex.EncodeToString(p.ID), p.Written, m.Data) {
 			return nil
 		}
 		if p.Progress != nil {
-			p.Progress(len(m.Data), ofMore)
+			p.Progress(len(m.Data), total)
 		}
-		if p.Has += len(m.Data); p.Has > most {
+		if p.Written += len(m.Data); p.Written > most {
 			p.route.advanced = true
-			p.giveUp.Reset(FetchTimeout)
+			p.timeout.Reset(FetchTimeout)
 		}
 		w.expect(stallTimeout, "the coordinator stopped sending")
 	}

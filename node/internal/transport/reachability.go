@@ -15,10 +15,10 @@ import (
 
 const (
 	// first pause until a node without an answer from coordinators asks again whether it was revoked
-	MembershipAgain = 30 * time.Second
+	MembershipRetry = 30 * time.Second
 	// for the first question, which must not hold the node up while coordinators elect a leader
-	membershipTimeout = time.Second
-	ExcludedAgain     = time.Minute // least pause between polls of a revoked or stranded node
+	membershipTimeout    = time.Second
+	ExcludedPollInterval = time.Minute // least pause between polls of a revoked or stranded node
 )
 
 // reachability says whether coordinators answer the node's polls.
@@ -29,50 +29,50 @@ type reachability struct {
 	answered bool       // one did, and since then not all of them failed
 	// the reason from the coordinators: the node was revoked, or its enrolment is lost
 	excluded error
-	why      error // last error when no coordinator answered
-	asked    Pace
+	lastErr  error // last error when no coordinator answered
+	backoff  Backoff
 }
 
-func (c *reachability) noteAnswer() {
+func (c *reachability) recordSuccess() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.answered, c.excluded, c.why, c.asked = true, nil, nil, Pace{}
+	c.answered, c.excluded, c.lastErr, c.backoff = true, nil, nil, Backoff{}
 }
 
-// noteNoAnswer records that all coordinators failed. It returns how long to ask now whether the
+// recordFailure records that all coordinators failed. It returns how long to ask now whether the
 // node is still a member; 0 means not at all.
-func (c *reachability) noteNoAnswer(why error) time.Duration {
+func (c *reachability) recordFailure(why error) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.answered, c.why = false, why
+	c.answered, c.lastErr = false, why
 	switch {
-	case errors.Is(c.excluded, errRevoked) || !c.asked.IsDue():
+	case errors.Is(c.excluded, errRevoked) || !c.backoff.IsDue():
 		return 0
-	case c.asked.wait == 0:
+	case c.backoff.wait == 0:
 		return membershipTimeout
 	}
 	return CallTimeout
 }
 
-func (c *reachability) noteAsked(reached bool) {
+func (c *reachability) recordInquiry(reached bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.asked.Postpone(MembershipAgain, reached)
+	c.backoff.Postpone(MembershipRetry, reached)
 }
 
 // hasFailed reports whether the last poll failed at all coordinators.
 func (c *reachability) hasFailed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.why != nil
+	return c.lastErr != nil
 }
 
-// askAgain makes the node ask at once whether it is a member, should it be refused, because the
+// resetBackoff makes the node ask at once whether it is a member, should it be refused, because the
 // coordinators changed.
-func (c *reachability) askAgain() {
+func (c *reachability) resetBackoff() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.asked = Pace{}
+	c.backoff = Backoff{}
 }
 
 func (c *reachability) isUnreachable() bool {
@@ -92,9 +92,9 @@ var errRevoked = fmt.Errorf("the federation has revoked this node for good; to t
 	"again, enrol under another name, with an empty directory and a new token: %w",
 	seal.ErrRevoked)
 
-// ErrForgotten says what to do if the node enrolled after the backup from which the federation was
+// ErrEnrolmentLost says what to do if the node enrolled after the backup from which the federation was
 // restored.
-var ErrForgotten = errors.New("the federation was restored from a backup that does not " +
+var ErrEnrolmentLost = errors.New("the federation was restored from a backup that does not " +
 	"have this node; give it a new token with --join-file; it keeps its data")
 
 // check explains why the node cannot reach its federation. It returns nil if it can.
@@ -106,21 +106,21 @@ func (c *reachability) check() error {
 		return nil
 	case c.excluded != nil:
 		return c.excluded
-	case c.why == nil:
+	case c.lastErr == nil:
 		return errors.New("no coordinator has answered yet")
 	}
 	return fmt.Errorf("no coordinator answers: %w; if all were replaced, "+
-		"start this node with --join-file and a new token", c.why)
+		"start this node with --join-file and a new token", c.lastErr)
 }
 
-// handleNoAnswer records that a poll failed at all coordinators, and asks whether the node is a
+// handleUnreachable records that a poll failed at all coordinators, and asks whether the node is a
 // member, because a failed handshake does not tell. A revoked or stranded node waits before it
 // polls again, because each try costs a handshake with each coordinator.
-func (c *Client) handleNoAnswer(ctx context.Context, why error) {
-	if timeout := c.reachability.noteNoAnswer(why); timeout > 0 {
+func (c *Client) handleUnreachable(ctx context.Context, why error) {
+	if timeout := c.reachability.recordFailure(why); timeout > 0 {
 		handshakes := c.reachability.handshakes.Load()
-		err := c.AskExclusion(ctx, timeout)
-		c.reachability.noteAsked(c.reachability.handshakes.Load() > handshakes)
+		err := c.CheckExclusion(ctx, timeout)
+		c.reachability.recordInquiry(c.reachability.handshakes.Load() > handshakes)
 		if err != nil {
 			c.reachability.exclude(err)
 			c.log.Error("this node can no longer take part", "error", err)
@@ -131,15 +131,15 @@ func (c *Client) handleNoAnswer(ctx context.Context, why error) {
 		c.OnPollFailure.Revoked()
 	}
 	if revoked || c.OnPollFailure.IsStranded != nil && c.OnPollFailure.IsStranded() {
-		_ = pause.For(ctx, ExcludedAgain) // ctx also ends the caller
+		_ = pause.For(ctx, ExcludedPollInterval) // ctx also ends the caller
 	}
 }
 
-// AskExclusion asks all coordinators at once, without a certificate, why they refuse
+// CheckExclusion asks all coordinators at once, without a certificate, why they refuse
 // the node. It returns nil if none gives a reason. One answer is enough, because a revocation in
 // the log is permanent.
-func (c *Client) AskExclusion(ctx context.Context, timeout time.Duration) (why error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Patience(timeout))
+func (c *Client) CheckExclusion(ctx context.Context, timeout time.Duration) (why error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout(timeout))
 	defer cancel()
 	chain := c.Certificate()
 	req := &choirv1.MembershipRequest{Chain: chain,
@@ -149,12 +149,12 @@ func (c *Client) AskExclusion(ctx context.Context, timeout time.Duration) (why e
 		return reply
 	}
 	for reply := range InquireAll(ctx, c.Addresses(), ask) {
-		c.id.Clock.Compare(reply.GetTimeMs())
+		c.id.Clock.CheckSkew(reply.GetTimeMs())
 		switch {
 		case reply.GetEnded():
 			return errRevoked
 		case reply.GetLost():
-			why = ErrForgotten
+			why = ErrEnrolmentLost
 		}
 	}
 	return why

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	FirstBackoff = 50 * time.Millisecond
-	LastBackoff  = 2 * time.Second // in the first moments of an outage
+	MinBackoff        = 50 * time.Millisecond
+	MaxInitialBackoff = 2 * time.Second // in the first moments of an outage
 	// Later the node waits an eighth of the outage so far. That ends at outageBackoff, unless the
 	// failed calls cost traffic, as refused handshakes do.
 	outageBackoff  = 30 * time.Second
@@ -35,30 +35,30 @@ type route struct {
 // errGoBack says that the line works, so that a route's first address deserves another try.
 var errGoBack = errors.New("another coordinator has a part of the upload")
 
-// try calls f for one coordinator after the other until it succeeds, fails for good, or ctx ends.
+// retry calls f for one coordinator after the other until it succeeds, fails for good, or ctx ends.
 // After each round over all coordinators it pauses, longer each time that nothing has advanced. A
 // call that is interrupted and made again on the same route goes on with these pauses.
-func (c *Client) try(ctx context.Context, r *route, f func(context.Context, *link) error) error {
+func (c *Client) retry(ctx context.Context, r *route, f func(context.Context, *link) error) error {
 	for {
-		before := c.line.bytes.Load()
-		err := c.once(ctx, r, f)
+		before := c.path.bytes.Load()
+		err := c.tryEach(ctx, r, f)
 		if err == nil {
 			r.since = time.Time{}
 		}
-		if err == nil || ctx.Err() != nil || IsFinal(err) {
+		if err == nil || ctx.Err() != nil || IsPermanent(err) {
 			return err
 		}
 		if r.since.IsZero() { // warn once, not as long as the network is down
 			c.log.Warn("all coordinators failed; trying again", "error", err)
 		}
 		if r.since.IsZero() || r.advanced {
-			r.since, r.wait, r.advanced = time.Now(), FirstBackoff, false
+			r.since, r.wait, r.advanced = time.Now(), MinBackoff, false
 		}
 		if pause.For(ctx, c.Jitter(r.wait)) != nil {
 			return err
 		}
-		cost := time.Duration(c.line.bytes.Load()-before) * backoffPerByte
-		r.wait = min(2*r.wait, max(LastBackoff, time.Since(r.since)/8), max(outageBackoff, cost),
+		cost := time.Duration(c.path.bytes.Load()-before) * backoffPerByte
+		r.wait = min(2*r.wait, max(MaxInitialBackoff, time.Since(r.since)/8), max(outageBackoff, cost),
 			refusedBackoff)
 	}
 }
@@ -70,22 +70,22 @@ func (c *Client) Jitter(d time.Duration) time.Duration {
 	return d/2 + time.Duration(draw%uint64(d+1))
 }
 
-// once calls f for each coordinator until it succeeds, fails for good, or ctx ends. It returns the
+// tryEach calls f for each coordinator until it succeeds, fails for good, or ctx ends. It returns the
 // last error.
-func (c *Client) once(ctx context.Context, r *route, f func(context.Context, *link) error) error {
+func (c *Client) tryEach(ctx context.Context, r *route, f func(context.Context, *link) error) error {
 	tried := map[string]bool{}
 	for address := c.next(r, tried); ; {
-		err := c.at(ctx, address, r, f)
-		if err == nil || ctx.Err() != nil || IsFinal(err) {
+		err := c.callAt(ctx, address, r, f)
+		if err == nil || ctx.Err() != nil || IsPermanent(err) {
 			return err
 		}
 		c.log.Debug("call to a coordinator failed", "address", address, "error", err)
 		if errors.Is(err, errGoBack) {
 			delete(tried, r.first)
-			c.hangUpIfSilent(r.first)
+			c.disconnectIfSilent(r.first)
 		} else {
 			tried[address] = true
-			c.noteFailure(address)
+			c.recordFailure(address)
 		}
 		address = c.next(r, tried)
 		if r.failed != nil {
@@ -106,45 +106,45 @@ func (c *Client) next(r *route, tried map[string]bool) string {
 	return append(left, "")[0]
 }
 
-// at calls f for one coordinator. It calls again if that says to wait, and if the connection was
+// callAt calls f for one coordinator. It calls again if that says to wait, and if the connection was
 // cut, which says more about the line than about the coordinator.
-func (c *Client) at(
+func (c *Client) callAt(
 	ctx context.Context, address string, r *route, f func(context.Context, *link) error,
 ) error {
 	for first := true; ; first = false {
-		l, err := c.to(address)
+		l, err := c.linkTo(address)
 		if err != nil {
 			return err
 		}
-		cuts, earlier := l.cuts.Load(), r.advanced
+		cuts, earlier := l.drops.Load(), r.advanced
 		r.advanced = false
 		err = f(ctx, l)
-		cut := l.cuts.Load() > cuts && !l.isDead() && (first || r.advanced)
+		cut := l.drops.Load() > cuts && !l.isDead() && (first || r.advanced)
 		r.advanced = r.advanced || earlier
 		if err == nil {
-			c.line.deaths.Store(0)
-			c.noteSuccess(address)
+			c.path.deadConns.Store(0)
+			c.recordSuccess(address)
 			return nil
 		}
 		wait := min(rpc.WaitOf(err), outageBackoff)
-		if wait == 0 && !cut || IsFinal(err) || ctx.Err() != nil ||
+		if wait == 0 && !cut || IsPermanent(err) || ctx.Err() != nil ||
 			pause.For(ctx, c.Jitter(wait)) != nil {
 			return err
 		}
 	}
 }
 
-// finalError is an error that no other coordinator can avoid.
-type finalError struct{ err error }
+// permanentError is an error that no other coordinator can avoid.
+type permanentError struct{ err error }
 
-func (e *finalError) Error() string { return e.err.Error() }
-func (e *finalError) Unwrap() error { return e.err }
+func (e *permanentError) Error() string { return e.err.Error() }
+func (e *permanentError) Unwrap() error { return e.err }
 
-// Final marks an error as one that no other try can avoid.
-func Final(err error) error { return &finalError{err} }
+// Permanent marks an error as one that no other try can avoid.
+func Permanent(err error) error { return &permanentError{err} }
 
-// IsFinal reports whether another try is pointless.
-func IsFinal(err error) bool {
-	var final *finalError
+// IsPermanent reports whether another try is pointless.
+func IsPermanent(err error) bool {
+	var final *permanentError
 	return errors.As(err, &final)
 }

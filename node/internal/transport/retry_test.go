@@ -31,7 +31,7 @@ func TestBusyCoordinatorIsWaitedFor(t *testing.T) {
 				time.Sleep(3 * time.Second)
 				_ = stream.Send(&choirv1.UploadReply{Body: &choirv1.UploadReply_Wait{Wait: true}})
 			}
-			return stream.Send(fedtest.AnswerWith(fedtest.SignedReceipt(cred, "c1",
+			return stream.Send(fedtest.OutcomeReply(fedtest.SignedReceipt(cred, "c1",
 				fedtest.ReceiptFor(fedtest.Header("node-01"), [32]byte(h.Update)))))
 		}
 		c := p.client("c1", "c2")
@@ -53,14 +53,14 @@ func TestRetriesBackOffWithJitter(t *testing.T) {
 			c, began := New(p.Identity(fmt.Sprint("n", i), "c1"), p.options()), time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			var tries []time.Duration
-			_ = c.try(ctx, &route{}, func(context.Context, *link) error {
+			_ = c.retry(ctx, &route{}, func(context.Context, *link) error {
 				tries = append(tries, time.Since(began))
 				return status.Error(codes.Unavailable, "away")
 			})
 			cancel()
 			c.Close()
 			last[tries[10]] = true
-			if tries[1] > 2*FirstBackoff || len(tries) < 100 || len(tries) > 200 {
+			if tries[1] > 2*MinBackoff || len(tries) < 100 || len(tries) > 200 {
 				t.Errorf("%d tries in an hour, the second after %v", len(tries), tries[1])
 			}
 		}

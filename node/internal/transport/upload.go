@@ -41,14 +41,14 @@ type Upload struct {
 	route    route
 	began    time.Time
 	sent     bool              // some coordinator may have a part
-	most     map[string]uint64 // by address: bytes that it has acknowledged
+	acked    map[string]uint64 // by address: bytes that it has acknowledged
 	saved    string            // the holder on disk; empty: the envelope is not there
 	wentBack bool              // since the last progress
 }
 
 // Seal makes the envelope, or takes the one that an earlier process began to send.
 func (u *Upload) Seal(payload []byte, key ed25519.PrivateKey) (err error) {
-	u.began, u.most = time.Now(), map[string]uint64{}
+	u.began, u.acked = time.Now(), map[string]uint64{}
 	if saved := u.Disk.Read(holderFile); saved != nil {
 		u.Update, u.envelope = seal.UpdateDigest(payload), u.Disk.Read(envelopeFile)
 		u.digest = sha256.Sum256(u.envelope)
@@ -72,10 +72,10 @@ func (u *Upload) acknowledged(address string, bytes uint64) {
 		return
 	}
 	u.route.first, u.wentBack = address, false
-	if bytes > u.most[address] {
-		u.most[address], u.route.advanced = bytes, true
+	if bytes > u.acked[address] {
+		u.acked[address], u.route.advanced = bytes, true
 	}
-	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < keepAfter {
+	if u.saved == address || size-bytes < tlsRecord || time.Since(u.began) < persistAfter {
 		return
 	}
 	if u.saved == "" {
@@ -87,17 +87,17 @@ func (u *Upload) acknowledged(address string, bytes uint64) {
 
 // send sends the rest of the envelope to one coordinator, and returns the outcome.
 func (u *Upload) send(ctx context.Context, l *link) (out *choirv1.Outcome, err error) {
-	err = l.call(ctx, AckTimeout, always, func(ctx context.Context, w *watchdog) error {
+	err = l.call(ctx, AckTimeout, forever, func(ctx context.Context, w *watchdog) error {
 		stream, err := l.Upload(ctx)
 		if err != nil {
 			return err
 		}
 		s := &uploadStream{Upload: u, stream: stream, watchdog: w, size: uint64(len(u.envelope)),
-			window: l.client.line.takeWindow(), signer: l.signer.Load()}
+			window: l.client.path.takeWindow(), signer: l.signer.Load()}
 		out, err = s.run()
 		if r := out.GetReceipt(); r != nil {
 			l.signer.Store(s.signer.complete(r))
-			l.client.line.leaveWindow(&s.window)
+			l.client.path.saveWindow(&s.window)
 		}
 		return err
 	})
@@ -176,7 +176,7 @@ func (s *uploadStream) advance(arrived uint64) error {
 	}
 	l := s.watchdog.link
 	if arrived > s.arrived {
-		s.window.acknowledged(arrived-s.arrived, &l.client.line)
+		s.window.acknowledged(arrived-s.arrived, &l.client.path)
 		s.arrived = arrived
 		s.acknowledged(l.address, arrived)
 		s.expect()

@@ -13,30 +13,30 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// always is a time of attention that never ends.
-const always = time.Duration(math.MaxInt64)
+// forever is a time of attention that never ends.
+const forever = time.Duration(math.MaxInt64)
 
 // watchdog ends a call when its coordinator falls silent, or when the call makes no progress.
 type watchdog struct {
 	link     *link
 	began    time.Time
-	attended time.Duration // how long from the beginning it probes a quiet coordinator
+	probeFor time.Duration // how long from the beginning it probes a quiet coordinator
 
 	mu       sync.Mutex    // guards the fields below
 	since    time.Time     // of the last progress
-	within   time.Duration // for the next, on a fast line
+	timeout  time.Duration // for the next, on a fast line
 	received int64         // by the link until then
 	stalled  string        // what to say if none comes
 }
 
 // call makes a call under a watchdog. The call must end, or tell its progress, within a time.
 func (l *link) call(
-	ctx context.Context, within, attended time.Duration, f func(context.Context, *watchdog) error,
+	ctx context.Context, within, probeFor time.Duration, f func(context.Context, *watchdog) error,
 ) error {
-	w := &watchdog{link: l, began: time.Now(), attended: attended}
+	w := &watchdog{link: l, began: time.Now(), probeFor: probeFor}
 	w.expect(within, "the coordinator does not answer")
 	if l.client.ignoreSilence {
-		w.attended = 0
+		w.probeFor = 0
 	}
 	watched, cancel := context.WithCancelCause(ctx)
 	var wg sync.WaitGroup
@@ -57,7 +57,7 @@ func (l *link) call(
 func (w *watchdog) expect(within time.Duration, stalled string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.since, w.within, w.stalled, w.received = time.Now(), within, stalled, w.link.received.Load()
+	w.since, w.timeout, w.stalled, w.received = time.Now(), within, stalled, w.link.received.Load()
 }
 
 // run returns why the call must end, or nil when it has ended.
@@ -83,22 +83,22 @@ func (w *watchdog) run(ctx context.Context) error {
 // checkSilence probes a quiet coordinator. It reports whether that is silent, and when to look
 // again.
 func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
-	line, age := &w.link.client.line, time.Since(w.began)
-	if age >= w.attended {
-		return always, false
+	line, age := &w.link.client.path, time.Since(w.began)
+	if age >= w.probeFor {
+		return forever, false
 	}
 	all, probed, probing := w.link.silence()
 	if !probing {
-		if left := line.quiet() - min(all, age); left > 0 {
-			return min(left, quiet), false // the line may prove faster meanwhile
+		if left := line.quietTimeout() - min(all, age); left > 0 {
+			return min(left, quietTimeout), false // the line may prove faster meanwhile
 		}
 		w.link.probe()
 		probed = 0
 	}
-	if left := line.answerTimeout() - probed; left > 0 {
-		return min(left, quiet), false
+	if left := line.responseTimeout() - probed; left > 0 {
+		return min(left, quietTimeout), false
 	}
-	return quiet, true
+	return quietTimeout, true
 }
 
 // checkProgress returns the time that is left for the next progress. More data than handshakes and
@@ -106,7 +106,7 @@ func (w *watchdog) checkSilence() (next time.Duration, silent bool) {
 func (w *watchdog) checkProgress() (left time.Duration, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	limit, waited := w.link.client.Patience(w.within), time.Since(w.since)
+	limit, waited := w.link.client.Timeout(w.timeout), time.Since(w.since)
 	if waited < limit {
 		return limit - waited, nil
 	}
@@ -116,7 +116,7 @@ func (w *watchdog) checkProgress() (left time.Duration, err error) {
 		return limit, nil
 	}
 	if silent, _, _ := w.link.silence(); silent >= CallTimeout {
-		w.link.bury(CallTimeout)
+		w.link.closeDead(CallTimeout)
 	}
 	return 0, status.Error(codes.DeadlineExceeded, w.stalled)
 }

@@ -3,15 +3,15 @@ package transport
 import "time"
 
 const (
-	firstWindow = 8 << 10 // bytes; a second at 64 kbit/s
-	lastWindow  = 1 << 20 // what a coordinator lets a stream have under way
-	leastChunk  = 4 << 10
-	queueTime   = 200 * time.Millisecond // that an upload may add to the line's round trip
+	initialWindow = 8 << 10 // bytes; a second at 64 kbit/s
+	maxWindow     = 1 << 20 // what a coordinator lets a stream have under way
+	minChunk      = 4 << 10
+	queueTime     = 200 * time.Millisecond // that an upload may add to the line's round trip
 
 	// An upload begins with the window of the one before, within these bounds. The line may have
 	// become slower since, and then has that much in its queue.
-	mostInherited = 56 << 10
-	inheritWithin = time.Minute
+	maxInherited    = 56 << 10
+	maxInheritedAge = time.Minute
 )
 
 // window bounds the unacknowledged bytes of an upload by what the line has carried lately. So it
@@ -27,21 +27,21 @@ type window struct {
 }
 
 // takeWindow returns the window for an upload. If that fails, the next inherits nothing.
-func (l *line) takeWindow() (w window) {
+func (l *netPath) takeWindow() (w window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.carriedAt) < inheritWithin {
-		w.inherited = l.carried
+	if time.Since(l.lastWindowAt) < maxInheritedAge {
+		w.inherited = l.lastWindow
 	}
-	l.carried = 0
+	l.lastWindow = 0
 	return w
 }
 
-// leaveWindow keeps the window of an upload that has arrived.
-func (l *line) leaveWindow(w *window) {
+// saveWindow keeps the window of an upload that has arrived.
+func (l *netPath) saveWindow(w *window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.carried, l.carriedAt = min(max(w.bytes, w.inherited), mostInherited), time.Now()
+	l.lastWindow, l.lastWindowAt = min(max(w.bytes, w.inherited), maxInherited), time.Now()
 }
 
 type ack struct {
@@ -54,22 +54,22 @@ func (w *window) size() (window, chunk uint64) {
 	if w.began.IsZero() {
 		w.began = time.Now()
 	}
-	window = min(firstWindow+max(w.bytes, w.inherited), lastWindow)
-	return window, max(window/8, leastChunk)
+	window = min(initialWindow+max(w.bytes, w.inherited), maxWindow)
+	return window, max(window/8, minChunk)
 }
 
 // acknowledged records that more bytes have arrived, and tells the line what that shows of it.
-func (w *window) acknowledged(bytes uint64, l *line) {
+func (w *window) acknowledged(bytes uint64, l *netPath) {
 	now := time.Now()
 	if w.all == 0 {
 		w.roundTrip = now.Sub(w.began)
-		l.noteRoundTrip(w.roundTrip)
+		l.recordRoundTrip(w.roundTrip)
 	}
 	w.recent, w.bytes, w.all = append(w.recent, ack{now, bytes}), w.bytes+bytes, w.all+bytes
 	for now.Sub(w.recent[0].at) > 3*w.roundTrip/2+queueTime {
 		w.recent, w.bytes, w.inherited = w.recent[1:], w.bytes-w.recent[0].bytes, 0
 	}
-	if w.all >= firstWindow {
-		l.noteUpload(w.all, now.Sub(w.began)-w.roundTrip)
+	if w.all >= initialWindow {
+		l.recordUpload(w.all, now.Sub(w.began)-w.roundTrip)
 	}
 }

@@ -12,10 +12,10 @@ import (
 )
 
 var (
-	errBehind     = errors.New("the coordinator's log is shorter than one that this node has seen")
-	errFork       = errors.New("the coordinator's log does not extend the one that this node has seen")
-	errOffHistory = errors.New("its head is of another history than this node has seen")
-	errNoProofs   = errors.New("the coordinator gives no consistency proofs, which the federation " +
+	errBehind       = errors.New("the coordinator's log is shorter than one that this node has seen")
+	errFork         = errors.New("the coordinator's log does not extend the one that this node has seen")
+	errOtherHistory = errors.New("its head is of another history than this node has seen")
+	errNoProofs     = errors.New("the coordinator gives no consistency proofs, which the federation " +
 		"owes since protocol 3; upgrade it")
 )
 
@@ -32,13 +32,13 @@ func (v *view) restore() uint64 { return audit.RestoreBefore(v.Newest.Roster.Ver
 
 // advance makes a head the newest.
 func (v *view) advance(k audit.KeptHead) {
-	if !same(v.Newest.Head, k.Head) {
+	if !sameHead(v.Newest.Head, k.Head) {
 		v.Newest, v.Root = k, seal.Fingerprint(v.w.Roots().Present().Raw)
 	}
 }
 
-// takeUnproved takes a head from coordinators that may be too old to prove anything.
-func (v *view) takeUnproved(k audit.KeptHead) error {
+// acceptUnproved takes a head from coordinators that may be too old to prove anything.
+func (v *view) acceptUnproved(k audit.KeptHead) error {
 	if v.Proves || len(v.Fork) > 0 {
 		return errNoProofs
 	}
@@ -48,8 +48,8 @@ func (v *view) takeUnproved(k audit.KeptHead) error {
 	return nil
 }
 
-// take advances to the head in a reply. That head must also extend the offered one, if any.
-func (v *view) take(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
+// accept advances to the head in a reply. That head must also extend the offered one, if any.
+func (v *view) accept(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) error {
 	h, err := audit.DecodeHead(reply.Head)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (v *view) take(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) erro
 	}
 	v.Proves = v.Proves || protocol.ConsistencyProofs.In(reply.Protocol)
 	if !v.isEmpty() {
-		if err := v.follow(next, reply); err != nil {
+		if err := v.checkSuccessor(next, reply); err != nil {
 			return err
 		}
 	}
@@ -70,19 +70,19 @@ func (v *view) take(reply *choirv1.ProveHeadReply, offered *audit.KeptHead) erro
 	}
 	err = extends(h, offered.Head, reply)
 	if errors.Is(err, errFork) {
-		v.fork(next, *offered)
-		return errOffHistory
+		v.recordFork(next, *offered)
+		return errOtherHistory
 	}
 	return err
 }
 
-// follow checks that a head may come after the newest.
-func (v *view) follow(next audit.KeptHead, reply *choirv1.ProveHeadReply) error {
+// checkSuccessor checks that a head may come after the newest.
+func (v *view) checkSuccessor(next audit.KeptHead, reply *choirv1.ProveHeadReply) error {
 	err := extends(next.Head, v.Newest.Head, reply)
-	r := v.excuse(next, reply)
+	r := v.justifyingRestore(next, reply)
 	if r == nil {
 		if errors.Is(err, errFork) {
-			v.fork(v.Newest, next)
+			v.recordFork(v.Newest, next)
 		}
 		return err
 	}
@@ -96,17 +96,17 @@ func (v *view) follow(next audit.KeptHead, reply *choirv1.ProveHeadReply) error 
 	return nil
 }
 
-// fork keeps the first evidence of a fork.
-func (v *view) fork(known, other audit.KeptHead) {
+// recordFork keeps the first evidence of a fork.
+func (v *view) recordFork(known, other audit.KeptHead) {
 	if len(v.Fork) == 0 {
 		v.Fork = []audit.KeptHead{known, other}
 	}
 }
 
-// excuse returns the restore in a reply if it lets the log start over: the root signed it, it lies
+// justifyingRestore returns the restore in a reply if it lets the log start over: the root signed it, it lies
 // between the newest head and the next, and the next one continues its backup. A roster's version
 // alone would not do, since coordinators choose it.
-func (v *view) excuse(next audit.KeptHead, reply *choirv1.ProveHeadReply) *audit.Restored {
+func (v *view) justifyingRestore(next audit.KeptHead, reply *choirv1.ProveHeadReply) *audit.Restored {
 	record, _ := audit.Decode(reply.Restored) // most replies have none
 	r, ok := record.(*audit.Restored)
 	if !ok || r.Number <= v.restore() || r.Number > audit.RestoreBefore(next.Roster.Version) ||

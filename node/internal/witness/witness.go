@@ -32,9 +32,9 @@ import (
 // others, and holds no secret.
 const File = "heads"
 
-// askEvery is the least time between two requests for a newer head. Each costs about 1 kB and one
+// refreshInterval is the least time between two requests for a newer head. Each costs about 1 kB and one
 // write.
-const askEvery = 10 * time.Minute
+const refreshInterval = 10 * time.Minute
 
 // Witness follows the heads of the log. Fill in the exported fields, then call Open and Run. It is
 // safe for concurrent use.
@@ -43,9 +43,9 @@ type Witness struct {
 	Now    func() time.Time
 	Roots  func() seal.Lineage
 	Roster func() (r audit.Roster, ok bool)
-	// Ask calls one coordinator after the other until take accepts. The reply is nil if a
+	// ProveHead calls one coordinator after the other until take accepts. The reply is nil if a
 	// coordinator does not know the call.
-	Ask func(ctx context.Context, req *choirv1.ProveHeadRequest,
+	ProveHead func(ctx context.Context, req *choirv1.ProveHeadRequest,
 		take func(*choirv1.ProveHeadReply) error) error
 
 	// IsRevoked reports whether the coordinators have revoked the node. Only Verify calls it.
@@ -53,16 +53,16 @@ type Witness struct {
 	// Distrust returns the damage that makes Verify refuse a record, or nil. It may be nil itself.
 	Distrust func(audit.Record) *refusal.Error
 
-	file sealedfile.Mirrored
-	lost error                           // neither copy of the file is sound; set by Open
-	kept atomic.Pointer[audit.KeptHeads] // nil before the first head; the value does not change
-	turn chan struct{}                   // full while somebody may replace kept
-	news chan []byte                     // buffers the head in a poll's reply
+	file      sealedfile.Mirrored
+	lost      error                           // neither copy of the file is sound; set by Open
+	kept      atomic.Pointer[audit.KeptHeads] // nil before the first head; the value does not change
+	sem       chan struct{}                   // full while somebody may replace kept
+	announced chan []byte                     // buffers the head in a poll's reply
 }
 
 // Open reads the heads that the node has kept.
 func (w *Witness) Open(dir string) error {
-	w.turn, w.news = make(chan struct{}, 1), make(chan []byte, 1)
+	w.sem, w.announced = make(chan struct{}, 1), make(chan []byte, 1)
 	w.file = sealedfile.Mirrored{Dir: dir, Name: File, Check: func(file []byte) error {
 		_, err := audit.DecodeKeptHeads(file)
 		return err
@@ -131,26 +131,26 @@ func (w *Witness) Fork() string {
 // Admit returns nil if a head, such as the one in a proof, is signed by a majority and belongs to
 // the history that the node knows. modern says that the proof's record exists only since protocol
 // 3, so that its coordinators cannot be too old to give proofs.
-func (w *Witness) Admit(ctx context.Context, h audit.Head, modern bool) error {
+func (w *Witness) Admit(ctx context.Context, h audit.Head, requireProof bool) error {
 	offered, err := w.verify(h)
 	if err != nil {
 		return err
 	}
-	return w.step(ctx, func(v *view) error {
-		v.Proves = v.Proves || modern
-		if v.isEmpty() || same(v.Newest.Head, h) {
+	return w.update(ctx, func(v *view) error {
+		v.Proves = v.Proves || requireProof
+		if v.isEmpty() || sameHead(v.Newest.Head, h) {
 			v.advance(offered)
 			return nil
 		}
 		req := &choirv1.ProveHeadRequest{Sizes: []uint64{v.Newest.Head.Size, h.Size},
 			Restore: v.restore()}
 		var verdict error // what no other coordinator can change
-		err := w.ask(ctx, req, func(reply *choirv1.ProveHeadReply) error {
+		err := w.proveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply == nil {
-				return v.takeUnproved(offered)
+				return v.acceptUnproved(offered)
 			}
-			err := v.take(reply, &offered)
-			if errors.Is(err, errOffHistory) {
+			err := v.accept(reply, &offered)
+			if errors.Is(err, errOtherHistory) {
 				verdict, err = err, nil
 			}
 			return err
@@ -159,21 +159,21 @@ func (w *Witness) Admit(ctx context.Context, h audit.Head, modern bool) error {
 	})
 }
 
-// Hear takes the head in the reply to a poll. One coordinator signed it, so it only prompts the
+// Notify takes the head in the reply to a poll. One coordinator signed it, so it only prompts the
 // node to ask.
-func (w *Witness) Hear(head []byte) {
+func (w *Witness) Notify(head []byte) {
 	select {
-	case <-w.news:
+	case <-w.announced:
 	default:
 	}
 	select {
-	case w.news <- head:
+	case w.announced <- head:
 	default:
 	}
 }
 
 // Run asks for a newer head when polls tell of one, until ctx ends. It asks at most once in
-// askEvery, and at once after a restore.
+// refreshInterval, and at once after a restore.
 func (w *Witness) Run(ctx context.Context) {
 	var (
 		settled audit.Head // the last news that needs no further request
@@ -181,16 +181,16 @@ func (w *Witness) Run(ctx context.Context) {
 		restore uint64 // at that time
 	)
 	for {
-		var news []byte
+		var announced []byte
 		select {
 		case <-ctx.Done():
 			return
-		case news = <-w.news:
+		case announced = <-w.announced:
 		}
-		h, err := audit.DecodeHead(news)
+		h, err := audit.DecodeHead(announced)
 		roster, ok := w.Roster()
 		present := audit.RestoreBefore(roster.Version)
-		if err != nil || !ok || same(h, settled) || time.Since(asked) < askEvery && present == restore {
+		if err != nil || !ok || sameHead(h, settled) || time.Since(asked) < refreshInterval && present == restore {
 			continue
 		}
 		asked, restore = time.Now(), present
@@ -204,15 +204,15 @@ func (w *Witness) Run(ctx context.Context) {
 
 // refresh takes the newest head of one coordinator.
 func (w *Witness) refresh(ctx context.Context) error {
-	return w.step(ctx, func(v *view) error {
+	return w.update(ctx, func(v *view) error {
 		req := &choirv1.ProveHeadRequest{Newest: true, Restore: v.restore()}
 		if !v.isEmpty() {
 			req.Sizes = []uint64{v.Newest.Head.Size}
 		}
 		var verdict error // no reason to call others, or to avoid this coordinator
-		err := w.Ask(ctx, req, func(reply *choirv1.ProveHeadReply) error {
+		err := w.ProveHead(ctx, req, func(reply *choirv1.ProveHeadReply) error {
 			if reply != nil {
-				verdict = v.take(reply, nil)
+				verdict = v.accept(reply, nil)
 			}
 			if errors.Is(verdict, errBehind) {
 				return nil
@@ -226,11 +226,11 @@ func (w *Witness) refresh(ctx context.Context) error {
 	})
 }
 
-// step lets f change the kept heads, and saves them if it did, whatever it returns.
-func (w *Witness) step(ctx context.Context, f func(*view) error) error {
+// update lets f change the kept heads, and saves them if it did, whatever it returns.
+func (w *Witness) update(ctx context.Context, f func(*view) error) error {
 	select {
-	case w.turn <- struct{}{}:
-		defer func() { <-w.turn }()
+	case w.sem <- struct{}{}:
+		defer func() { <-w.sem }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -268,4 +268,4 @@ func (w *Witness) verify(h audit.Head) (audit.KeptHead, error) {
 	return k, k.Verify(w.Roots().Present())
 }
 
-func same(a, b audit.Head) bool { return a.Size == b.Size && a.Root == b.Root }
+func sameHead(a, b audit.Head) bool { return a.Size == b.Size && a.Root == b.Root }

@@ -62,7 +62,7 @@ func (r *rig) certify(name string) audit.Coordinator {
 }
 
 func (r *rig) restart() {
-	r.Witness = &Witness{Log: slog.New(slog.DiscardHandler), Now: time.Now, Ask: r.ask,
+	r.Witness = &Witness{Log: slog.New(slog.DiscardHandler), Now: time.Now, ProveHead: r.ask,
 		Roots:  func() seal.Lineage { return seal.LineageFrom(r.root.Certificate()) },
 		Roster: func() (audit.Roster, bool) { return r.roster, true }}
 	if err := r.Open(r.dir); err != nil {
@@ -171,13 +171,13 @@ func TestHeadsMustExtendEachOther(t *testing.T) {
 
 func TestForksOfEveryLength(t *testing.T) {
 	t.Parallel()
-	for history, want := range map[string]error{"aX": errOffHistory, "abX": errOffHistory,
-		"abXd": errOffHistory, "abcX": errOffHistory, "abXdef": errBehind} {
+	for history, want := range map[string]error{"aX": errOtherHistory, "abX": errOtherHistory,
+		"abXd": errOtherHistory, "abcX": errOtherHistory, "abXdef": errBehind} {
 		r := newRig(t)
 		r.admit(r.tell("abc"), nil, 3, false)
 		other := r.tell(history)
 		r.tell("abcde") // the proof comes from an honest majority
-		r.admit(other, want, 5, want == errOffHistory)
+		r.admit(other, want, 5, want == errOtherHistory)
 	}
 	r := newRig(t)
 	r.admit(r.tell("abc"), nil, 3, false)
@@ -281,7 +281,7 @@ func TestPollsCostLittle(t *testing.T) {
 				if grows {
 					r.log = r.log.Append([]byte("b"))
 				}
-				r.Hear(audit.Head{Size: r.log.Size(), Root: r.log.Root()}.Encode())
+				r.Notify(audit.Head{Size: r.log.Size(), Root: r.log.Root()}.Encode())
 				synctest.Wait()
 				time.Sleep(30 * time.Second)
 			}

@@ -45,7 +45,7 @@ func declineFor(key *choirv1.RoundKey, why error) *choirv1.Decline {
 		if fault, ok := errors.AsType[*secagg.Fault](why); ok {
 			d.BadBox = uint32(fault.Member) + 1
 		}
-	} else if used, ok := errors.AsType[*masking.UsedError](why); ok {
+	} else if used, ok := errors.AsType[*masking.RepeatedSumError](why); ok {
 		public, d.Used = reasons.New(reasons.MaskingRefused, used), true
 	} else if errors.Is(why, masking.ErrDamaged) {
 		public = reasons.New(reasons.MaskingRefused, masking.ErrDamaged)

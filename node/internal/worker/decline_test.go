@@ -42,7 +42,7 @@ func TestGoodbyeDeclinesNothingDone(t *testing.T) {
 		if err := w.Outbox.Spool.Put(fedtest.PayloadAt(1, "node-01")); err != nil {
 			t.Fatal(err)
 		}
-		w.Outbox.Unanswered = true
+		w.Outbox.HasUnacked = true
 		w.Do(ctx, p.StatisticsTask(p.Certify("coordinator", "c1"), "c1"), nil)
 		if len(got) != 1 || len(w.declined) > 0 {
 			t.Errorf("%d updates counted, declined %v", len(got), w.declined)

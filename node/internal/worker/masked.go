@@ -38,7 +38,7 @@ func (w *Worker) maskedPayload(
 		return payload, nil
 	}
 	_, running := w.Sessions.Find(t.Key)
-	switch queued, sent := w.Sessions.Upload() == t.Task, w.Outbox.Journal.Has(t.Key); {
+	switch queued, sent := w.Sessions.NextUpload() == t.Task, w.Outbox.Journal.Has(t.Key); {
 	case queued && sent, !queued && running: // it has its answer, or is still to come
 		return nil, nil
 	case t.Grouped || sent:
@@ -75,7 +75,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	}
 	return w.Trainer.Work(ctx, t, func(u *fedavg.Update, _ updatecodec.Encoding) error {
 		if work.Grouping == 0 && t.Kind == choirv1.RoundKind_ROUND_KIND_TRAIN &&
-			w.Trainer.Records.Measured(t.Job.Name, t.Model) {
+			w.Trainer.Records.HasEvaluated(t.Job.Name, t.Model) {
 			clear(u.Evaluations) // after a void round the same numbers would enter a second sum
 			work.Withheld = true
 		}
@@ -85,7 +85,7 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 			return err
 		}
 		if work.Grouping > 0 {
-			w.forSets(t, u, &round, &work)
+			w.prepareForSets(t, u, &round, &work)
 		}
 		held, err := round.Hold(u, training.NodeSeed(t.Task, w.Trainer.Name))
 		if err != nil {
@@ -114,8 +114,8 @@ func (w *Worker) hold(ctx context.Context, t training.Task, h fedavg.Header) err
 	})
 }
 
-// forSets prepares an update of a job that sums its figures over fixed sets.
-func (w *Worker) forSets(t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work) {
+// prepareForSets prepares an update of a job that sums its figures over fixed sets.
+func (w *Worker) prepareForSets(t training.Task, u *fedavg.Update, r *updatecodec.Round, work *masking.Work) {
 	r.Apart = !t.Spec.Declared.WholeGroups(t.Kind, t.Key.Round)
 	if len(u.Evaluations) > 0 {
 		work.Validates = u.Evaluations[0].Examples > 0
@@ -126,7 +126,7 @@ func (w *Worker) forSets(t training.Task, u *fedavg.Update, r *updatecodec.Round
 
 // SessionEnded records how a session ended, and returns the decline that coordinators must hear.
 func (w *Worker) SessionEnded(key *choirv1.RoundKey, why error) *choirv1.Decline {
-	out, left := errors.AsType[*masking.LeftOut](why)
+	out, left := errors.AsType[*masking.ExcludedError](why)
 	switch {
 	case why == nil:
 		w.Outbox.SettleMasked(key, outbox.OutcomeCounted, "")
@@ -157,10 +157,10 @@ func (w *Worker) declineLost(keys ...*choirv1.RoundKey) {
 	}
 }
 
-// SettleDoubts declines the attempts in doubt once a poll has brought no task. A task of their own
+// DeclineUnconfirmed declines the attempts in doubt once a poll has brought no task. A task of their own
 // job settles them, too.
-func (w *Worker) SettleDoubts(t *choirv1.Task) {
-	w.inDoubt = slices.DeleteFunc(w.inDoubt, func(key *choirv1.RoundKey) bool {
+func (w *Worker) DeclineUnconfirmed(t *choirv1.Task) {
+	w.unconfirmed = slices.DeleteFunc(w.unconfirmed, func(key *choirv1.RoundKey) bool {
 		if t == nil {
 			w.declineLost(key)
 		}
@@ -168,9 +168,9 @@ func (w *Worker) SettleDoubts(t *choirv1.Task) {
 	})
 }
 
-// UploadMeanwhile sends masked updates while the node works on a task, until ctx ends. The rounds
+// UploadInBackground sends masked updates while the node works on a task, until ctx ends. The rounds
 // of other jobs then need not wait for that task. It reports whether it left answers to be fetched.
-func (w *Worker) UploadMeanwhile(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
+func (w *Worker) UploadInBackground(ctx context.Context, task *choirv1.RoundKey) (sent bool) {
 	for t := w.Sessions.AwaitUpload(ctx); t != nil; t = w.Sessions.AwaitUpload(ctx) {
 		if proto.Equal(t.Key, task) {
 			break // the task is about to end, and to interrupt its upload would cost a round trip

@@ -17,7 +17,7 @@ const MaxDeclined = 100
 // Progress is what the node is doing. The zero value is ready, and safe for concurrent use.
 type Progress struct {
 	mu          sync.Mutex // guards the fields below
-	doing       string
+	activity    string
 	stage       choirv1.Stage
 	computing   choirv1.Stage // the task's stage between transfers
 	done, total uint64        // bytes of the transfer
@@ -28,14 +28,14 @@ type Progress struct {
 func (p *Progress) begin(t training.Task) (end func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.doing = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
+	p.activity = fmt.Sprintf("round %d of job %s, attempt %d: %s", t.Key.GetRound(), t.Key.GetJob(),
 		t.Key.GetAttempt(), rpc.KindName(t.Kind))
 	p.computing = t.Spec.Stage()
 	p.stage, p.done, p.total, p.fetched = p.computing, 0, 0, 0
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.doing = ""
+		p.activity = ""
 	}
 }
 
@@ -46,8 +46,8 @@ func (p *Progress) decline(key *choirv1.RoundKey, now time.Time, why error) {
 	p.declined = append(p.declined[max(0, len(p.declined)-MaxDeclined+1):], d)
 }
 
-// in returns a function that records how far a transfer is.
-func (p *Progress) in(stage choirv1.Stage) func(done, total uint64) {
+// tracker returns a function that records how far a transfer is.
+func (p *Progress) tracker(stage choirv1.Stage) func(done, total uint64) {
 	return func(done, total uint64) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -57,7 +57,7 @@ func (p *Progress) in(stage choirv1.Stage) func(done, total uint64) {
 
 // Downloading records how far a download is.
 func (p *Progress) Downloading(done, total uint64) {
-	p.in(choirv1.Stage_STAGE_DOWNLOADING)(done, total)
+	p.tracker(choirv1.Stage_STAGE_DOWNLOADING)(done, total)
 }
 
 // Computing records that a transfer has ended.
@@ -87,7 +87,7 @@ func (p *Progress) Of(key *choirv1.RoundKey) *choirv1.Progress {
 func (p *Progress) Status() (doing string, declined []Declined) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if doing = p.doing; doing != "" && p.total > 0 {
+	if doing = p.activity; doing != "" && p.total > 0 {
 		verb := "downloaded"
 		if p.stage == choirv1.Stage_STAGE_UPLOADING {
 			verb = "uploaded"

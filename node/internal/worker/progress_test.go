@@ -15,7 +15,7 @@ func TestDownloadsOfATaskAddUp(t *testing.T) {
 	for range 2 {
 		p.begin(training.NewTask(&choirv1.Task{Job: &choirv1.JobSpec{}}))
 		for i := range uint64(3) {
-			tell := p.in(choirv1.Stage_STAGE_DOWNLOADING)
+			tell := p.tracker(choirv1.Stage_STAGE_DOWNLOADING)
 			tell(0, 0)
 			if p.Of(nil).Done != 100*i {
 				t.Errorf("download %d begins at %v", i, p.Of(nil))
@@ -23,7 +23,7 @@ func TestDownloadsOfATaskAddUp(t *testing.T) {
 			tell(100, 100)
 			p.Computing()
 		}
-		p.in(choirv1.Stage_STAGE_UPLOADING)(1, 5)
+		p.tracker(choirv1.Stage_STAGE_UPLOADING)(1, 5)
 		if p.Of(nil).Total != 5 {
 			t.Errorf("the upload is at %v", p.Of(nil))
 		}

@@ -23,7 +23,7 @@ func (w *Worker) SettleStrategyState(ended []*choirv1.RoundEnd) error {
 		payload, err := w.Outbox.Spool.Get(fedavg.Header{Job: k.Job, Round: k.Round, Attempt: k.Attempt})
 		switch {
 		case payload != nil || errors.Is(err, seal.ErrSealed): // Resume removes a damaged one
-			w.Outbox.Unanswered, err = true, nil
+			w.Outbox.HasUnacked, err = true, nil
 		case err != nil:
 			return err
 		case e.Closed:
@@ -45,7 +45,7 @@ func (w *Worker) awaitStrategyState(ctx context.Context, t *choirv1.Task) error 
 	if k == nil || proto.Equal(k, t.Key) {
 		return nil
 	}
-	if w.Outbox.Unanswered {
+	if w.Outbox.HasUnacked {
 		if err := w.Outbox.Resume(ctx); err != nil {
 			return err
 		}

@@ -100,7 +100,7 @@ func (r *stateTest) train(round uint64, attempt uint32) (fedavg.Header, []byte, 
 func (r *stateTest) receive(h fedavg.Header, payload []byte) {
 	r.t.Helper()
 	receipt := fedtest.ReceiptFor(h, seal.UpdateDigest(payload))
-	if err := r.Outbox.Record(h, payload, &outbox.Answer{Receipt: &receipt}); err != nil {
+	if err := r.Outbox.Record(h, payload, &outbox.Ack{Receipt: &receipt}); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -163,7 +163,7 @@ func TestStrategyStateIsCommittedAtTheClose(t *testing.T) {
 		t.Error("the memory changes nothing")
 	}
 	refusal := fedtest.RefusalFor(h, seal.UpdateDigest(payload))
-	if err := r.Outbox.Record(h, payload, &outbox.Answer{Refusal: &refusal}); err != nil {
+	if err := r.Outbox.Record(h, payload, &outbox.Ack{Refusal: &refusal}); err != nil {
 		t.Fatal(err)
 	}
 	if now, unsettled := r.kept(); now != memory || unsettled {
@@ -181,11 +181,11 @@ func TestNextUpdateWaitsForStrategyState(t *testing.T) {
 	r := newStateTest(t)
 	h, payload, _ := r.train(1, 1)
 	r.end(1, 1, true) // without a receipt
-	if memory, unsettled := r.kept(); memory != "" || !unsettled || !r.Outbox.Unanswered {
+	if memory, unsettled := r.kept(); memory != "" || !unsettled || !r.Outbox.HasUnacked {
 		t.Fatalf("without a receipt: memory of %d bytes, unsettled %v, asks %v", len(memory), unsettled,
-			r.Outbox.Unanswered)
+			r.Outbox.HasUnacked)
 	}
-	r.Outbox.Unanswered = false // nobody can be asked here
+	r.Outbox.HasUnacked = false // nobody can be asked here
 	_, err := r.payload(t.Context(), training.NewTask(&choirv1.Task{
 		Key: r.key(2, 1), Kind: choirv1.RoundKind_ROUND_KIND_TRAIN, Job: r.job, Seed: 42, Model: r.model,
 	}), fedavg.Header{Cluster: "test", Job: "job", Round: 2, Attempt: 1, Node: "node-01"})

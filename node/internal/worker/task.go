@@ -55,7 +55,7 @@ func (w *Worker) Do(
 			w.Observe.Done(t.Spec)
 		}
 	}
-	if err == nil && w.Outbox.Unanswered && !over {
+	if err == nil && w.Outbox.HasUnacked && !over {
 		err = w.Outbox.Resume(ctx)
 	}
 	if !t.Grouped { // otherwise it was counted when the node trained
@@ -99,8 +99,8 @@ func (w *Worker) perform(
 		return err
 	}
 	defer memory.Release(len(payload))
-	progress := w.Progress.in(choirv1.Stage_STAGE_UPLOADING)
-	if sending != nil && !t.Grouped && len(w.declined)+len(w.unfitJobs)+len(w.inDoubt) == 0 {
+	progress := w.Progress.tracker(choirv1.Stage_STAGE_UPLOADING)
+	if sending != nil && !t.Grouped && len(w.declined)+len(w.unfitJobs)+len(w.unconfirmed) == 0 {
 		left := &choirv1.PollRequest{}
 		w.AddToPoll(left)
 		progress(0, 0)
@@ -108,7 +108,7 @@ func (w *Worker) perform(
 	}
 	got, err := w.send(ctx, t, h, payload, to, progress)
 	if err != nil {
-		w.Outbox.Unanswered = true
+		w.Outbox.HasUnacked = true
 		if store.IsDiskFull(err) {
 			w.Decline(ctx, t, err)
 		}
@@ -127,7 +127,7 @@ func (w *Worker) perform(
 func (w *Worker) send(
 	ctx context.Context, t training.Task, h fedavg.Header, payload []byte, to []string,
 	progress func(done, total uint64),
-) (*outbox.Answer, error) {
+) (*outbox.Ack, error) {
 	declared := t.Spec.Declared
 	p := outbox.Protection{Noise: declared.Protection.Noise, Clip: t.Spec.Clip(),
 		Masked: declared.Masks.On, Question: t.Spec.Question()}
@@ -173,7 +173,7 @@ func (w *Worker) payload(ctx context.Context, t training.Task, h fedavg.Header) 
 
 // beforeWork is called before a task reads rows.
 func (w *Worker) beforeWork(ctx context.Context, t training.Task) error {
-	if why := w.Schedule.Rests(); why != "" {
+	if why := w.Schedule.PauseReason(); why != "" {
 		return refusal.New(why, reasons.Resting)
 	}
 	if err := w.awaitStrategyState(ctx, t.Task); err != nil {

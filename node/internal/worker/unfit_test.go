@@ -26,8 +26,8 @@ func TestValidationRowsAreGoodForEvaluations(t *testing.T) {
 		w.Decline(t.Context(), toyTask(p),
 			refusal.New("no examples", reasons.NoExamples))
 		got := ""
-		if _, told := w.checkUnfitJobs(); len(told) > 0 {
-			got = told[0].Reason
+		if _, reported := w.checkUnfitJobs(); len(reported) > 0 {
+			got = reported[0].Reason
 		}
 		if got != want {
 			t.Errorf("%s: %q, want %q", what, got, want)
@@ -52,10 +52,10 @@ func TestSchemaDifferenceIsReported(t *testing.T) {
 	nodetest.WantError(t, err,
 		"job job is for schema toy, which this node's data do not match: column colour lacks blue, which the job wants")
 	w.Decline(t.Context(), toyTask(p), err)
-	_, told := w.checkUnfitJobs()
+	_, reported := w.checkUnfitJobs()
 	want := "its data are of another schema: column colour lacks blue, which the job wants"
-	if len(told) != 1 || told[0].Reason != want || w.declined[0].Reason != want {
-		t.Errorf("told %v and %v, want %q", told, w.declined, want)
+	if len(reported) != 1 || reported[0].Reason != want || w.declined[0].Reason != want {
+		t.Errorf("told %v and %v, want %q", reported, w.declined, want)
 	}
 }
 
@@ -70,16 +70,16 @@ func TestAnUpdatedJobIsJudgedAnew(t *testing.T) {
 	task := toyTask(p).Task
 	task.Job.MinimumExamples, task.Terms = 100, []byte("old")
 	w.Do(t.Context(), task, nil)
-	if told := w.Unfit(); len(told) != 1 || string(told[0].Terms) != "old" {
-		t.Fatalf("before the update it tells %v", told)
+	if reported := w.Unfit(); len(reported) != 1 || string(reported[0].Terms) != "old" {
+		t.Fatalf("before the update it tells %v", reported)
 	}
 	task = toyTask(p).Task
 	task.Terms = []byte("new")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel() // no coordinator would take the update
 	w.Do(ended, task, nil)
-	if told := w.Unfit(); len(told) > 0 {
-		t.Errorf("after the update it tells %v", told)
+	if reported := w.Unfit(); len(reported) > 0 {
+		t.Errorf("after the update it tells %v", reported)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 // Worker does a node's tasks. Fill in the exported fields, then call Start.
 //
 // Its methods belong to the goroutine of a task while there is one, otherwise to the goroutine that
-// polls. Only SessionEnded and UploadMeanwhile may run beside them.
+// polls. Only SessionEnded and UploadInBackground may run beside them.
 type Worker struct {
 	Trainer  *training.Trainer
 	Fetcher  *blobs.Fetcher
@@ -36,14 +36,14 @@ type Worker struct {
 	Log      *slog.Logger
 	Now      func() time.Time
 	// ReportUnfit makes polls name the jobs that the node's data do not suit.
-	ReportUnfit bool
-	LastLines   LastLines
+	ReportUnfit  bool
+	ErrorSharing ErrorSharing
 
 	// Masked updates that had no answer at the start. No task comes for one that was accepted, yet
 	// its round waits for the node's shares. So the node declines them after a poll without a task.
-	inDoubt     []*choirv1.RoundKey
-	declined    []*choirv1.Decline // to send with the next poll
-	unfitJobs   []training.Needs   // at most MaxUnfit
+	unconfirmed []*choirv1.RoundKey
+	declined    []*choirv1.Decline      // to send with the next poll
+	unfitJobs   []training.Requirements // at most MaxUnfit
 	interrupted *choirv1.Progress
 }
 
@@ -60,16 +60,16 @@ func (w *Worker) Start(ctx context.Context) error {
 		return err
 	}
 	w.declineLost(w.Outbox.Journal.LatestMasked(outbox.OutcomeReceived)...)
-	w.inDoubt = w.Outbox.Journal.LatestMasked(outbox.OutcomePending)
+	w.unconfirmed = w.Outbox.Journal.LatestMasked(outbox.OutcomePending)
 	return nil
 }
 
-// AddToPoll adds what tasks have left to a poll. Call PollAnswered once a coordinator has heard it.
+// AddToPoll adds what tasks have left to a poll. Call AckPoll once a coordinator has heard it.
 func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
-	if len(w.inDoubt) > 0 {
+	if len(w.unconfirmed) > 0 {
 		req.WaitMs = 0
 	}
-	w.LastLines.release(w.declined, w.Now())
+	w.ErrorSharing.filter(w.declined, w.Now())
 	req.Declined = append(req.Declined, w.declined...)
 	state := w.Trainer.StrategyState
 	req.Uncertain = state.UnsettledKeys()
@@ -81,12 +81,12 @@ func (w *Worker) AddToPoll(req *choirv1.PollRequest) {
 	w.unfitJobs, req.Unfit = w.checkUnfitJobs()
 }
 
-// PollAnswered forgets the declines that AddToPoll has told.
-func (w *Worker) PollAnswered() { w.declined = nil }
+// AckPoll forgets the declines that AddToPoll has told.
+func (w *Worker) AckPoll() { w.declined = nil }
 
-// HasNews reports whether a round may be waiting for a decline or a masked update of this node.
-func (w *Worker) HasNews() bool {
-	return len(w.declined)+len(w.Sessions.Declines()) > 0 || w.Sessions.Upload() != nil
+// HasPending reports whether a round may be waiting for a decline or a masked update of this node.
+func (w *Worker) HasPending() bool {
+	return len(w.declined)+len(w.Sessions.Declines()) > 0 || w.Sessions.NextUpload() != nil
 }
 
 // Interrupted returns the task that the node's stop has interrupted, if its transfer can resume.

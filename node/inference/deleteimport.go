@@ -1,0 +1,58 @@
+package inference
+
+import (
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/model"
+	"choir.example/node/store"
+)
+
+// DeleteImport deletes an import from the store, and forgets the predictions by which feedback
+// could bring its rows back: all for the import of feedback, and otherwise those whose histories
+// came from the store.
+func (s *Server) DeleteImport(id string) (store.Import, error) {
+	if s.deps.Tables == nil {
+		return s.DeleteImportOf(s.deps.Store, id)
+	}
+	table, err := s.deps.Tables.Find("")
+	if err != nil {
+		return store.Import{}, err
+	}
+	return s.DeleteImportOf(table, id)
+}
+
+// DeleteImportOf is DeleteImport for one of several tables. Predictions for other tables stay.
+func (s *Server) DeleteImportOf(table *store.Store, id string) (store.Import, error) {
+	s.recent.erasing.Lock()
+	defer s.recent.erasing.Unlock()
+	before := table.Revision()
+	deleted, err := table.Delete(id)
+	if table.Revision() != before { // the rows may be gone despite an error
+		s.recent.erase(func(m *model.Model) bool {
+			if own, _ := s.deps.table(m.Schema); own != table {
+				return false
+			}
+			return err != nil || deleted.ID == store.FeedbackID || slices.ContainsFunc(m.Schema.Columns,
+				func(c schemas.Column) bool { return c.Kind == schemas.Sequence && c.Of != "" })
+		})
+	}
+	return deleted, err
+}
+
+// erase forgets the predictions of some models, and overwrites their inputs.
+func (m *recentPredictions) erase(of func(*model.Model) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for id, n := range m.byID {
+		r := m.ring[n%uint64(len(m.ring))]
+		if !of(m.models[r.model].model) {
+			continue
+		}
+		delete(m.byID, id)
+		if r.width > 0 {
+			clear(m.values(&r))
+			clear(m.rawInputsOf(&r))
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package inference
+
+import (
+	"encoding/hex"
+	"math"
+	"slices"
+	"time"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store"
+)
+
+// FindOwner adds an owner's remembered predictions to what the tables hold.
+func (s *Server) FindOwner(o *store.Owned) { s.recent.search(o, s.deps.Now(), false) }
+
+// Forget runs a change that hides or destroys rows. Predictions do not wait for it: they use the
+// histories from before, until those have been read again. When Forget returns, the server has
+// nothing of the rows in its histories, and remembers no prediction of the erased owner, who may be
+// nil. Only one call may run at a time.
+func (s *Server) Forget(erased *store.Owned, change func() error) error {
+	var all []*histories
+	for _, m := range s.models() {
+		if m.histories != nil {
+			m.histories.allowStale.Store(true)
+			all = append(all, m.histories)
+		}
+	}
+	err := change()
+	for _, h := range all {
+		_ = h.read() // requests try again, and report the error
+		h.allowStale.Store(false)
+	}
+	if erased != nil {
+		s.recent.erasing.Lock()
+		defer s.recent.erasing.Unlock()
+		s.recent.search(erased, s.deps.Now(), true)
+	}
+	return err
+}
+
+// searchBatchSize is the number of predictions that search looks at while new ones wait.
+const searchBatchSize = 512
+
+// search adds an owner's predictions to o. With erase it forgets them, and overwrites their inputs.
+// Rows without an owner that go with them still count until their time is up, or the count would
+// tell that the node had the owner.
+func (m *recentPredictions) search(o *store.Owned, now time.Time, erase bool) {
+	tests := map[modelRef]func(id func() string, at time.Time, row schemas.Row) bool{}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.evict(now)
+	for n, end := m.first, m.next; n < end; n++ {
+		if n%searchBatchSize == 0 {
+			m.mu.Unlock()
+			m.mu.Lock()
+		}
+		r := &m.ring[n%uint64(len(m.ring))]
+		if n < m.first { // it was dropped while others had the lock
+			continue
+		}
+		if !o.Nobody {
+			o.OwnerlessPredictions += int(r.orphans)
+		} else if erase {
+			r.orphans = 0
+		}
+		if at, has := m.byID[r.id]; !has || at != n || r.width == 0 {
+			continue
+		}
+		k, values := m.models[r.model], m.values(r)
+		schema := k.model.Schema
+		k.refs = 0
+		if k.extended != nil { // it knows owners that the release does not
+			schema, values = k.extended, values[r.count*r.width:]
+		}
+		if tests[k] == nil {
+			tests[k] = o.InPredictions(k.model.Name, schema)
+		}
+		found, id := false, func() string { return hex.EncodeToString(r.id[:]) }
+		before := o.OwnerlessPredictions
+		for row := range slices.Chunk(values, len(values)/int(r.count)) {
+			found = tests[k](id, time.Unix(0, r.at), row) || found
+		}
+		if found && erase {
+			r.orphans = uint16(min(o.OwnerlessPredictions-before, math.MaxUint16))
+			r.erased = true
+			delete(m.byID, r.id)
+			clear(m.values(r))
+			clear(m.rawInputsOf(r))
+		}
+	}
+}
+
+// rowsWithoutTime reports for each row whether it lacks the time that its schema has a column for.
+func rowsWithoutTime(schema *schemas.Schema, rows []schemas.Row) []bool {
+	lacks := make([]bool, len(rows))
+	for _, c := range schema.Columns {
+		if c.Kind == schemas.Time {
+			at, _ := schema.Place(c.Name)
+			for i, row := range rows {
+				lacks[i] = math.IsNaN(row[at])
+			}
+		}
+	}
+	return lacks
+}
+
+// hasZonelessTime reports whether inputs, which readRows has read into space, have a time as a text that
+// names no zone.
+func hasZonelessTime(schema *schemas.Schema, in inputs, space *scratch) bool {
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		if c.Kind != schemas.Time {
+			continue
+		}
+		k := slices.IndexFunc(in.tensors, func(t Tensor) bool { return t.Name == c.Name })
+		return k >= 0 && (slices.ContainsFunc(space.columns[k].Texts, schemas.Zoneless) ||
+			slices.ContainsFunc(space.columns[k].Mixed, func(v any) bool {
+				text, ok := v.(string)
+				return ok && schemas.Zoneless(text)
+			}))
+	}
+	return false
+}

@@ -1,0 +1,188 @@
+package inference
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+	"choir.example/internal/usererr"
+	"choir.example/model/data"
+	"choir.example/node/store"
+)
+
+// rowsImport is the name of the import that holds rows which came by HTTP.
+const rowsImport = "http"
+
+// ingestReply is the answer to rows.
+type ingestReply struct {
+	Table string `json:"table"`
+	store.Appended
+}
+
+// ingestErrorReply is the answer to rows of which none were stored.
+type ingestErrorReply struct {
+	ErrorReply
+	Line int    `json:"line,omitempty"` // of the first bad row, from 1
+	Hint string `json:"hint,omitempty"`
+}
+
+// handleRows handles POST /v2/tables/NAME/rows.
+func (s *Server) handleRows(w http.ResponseWriter, r *http.Request) {
+	if !s.token.authorizes(r) {
+		s.fail(w, r, newRequestError(failedToken, errToken))
+		return
+	}
+	taken := ingestReply{Table: r.PathValue("table")}
+	err := s.readBody(w, r, func(body []byte) error {
+		table, err := s.deps.tableByName(taken.Table)
+		if err != nil {
+			return err
+		}
+		src, err := sourceOf(r.URL.RawQuery, body)
+		if err == nil {
+			taken.Appended, err = s.addRows(r.Context(), table, body, src,
+				r.Header.Get("Idempotency-Key"))
+		}
+		return err
+	})
+	switch {
+	case err == nil:
+		Reply(w, http.StatusOK, taken)
+	case errors.As(err, new(*requestError)):
+		s.fail(w, r, err)
+	default:
+		writeIngestError(w, err)
+	}
+}
+
+// tableByName returns the table of a name.
+func (d *Deps) tableByName(name string) (*store.Store, error) {
+	if d.Tables == nil {
+		if d.Store == nil || d.Store.Schema() == nil || d.Store.Schema().Name != name {
+			return nil, usererr.WithKind(fmt.Errorf("there is no table %.40q", name), store.ErrNoTable)
+		}
+		return d.Store, nil
+	}
+	table, err := d.Tables.For(&schemas.Schema{Name: name})
+	if err != nil && !errors.Is(err, store.ErrNoTable) {
+		err = usererr.WithKind(err, store.ErrNotStored)
+	}
+	return table, err
+}
+
+// compressedMagics are the beginnings of gzip, xlsx and Parquet, which would unpack beyond MaxBody.
+var compressedMagics = []string{"\x1f\x8b", "PK\x03\x04", "PAR1"}
+
+// sourceOf returns how to read a body. The query has the flags of choir data import.
+func sourceOf(query string, body []byte) (src store.Source, err error) {
+	if slices.ContainsFunc(compressedMagics, func(p string) bool { return bytes.HasPrefix(body, []byte(p)) }) {
+		return src, errors.New("body: want JSON lines or CSV; gzip needs Content-Encoding, " +
+			"other files need choir data import")
+	}
+	var o data.Options
+	var asIs string
+	known := map[string]*string{"format": &o.Format, "separator": &o.Separator, "numbers": &o.Numbers,
+		"dates": &o.Dates, "zone": &o.Zone, "missing": &o.Missing, "positive": &o.Positive,
+		"encoding": &o.Encoding, "part": (*string)(&src.Part), "as_is": &asIs}
+	given, err := url.ParseQuery(query)
+	if err != nil {
+		return src, fmt.Errorf("query: %w; write ; as %%3B", err)
+	}
+	for name, values := range given {
+		if known[name] == nil || len(values) > 1 {
+			return src, fmt.Errorf("query: %.40q is unknown or repeated; there are %s", name,
+				strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+		*known[name] = values[0]
+	}
+	if len(o.Zone) == len(" 08:00") && o.Zone[0] == ' ' { // a query turns + into a blank
+		o.Zone = "+" + o.Zone[1:]
+	}
+	// JSON comes from an application, and not from the program that exports the files.
+	start := bytes.TrimLeft(body, "\ufeff \t\r\n")
+	src.Unrelated = bytes.HasPrefix(start, []byte("{")) || bytes.HasPrefix(start, []byte("["))
+	if o.AsIs = given.Has("as_is") && asIs != "false"; o.AsIs && asIs != "" && asIs != "true" {
+		return src, fmt.Errorf("query: as_is is %.40q, want true or false", asIs)
+	}
+	src.Name = rowsImport
+	if src.Format, src.CSV, err = o.How(); err != nil {
+		return src, fmt.Errorf("query: %w", err)
+	}
+	return src, nil
+}
+
+// addRows stores a batch, and changes the histories of the table's models likewise.
+func (s *Server) addRows(
+	ctx context.Context, table *store.Store, body []byte, src store.Source, token string,
+) (store.Appended, error) {
+	s.recent.erasing.RLock()
+	defer s.recent.erasing.RUnlock()
+	defer s.tableLockOf(table.Schema()).lockForWrite()()
+	if err := s.deps.checkKeyed(table.Schema()); err != nil {
+		return store.Appended{}, err
+	}
+	got, err := table.Append(ctx, bytes.NewReader(body), src, token)
+	own := got.Schema
+	if got.To > got.From {
+		for _, m := range s.models() {
+			m.histories.applyStored(table, own, store.Taken{Before: got.Before, After: got.After}, got.From)
+		}
+	}
+	return got, err
+}
+
+// ingestErrors say how errors about rows are answered. The first that matches counts.
+var ingestErrors = []struct {
+	err  error
+	code int
+	hint string
+}{
+	{store.ErrNoTable, http.StatusNotFound, "choir data schema FILE makes a table"},
+	{errNoKey, 0, noKeyHint},
+	{store.ErrTooManyRows, http.StatusRequestEntityTooLarge, "send smaller batches"},
+	{store.ErrTokenReused, http.StatusUnprocessableEntity, ""},
+	{store.ErrDiskFull, http.StatusServiceUnavailable,
+		"make room on the node, and send the batch again"},
+	{store.ErrNotStored, http.StatusServiceUnavailable,
+		"send the batch again later; choir node status names damage"},
+	{validate.ErrRejected, 0, "correct the batch; if it is right as it is, add ?as_is"},
+	{validate.ErrTotals, 0, "send the batch without that row; if it is no total, add ?as_is"},
+	{validate.ErrThousands, 0, "say how 1249.5 is written, such as ?numbers=1,249.5"},
+	{validate.ErrDecimalComma, 0, "add ?numbers=1249,5"},
+	{schemas.ErrDates, 0, "add ?dates=day-first or ?dates=month-first"},
+	{validate.ErrMissingWord, 0, "name the words for a missing value, such as ?missing=NA,NULL"},
+	{validate.ErrLabelWords, 0, "name the label's word for an unknown outcome, such as " +
+		"?missing=open, or its word for true, such as ?positive=ja"},
+	{validate.ErrEncoding, 0, "send UTF-8, or add ?encoding=windows-1252 or ?encoding=gbk"},
+	{validate.ErrUnknownColumn, 0, "if it is another name of a column, give that column aliases; " +
+		"otherwise list it under ignore in the schema"},
+	{schemas.ErrNewID, 0, "if the id is new, let the schema grow with choir data schema FILE"},
+	{store.ErrNotImported, 0,
+		"correct the batch, or let the schema grow with choir data schema FILE; CSV needs its header"},
+}
+
+func writeIngestError(w http.ResponseWriter, err error) {
+	errReply, code := ingestErrorReply{ErrorReply: NewErrorReply(err)}, 0
+	if bad, ok := errors.AsType[*validate.BadRow](err); ok {
+		errReply.BadRow, errReply.Line = true, bad.Line
+	}
+	for _, known := range ingestErrors {
+		if errors.Is(err, known.err) {
+			code, errReply.Hint = known.code, known.hint
+			break
+		}
+	}
+	if errReply.Strict {
+		errReply.Hint += "; with grow: true in its schema, a table takes such rows"
+	}
+	Reply(w, cmp.Or(code, http.StatusBadRequest), errReply)
+}

@@ -1,0 +1,151 @@
+package inference
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"choir.example/internal/predict/predictor"
+	"choir.example/model"
+)
+
+// Asked is a sample of the rows that a model was asked about lately.
+type Asked struct {
+	Requests int                // that the sample stands for
+	Rows     int                // in those
+	Last     time.Time          // of the newest request
+	Values   []float64          // of the wanted places, row after row
+	Odd      map[string]float64 // by column: the share of unknown values, or of those out of range
+}
+
+// Asked returns up to most of today's remembered rows of a release in use, evenly spaced. If there
+// are fewer than least requests, yesterday's count too. Days are those of UTC.
+func (s *Server) Asked(m *model.Model, places []int, least, most int) Asked {
+	r := s.models()[m.Name]
+	if r == nil || r.model != m {
+		return Asked{}
+	}
+	now := s.deps.Now()
+	since := now.UTC().Truncate(maxRecentAge)
+	a := s.recent.sample(r, now, since, places, most)
+	if a.Requests < least {
+		since = since.Add(-maxRecentAge)
+		a = s.recent.sample(r, now, since, places, most)
+	}
+	a.Odd = r.unseen.shares(since)
+	return a
+}
+
+// WasAsked reports whether a model has answered about columns since the last call.
+func (s *Server) WasAsked(name string) bool {
+	r := s.models()[name]
+	if r == nil {
+		return false
+	}
+	r.unseen.mu.Lock()
+	defer r.unseen.mu.Unlock()
+	asked := r.unseen.hasRequests
+	r.unseen.hasRequests = false
+	return asked
+}
+
+// sample takes the rows of all releases of a model that have the schema of one. A large request
+// gives only some of its rows, since they may all be about one customer.
+func (m *recentPredictions) sample(
+	r *release, now, since time.Time, places []int, most int,
+) (a Asked) {
+	m.mu.Lock()
+	m.evict(now)
+	models, from, to := slices.Clone(m.models), m.first, m.next
+	m.mu.Unlock()
+	sameSchema, digest := map[*model.Model]bool{r.outline: true}, r.model.Schema.Digest()
+	for _, k := range models {
+		if k.model != nil && k.model.Name == r.model.Name && !sameSchema[k.model] {
+			sameSchema[k.model] = k.model.Schema.Digest() == digest
+		}
+	}
+	each := func(do func(*predictionEntry)) {
+		m.visit(from, to, func(p *predictionEntry) {
+			if sameSchema[m.models[p.model].model] && p.width > 0 && !p.erased && p.at >= since.UnixNano() {
+				do(p)
+			}
+		})
+	}
+	each(func(p *predictionEntry) {
+		a.Requests, a.Rows, a.Last = a.Requests+1, a.Rows+int(p.count), time.Unix(0, p.at)
+	})
+	stride, seen := a.Requests/most+1, 0
+	each(func(p *predictionEntry) {
+		seen++
+		if seen%stride != 0 {
+			return
+		}
+		values, taken := m.values(p), min(int(p.count), max(most/a.Requests, 1))
+		for i := range taken {
+			row := values[i*int(p.count)/taken*int(p.width):]
+			for _, at := range places {
+				a.Values = append(a.Values, row[at])
+			}
+		}
+	})
+	return a
+}
+
+// visit calls do with the predictions from one number up to another that are still remembered. New
+// ones wait for only a few of them.
+func (m *recentPredictions) visit(from, to uint64, do func(*predictionEntry)) {
+	const step = 64
+	for ; from < to; from += step {
+		m.mu.Lock()
+		for n := max(from, m.first); n < min(from+step, to); n++ {
+			do(&m.ring[n%uint64(len(m.ring))])
+		}
+		m.mu.Unlock()
+	}
+}
+
+// unseenCounter counts the values that a model's releases have replaced, today and yesterday.
+type unseenCounter struct {
+	mu          sync.Mutex   // guards the fields below
+	hasRequests bool         // see WasAsked
+	days        [2]unseenDay // by the day's number modulo 2
+}
+
+type unseenDay struct {
+	number   int64
+	rows     int
+	byColumn map[string]int
+}
+
+func dayNumber(t time.Time) int64 { return max(t.Unix(), 0) / int64(maxRecentAge/time.Second) }
+
+// add takes a request of so many rows.
+func (o *unseenCounter) add(at time.Time, rows int, w *predictor.Warnings) {
+	number := dayNumber(at)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	d := &o.days[number%2]
+	if d.number != number || d.byColumn == nil {
+		*d = unseenDay{number: number, byColumn: map[string]int{}}
+	}
+	o.hasRequests, d.rows = true, d.rows+rows
+	w.Count(d.byColumn)
+}
+
+func (o *unseenCounter) shares(since time.Time) map[string]float64 {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	shares, rows := map[string]float64{}, 0
+	for _, d := range o.days {
+		if d.number >= dayNumber(since) {
+			rows += d.rows
+			for column, n := range d.byColumn {
+				shares[column] += float64(n)
+			}
+		}
+	}
+	for column := range shares {
+		shares[column] /= float64(rows)
+	}
+	return shares
+}

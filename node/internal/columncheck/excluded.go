@@ -1,0 +1,99 @@
+package columncheck
+
+import (
+	"math"
+	"reflect"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/eval/review"
+	"choir.example/node/store"
+)
+
+// exclusionCounter counts what a job's schema leaves out of a table's rows.
+type exclusionCounter struct {
+	review.ColumnCounts
+	terms      *schemas.Terms
+	mismatches []columnMismatch
+	converted  schemas.Row
+}
+
+// columnMismatch is a column of the job that the table has in another form, or lacks.
+type columnMismatch struct {
+	*review.ColumnCount
+	kind        schemas.Kind
+	required    bool // a row without it is left out
+	table, into span
+}
+
+// span is where a column's values are in a row.
+type span struct{ from, to int }
+
+func spanOf(s *schemas.Schema, column string) (p span) {
+	p.from, p.to = s.Place(column)
+	return p
+}
+
+func (p span) of(row schemas.Row) []float64 { return row[p.from:p.to] }
+
+func newExclusionCounter(table, job *schemas.Schema) *exclusionCounter {
+	l := &exclusionCounter{terms: schemas.NewTerms(table, job), converted: make(schemas.Row, job.Values())}
+	l.Columns = make([]review.ColumnCount, len(job.Columns))
+	for i, c := range job.Columns {
+		same := func(own schemas.Column) bool { return own.Name == c.Name && reflect.DeepEqual(own, c) }
+		if !slices.ContainsFunc(table.Columns, same) {
+			l.mismatches = append(l.mismatches, columnMismatch{&l.Columns[i], c.Kind,
+				c.Required || c.Name == job.Label, spanOf(table, c.Name), spanOf(job, c.Name)})
+		}
+	}
+	return l
+}
+
+// add takes a row of the table. A row that is left out counts only for the columns that cause it.
+func (l *exclusionCounter) add(row schemas.Row) {
+	if len(l.mismatches) == 0 {
+		return
+	}
+	kept := l.terms.Into(l.converted, row)
+	if !kept {
+		l.LeftOutRows++
+	}
+	for _, d := range l.mismatches {
+		before, after := d.table.of(row), d.into.of(l.converted)
+		had, has := d.present(before), d.present(after)
+		switch {
+		case !kept && d.required && has == 0:
+			d.LeftOutRows++
+		case !kept:
+		case has < min(had, len(after)), d.kind == schemas.Numeric && has > 0 && before[0] != after[0]:
+			d.LeftOutValues++
+		}
+	}
+}
+
+// present counts the values that are neither missing nor unused places.
+func (d columnMismatch) present(values []float64) (n int) {
+	if d.kind == schemas.Text { // it is whole or missing, in whatever form
+		values = values[:min(len(values), 1)]
+	}
+	for _, x := range values {
+		if !math.IsNaN(x) && (x != 0 || d.kind != schemas.Sequence && d.kind != schemas.Text) {
+			n++
+		}
+	}
+	return n
+}
+
+// CountExcluded returns what a job's schema leaves out of the training and validation rows.
+func CountExcluded(rows *store.Snapshot, job *schemas.Schema) (*review.ColumnCounts, error) {
+	l := newExclusionCounter(rows.Schema(), job)
+	if len(l.mismatches) == 0 {
+		return &l.ColumnCounts, nil
+	}
+	return &l.ColumnCounts, rows.Scan(func(row schemas.Row, m *store.Meta) error {
+		if m.Part != store.Held {
+			l.add(row)
+		}
+		return nil
+	})
+}

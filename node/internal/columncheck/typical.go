@@ -1,0 +1,158 @@
+package columncheck
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// minValues is the number of values from which statistics say what is usual.
+const minValues = 30
+
+// typicalMagnitudes returns for each column of numbers the median size in the federation. A few rows in
+// another unit spoil a mean and a deviation, and must not decide it. own are the statistics of the
+// node's own part, and may be nil.
+func typicalMagnitudes(stats, own *schemas.Statistics, noised bool) map[string]validate.TypicalRange {
+	all, schema := map[string]validate.TypicalRange{}, stats.Schema()
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		if c.Kind != schemas.Numeric || schema.Image != nil && c.Name != schema.Label {
+			continue
+		}
+		seen := stats.Seen(i)
+		var u validate.TypicalRange
+		switch whole := momentsOf(c, seen); {
+		case seen.Quantiles != nil:
+			u = medians(seen)
+		case noised:
+			u = noisedBounds(c, seen)
+		case own != nil:
+			mine := momentsOf(c, own.Seen(i))
+			rest, ok := whole.without(mine, seen)
+			if !ok || rest.n < mine.n {
+				rest = whole
+			}
+			u = validate.TypicalRange{Min: whole.lowerBound(c), Max: rest.upperBound(c, seen, mine)}
+		default:
+			u = validate.TypicalRange{Min: whole.lowerBound(c), Max: whole.upperBound(c, seen, moments{})}
+		}
+		if u = (validate.TypicalRange{Min: roundMagnitude(u.Min),
+			Max: roundMagnitude(u.Max)}); u != (validate.TypicalRange{}) {
+			all[c.Name] = u
+		}
+	}
+	return all
+}
+
+// roundMagnitude rounds a size, so that it can be kept without telling of the node's own rows.
+func roundMagnitude(size float64) float64 {
+	if !(size > 0x1p-126 && size < 0x1p126) {
+		return 0
+	}
+	return math.Exp2(math.Round(8*math.Log2(size)) / 8)
+}
+
+// medians takes the values between two edges once for the smaller and once for the larger. It
+// asks for a clear majority, so that of two halves in different units neither is named.
+func medians(seen schemas.Seen) validate.TypicalRange {
+	type weighted struct{ size, share float64 }
+	var small, large []weighted
+	total := 0.
+	add := func(from, to, share float64) {
+		if from == 0 && to == 0 {
+			return
+		}
+		least, most := min(math.Abs(from), math.Abs(to)), max(math.Abs(from), math.Abs(to))
+		if from*to < 0 {
+			least = 0
+		}
+		small, large = append(small, weighted{least, share}), append(large, weighted{most, share})
+		total += share
+	}
+	for k, q := range seen.Quantiles {
+		add(q.Value, q.Value, q.At)
+		add(q.Value, seen.Quantiles[min(k+1, len(seen.Quantiles)-1)].Value, q.Above)
+	}
+	if total*float64(seen.Values) < minValues {
+		return validate.TypicalRange{}
+	}
+	quantile := func(all []weighted, share float64) float64 {
+		slices.SortStableFunc(all, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
+		k := 0
+		for rest := total*share - all[0].share; rest > 0 && k+1 < len(all); rest -= all[k].share {
+			k++
+		}
+		return all[k].size
+	}
+	return validate.TypicalRange{Min: quantile(small, .45), Max: quantile(large, .55)}
+}
+
+// moments are sums over a column's values. n leaves out zeros, if they are the column's minimum.
+type moments struct{ n, sum, squares float64 }
+
+func momentsOf(c *schemas.Column, seen schemas.Seen) moments {
+	n := float64(seen.Values)
+	m := moments{n, n * seen.Mean, n * (seen.Variance + seen.Mean*seen.Mean)}
+	if c.Min == 0 {
+		m.n *= 1 - seen.AtMin
+	}
+	return m
+}
+
+// without returns the moments of the other nodes. It fails if they have few values, or own cannot
+// be a part of all, as when the node's sums came too late.
+func (m moments) without(own moments, seen schemas.Seen) (rest moments, ok bool) {
+	rest = moments{m.n - own.n, m.sum - own.sum, m.squares - own.squares}
+	return rest, rest.n >= minValues &&
+		rest.squares+2*float64(seen.Values)*seen.Blur >= rest.sum*rest.sum/rest.n
+}
+
+// skew is the mean divided by the median, if the values are log-normal.
+func (m moments) skew() float64 { return math.Sqrt(max(1, m.squares*m.n/(m.sum*m.sum))) }
+
+// lowerBound returns a size that most values reach. It is 0 if they are so skewed that a minority in a
+// larger unit could have made the mean.
+func (m moments) lowerBound(c *schemas.Column) float64 {
+	if m.n < minValues || !(m.skew() <= math.Sqrt(3)) {
+		return 0
+	}
+	return untransformed(c, math.Abs(m.sum)/m.n) / (m.skew() * m.skew())
+}
+
+// upperBound returns a size that the median does not exceed by much. One stray number can cause any skew,
+// so only some of it counts. More does if the node's own mean is further above than a costly
+// shop's: the skew then comes from a second shop in its unit.
+func (m moments) upperBound(c *schemas.Column, seen schemas.Seen, own moments) float64 {
+	mean, counted := math.Abs(m.sum)/m.n, 2.
+	if own.n >= minValues/2 && own.sum/own.n >= 13*mean {
+		counted = 5
+	}
+	switch {
+	case m.n < minValues:
+		return 0
+	case c.Min < 0: // signs cancel out, and zeros are not counted
+		return math.Sqrt(max(m.squares/m.n, 0) + seen.Blur)
+	case mean < 2*seen.Grain:
+		return 0
+	}
+	return untransformed(c, mean) / min(m.skew(), counted)
+}
+
+// noisedBounds allows for noise of as much as a hundred rows at the ends of the range.
+func noisedBounds(c *schemas.Column, seen schemas.Seen) validate.TypicalRange {
+	const rows = 100
+	m := momentsOf(c, seen)
+	noise := rows * seen.Grain * schemas.StatGrid
+	if m.n < 2*rows {
+		return validate.TypicalRange{}
+	}
+	low := moments{m.n + rows, max(math.Abs(m.sum)-noise, 0), m.squares}
+	high := (math.Abs(m.sum) + noise) / (m.n - rows)
+	if c.Min < 0 {
+		high += math.Sqrt(seen.Variance)
+	}
+	return validate.TypicalRange{Min: low.lowerBound(c), Max: untransformed(c, high)}
+}

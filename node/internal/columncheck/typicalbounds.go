@@ -1,0 +1,82 @@
+package columncheck
+
+import (
+	"cmp"
+	"math"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/internal/data/validate"
+)
+
+// A job's later statistics may be of a few days' rows, of which one shop in cents has any share. So
+// they do not simply replace what was usual. They excuse a node's numbers only as far as the other
+// nodes' have moved too, and never accuse numbers that were usual once.
+
+// typicalBounds is what a node holds for usual in a column.
+type typicalBounds struct {
+	validate.TypicalRange
+	// Most stays above Floor, and Least below Ceiling, because the node has sound rows of about
+	// those sizes. They are 0 until it has summed enough rows.
+	Floor, Ceiling float64 `json:",omitempty"`
+}
+
+// updateBounds returns what is usual by column after new statistics. own may be nil.
+func updateBounds(
+	before map[string]typicalBounds, stats, own *schemas.Statistics, noised bool,
+) map[string]typicalBounds {
+	all, now, schema := map[string]typicalBounds{}, typicalMagnitudes(stats, own, noised), stats.Schema()
+	for i := range schema.Columns {
+		c := &schema.Columns[i]
+		u, known := before[c.Name]
+		if c.Kind != schemas.Numeric || !known && now[c.Name] == (validate.TypicalRange{}) {
+			continue
+		}
+		var mine, others float64
+		if own != nil {
+			seen, part := stats.Seen(i), momentsOf(c, own.Seen(i))
+			if rest, ok := momentsOf(c, seen).without(part, seen); ok {
+				others = roundMagnitude(rest.upperBound(c, seen, part))
+			}
+			mine = part.magnitude(c)
+		}
+		if known && !noised {
+			u.update(now[c.Name], others)
+		} else {
+			u = typicalBounds{TypicalRange: now[c.Name]}
+		}
+		if mine > 0 {
+			const room = 4 // for the spread of the node's numbers
+			u.Floor = max(u.Floor, min(mine/room, cmp.Or(u.Max, math.Inf(1))))
+			u.Ceiling = min(cmp.Or(u.Ceiling, math.Inf(1)), max(mine*room, u.Min))
+		}
+		all[c.Name] = u
+	}
+	return all
+}
+
+// update follows new statistics. others is the size of the other nodes' numbers, 0 if it is unknown.
+func (u *typicalBounds) update(to validate.TypicalRange, others float64) {
+	was := u.TypicalRange
+	if to.Min < was.Min {
+		u.Min = max(to.Min, min(was.Min, cmp.Or(others, was.Min)))
+	} else {
+		u.Min = min(to.Min, cmp.Or(u.Ceiling, was.Min, was.Max))
+	}
+	if most := cmp.Or(to.Max, math.Inf(1)); was.Max > 0 && most > was.Max {
+		u.Max = min(most, max(was.Max, others))
+	} else if to.Max > 0 {
+		u.Max = max(to.Max, cmp.Or(u.Floor, was.Max, was.Min))
+	}
+}
+
+// magnitude returns the power of two nearest to the mean size, or 0 if that would tell of few rows.
+func (m moments) magnitude(c *schemas.Column) float64 {
+	if m.n < minValues/2 {
+		return 0
+	}
+	size := untransformed(c, math.Abs(m.sum)/m.n)
+	if c.Min < 0 {
+		size = math.Sqrt(m.squares / m.n)
+	}
+	return roundMagnitude(math.Exp2(math.Round(math.Log2(size))))
+}

@@ -1,0 +1,42 @@
+package erasure
+
+import (
+	"slices"
+	"time"
+
+	"choir.example/node/store"
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// AddAffectedModels fills in those releases and jobs that have a round behind them which read a table
+// after an owner's rows came into it. sent says when the node sent a round's update. Where the
+// table or the time is not known, it names a model rather than miss one.
+func AddAffectedModels(
+	o *store.Owned, all *choirv1.LearntReply, sent func(job string, round uint64) (time.Time, bool),
+) {
+	read := func(l *choirv1.Lesson) bool {
+		at, known := sent(l.Job, l.Round)
+		if !known {
+			at = time.UnixMilli(l.EndMs)
+		}
+		return slices.ContainsFunc(o.Tables, func(t store.OwnedRows) bool {
+			return (l.Table == "" || l.Table == t.Name) && !t.Since.IsZero() && !t.Since.After(at)
+		})
+	}
+	for _, r := range all.GetReleases() {
+		if slices.ContainsFunc(r.Lessons, read) {
+			o.Releases = append(o.Releases, store.OwnedRelease{Model: r.Model, Version: r.Version})
+		}
+	}
+	for _, r := range all.GetDoubtful() {
+		release := store.OwnedRelease{Model: r.Model, Version: r.Version}
+		if slices.ContainsFunc(r.Lessons, read) && !slices.Contains(o.Releases, release) {
+			o.DoubtfulReleases = append(o.DoubtfulReleases, release)
+		}
+	}
+	for _, j := range all.GetJobs() {
+		if slices.ContainsFunc(j.Lessons, read) {
+			o.Jobs = append(o.Jobs, j.Job)
+		}
+	}
+}

@@ -1,0 +1,321 @@
+package examples
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"choir.example/internal/data/schemas"
+	"choir.example/node/store"
+)
+
+// stamp is a row's place in the order of time. No two rows have the same, and other rows that come
+// or change leave it as it is.
+type stamp struct {
+	time     int64  // its own if that is plausible, else arrived; in seconds since 1970
+	arrived  int64  // when the node first had the row
+	position uint64 // of its block, and in that
+}
+
+// The stamps of all rows lie between these.
+var (
+	earliest = stamp{time: math.MinInt64}
+	latest   = stamp{time: math.MaxInt64}
+)
+
+func (a stamp) compare(b stamp) int {
+	if a.time != b.time {
+		return cmp.Compare(a.time, b.time)
+	}
+	return cmp.Or(cmp.Compare(a.arrived, b.arrived), cmp.Compare(a.position, b.position))
+}
+
+func (a stamp) before(b stamp) bool { return a.compare(b) < 0 }
+
+// next returns the first stamp after a.
+func (a stamp) next() stamp { return stamp{a.time, a.arrived, a.position + 1} }
+
+func newestFirst(a, b stamp) int { return b.compare(a) }
+
+// span has the bounds of the stamps in a block.
+type span struct {
+	oldest, newest stamp
+	first, last    int64 // arrivals
+	estimated      bool  // some are those of earlier rows
+}
+
+// timeOrder is what a node knows about the order of a table's rows in time. It has nothing for single
+// rows, and a change of the table costs only a read of the changed blocks.
+type timeOrder struct {
+	column     string // with the times; empty if there is none
+	offset     int    // of that column in a row
+	revision   uint64
+	blocks     []store.BlockVersion
+	spans      map[store.BlockVersion]span // of the blocks that were needed
+	starts     map[windowKey]windowStart
+	selections map[selectionKey]*selection // in these blocks
+	// Later arrivals come from a wrong clock. It is 0 while the clock is not set.
+	horizon int64
+	before  map[int]int64 // by block: the last plausible arrival before it, if that was needed
+}
+
+// follow drops what does not hold for a snapshot.
+func (o *timeOrder) follow(sn *store.Snapshot) {
+	column, place, schema := "", 0, sn.Schema()
+	for i := range schema.Columns {
+		if c := &schema.Columns[i]; c.Kind == schemas.Time && column == "" {
+			column = c.Name
+			place, _ = schema.Place(column)
+		}
+	}
+	blocks := make([]store.BlockVersion, sn.Blocks())
+	for i := range blocks {
+		blocks[i] = sn.Version(i)
+	}
+	var horizon int64
+	if now := sn.Now().Unix(); now >= minPlausibleTime {
+		horizon = now + day
+	}
+	switch {
+	case o.spans == nil || o.column != column || o.horizon-horizon > day: // the clock was put back
+		*o = timeOrder{starts: map[windowKey]windowStart{}}
+	case horizon-o.horizon <= day && o.revision == sn.Revision() && slices.Equal(o.blocks, blocks):
+		return
+	case o.horizon == 0 && horizon > 0:
+		*o = timeOrder{starts: map[windowKey]windowStart{}}
+	}
+	spans := map[store.BlockVersion]span{}
+	for _, b := range blocks {
+		if s, known := o.spans[b]; known && !s.estimated {
+			spans[b] = s
+		}
+	}
+	for key, s := range o.starts {
+		if !s.settled {
+			delete(o.starts, key)
+		}
+	}
+	*o = timeOrder{column, place, sn.Revision(), blocks, spans, o.starts, map[selectionKey]*selection{},
+		horizon, map[int]int64{}}
+}
+
+const (
+	day = 24 * 60 * 60
+	// minPlausibleTime is 1 January 2002. An earlier arrival comes from a clock that was never set.
+	minPlausibleTime = 1_009_843_200
+)
+
+// arrivalOf returns when the node first had a row, and whether a clock that was right says so.
+func (o *timeOrder) arrivalOf(m *store.Meta) (at int64, plausible bool) {
+	at = m.Arrived
+	if m.FirstSeen > day { // else a restore has lost it
+		at = min(m.FirstSeen, at)
+	}
+	return at, o.horizon == 0 || at >= minPlausibleTime && at <= o.horizon
+}
+
+// lastArrival returns the last plausible arrival among rows, 0 if there is none.
+func (o *timeOrder) lastArrival(rows []store.Meta) int64 {
+	for i := len(rows) - 1; i >= 0; i-- {
+		if at, plausible := o.arrivalOf(&rows[i]); plausible {
+			return at
+		}
+	}
+	return 0
+}
+
+// arrivalBefore returns the last plausible arrival before row i of a block, 0 if there is none.
+func (r *Reader) arrivalBefore(block int, rows *store.Batch, i int) int64 {
+	o := r.order
+	if _, plausible := o.arrivalOf(&rows.Meta[0]); plausible {
+		return o.lastArrival(rows.Meta[:i])
+	}
+	at, known := o.before[block]
+	if known {
+		return at
+	}
+	var earlier store.Batch
+	for b := block - 1; b >= 0 && at == 0 && !known; b-- {
+		if r.snapshot.Read(b, &earlier) == nil { // whoever needs its rows reports the damage
+			at = o.lastArrival(earlier.Meta)
+		}
+		if at == 0 {
+			at, known = o.before[b]
+		}
+	}
+	o.before[block] = at
+	return at
+}
+
+// stampOf returns the stamp of row i of a block. A time near 1970 is a counter or a placeholder,
+// and one that follows the arrival by more than any zone is wrong. Unlike expiry, the order trusts
+// other old times: those of an archive must not count as today's. A row that arrived by a wrong
+// clock follows the one that was stored before it. Feedback is no older than its arrival, since its
+// time may be that of something else, such as the customer's first visit.
+func (r *Reader) stampOf(block int, rows *store.Batch, i int) stamp {
+	o, m := r.order, &rows.Meta[i]
+	at, plausible := o.arrivalOf(m)
+	if !plausible {
+		at = r.arrivalBefore(block, rows, i)
+	}
+	s := stamp{at, at, o.blocks[block].Place<<16 | uint64(i)}
+	if o.column == "" {
+		return s
+	}
+	t := schemas.StoredTime(rows.Row(i)[o.offset])
+	own := t.Unix()
+	ahead := own > m.Arrived+day && m.Arrived >= minPlausibleTime || own > o.horizon+day && o.horizon > 0
+	if !t.IsZero() && max(own, -own) > 366*day && !ahead {
+		s.time = own
+	}
+	if s.time < at && r.snapshot.IsFeedback(block) {
+		s.time = at
+	}
+	return s
+}
+
+// spanOf returns the span of a block that has rows.
+func (r *Reader) spanOf(block int) (span, error) {
+	version := r.order.blocks[block]
+	s, known := r.order.spans[version]
+	if known {
+		return s, nil
+	}
+	if err := r.snapshot.Read(block, &r.batch); err != nil {
+		return s, &ReadError{err}
+	}
+	s = span{latest, earliest, math.MaxInt64, math.MinInt64, false}
+	for i := range r.batch.Len() {
+		at := r.stampOf(block, &r.batch, i)
+		_, plausible := r.order.arrivalOf(&r.batch.Meta[i])
+		s.estimated = s.estimated || !plausible
+		if at.before(s.oldest) {
+			s.oldest = at
+		}
+		if s.newest.before(at) {
+			s.newest = at
+		}
+		s.first, s.last = min(s.first, at.arrived), max(s.last, at.arrived)
+	}
+	r.order.spans[version] = s
+	return s, nil
+}
+
+// maxSampleStamps is the most stamps that are in memory at once.
+const maxSampleStamps = 1 << 15
+
+// sample has evenly spaced stamps of the rows within some bounds.
+type sample struct {
+	stamps []stamp // newest first
+	inside int     // rows within the bounds; as many as stamps if the sample is complete
+	newer  int     // rows after the bounds
+}
+
+// sample reads the blocks that may have rows from one stamp up to another, without that one.
+func (s *rows) sample(from, to stamp) (m sample, err error) {
+	stride := 1
+	take := func(_ schemas.Row, mine bool) {
+		switch {
+		case !mine || s.at.before(from):
+		case !s.at.before(to):
+			m.newer++
+		default:
+			if len(m.stamps) == maxSampleStamps && m.inside%stride == 0 {
+				for i := range maxSampleStamps / 2 {
+					m.stamps[i] = m.stamps[2*i]
+				}
+				m.stamps, stride = m.stamps[:maxSampleStamps/2], 2*stride
+			}
+			if m.inside%stride == 0 {
+				m.stamps = append(m.stamps, s.at)
+			}
+			m.inside++
+		}
+	}
+	s.stamped = true
+	for block, n := range s.counts {
+		if n == 0 {
+			continue
+		}
+		switch span, err := s.spanOf(block); {
+		case err != nil:
+			return m, err
+		case !span.oldest.before(to):
+			m.newer += int(n)
+		case !span.newest.before(from):
+			if err := s.read(block, take); err != nil {
+				return m, err
+			}
+		}
+	}
+	slices.SortFunc(m.stamps, newestFirst)
+	return m, nil
+}
+
+// index returns where the nth newest of the rows within the bounds is in the sample, roughly.
+func (m sample) index(n int) int {
+	return int(int64(n-1) * int64(len(m.stamps)) / int64(m.inside))
+}
+
+// nth returns the stamp of the nth newest row, counted from 1. Each pass narrows the bounds around
+// it some 40 times (Floyd and Rivest 1975, "Expected time bounds for selection").
+func (s *rows) nth(n int) (stamp, error) {
+	outerFrom, outerTo, err := s.bounds(n)
+	for from, to := outerFrom, outerTo; err == nil; {
+		var m sample
+		switch m, err = s.sample(from, to); {
+		case err != nil:
+		case n <= m.newer && to != outerTo:
+			from, to, outerFrom = to, outerTo, to
+		case n > m.newer+m.inside && from != outerFrom:
+			from, to, outerTo = outerFrom, from, from
+		case n <= m.newer || n > m.newer+m.inside:
+			err = errMiscounted(s.n)
+		case len(m.stamps) == m.inside:
+			return m.stamps[n-m.newer-1], nil
+		default:
+			const margin = 360 // four standard deviations of a rank in a full sample
+			outerFrom, outerTo = from, to
+			i := m.index(n - m.newer)
+			if i+margin < len(m.stamps) {
+				from = m.stamps[i+margin]
+			}
+			if i >= margin {
+				to = m.stamps[i-margin]
+			}
+		}
+	}
+	return stamp{}, err
+}
+
+// bounds returns what the spans say about the nth newest row. In a table that is nearly in the
+// order of time, that leaves a few blocks to read.
+func (s *rows) bounds(n int) (from, to stamp, _ error) {
+	type end struct {
+		stamp
+		rows int
+	}
+	var oldest, newest []end
+	for block, rows := range s.counts {
+		if rows == 0 {
+			continue
+		}
+		span, err := s.spanOf(block)
+		if err != nil {
+			return from, to, err
+		}
+		oldest = append(oldest, end{span.oldest, int(rows)})
+		newest = append(newest, end{span.newest, int(rows)})
+	}
+	reach := func(ends []end) stamp {
+		slices.SortFunc(ends, func(a, b end) int { return newestFirst(a.stamp, b.stamp) })
+		left := n
+		for _, e := range ends {
+			if left -= e.rows; left <= 0 {
+				return e.stamp
+			}
+		}
+		return earliest
+	}
+	return reach(oldest), reach(newest).next(), nil
+}

@@ -1,0 +1,81 @@
+package masking
+
+import (
+	"context"
+	"slices"
+
+	choirv1 "choir.example/proto/choir/v1"
+)
+
+// Sessions leave two things to the node: uploads, and declines for its polls.
+
+// OnPending has cancel called at the next upload or decline. It replaces the function before.
+func (all *Sessions) OnPending(cancel func()) { all.locked(func() { all.wake = cancel }) }
+
+// AddUpload queues a task whose masked payload is in the spool.
+func (all *Sessions) AddUpload(t *choirv1.Task) {
+	all.locked(func() {
+		others := slices.DeleteFunc(all.waiting,
+			func(o *choirv1.Task) bool { return o.Key.Job == t.Key.Job })
+		all.waiting = append(others[max(0, len(others)-maxSessions+1):], t)
+		all.wake()
+	})
+	select {
+	case all.uploads <- struct{}{}:
+	default:
+	}
+}
+
+// NextUpload returns the task that has waited longest, nil if there is none. It stays in the queue
+// until Uploaded is called.
+func (all *Sessions) NextUpload() (t *choirv1.Task) {
+	all.locked(func() {
+		if len(all.waiting) > 0 {
+			t = all.waiting[0]
+		}
+	})
+	return t
+}
+
+// AwaitUpload is NextUpload, but waits for a task until ctx ends. Only one goroutine may wait.
+func (all *Sessions) AwaitUpload(ctx context.Context) *choirv1.Task {
+	for ctx.Err() == nil {
+		if t := all.NextUpload(); t != nil {
+			return t
+		}
+		select {
+		case <-all.uploads:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// Uploaded removes a task from the queue.
+func (all *Sessions) Uploaded(t *choirv1.Task) {
+	all.locked(func() {
+		all.waiting = slices.DeleteFunc(all.waiting, func(o *choirv1.Task) bool { return o == t })
+	})
+}
+
+// Decline queues a decline for the next poll.
+func (all *Sessions) Decline(d *choirv1.Decline) {
+	all.locked(func() {
+		all.declines = append(all.declines[max(0, len(all.declines)-maxSessions+1):], d)
+		all.wake()
+	})
+}
+
+// Declines returns the declines that no coordinator has heard.
+func (all *Sessions) Declines() (declines []*choirv1.Decline) {
+	all.locked(func() { declines = slices.Clone(all.declines) })
+	return declines
+}
+
+// AckDeclines removes the declines of a poll that was answered.
+func (all *Sessions) AckDeclines(sent []*choirv1.Decline) {
+	all.locked(func() {
+		all.declines = slices.DeleteFunc(all.declines,
+			func(d *choirv1.Decline) bool { return slices.Contains(sent, d) })
+	})
+}

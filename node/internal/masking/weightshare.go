@@ -1,0 +1,37 @@
+package masking
+
+import (
+	"fmt"
+	"math"
+
+	"choir.example/internal/job/updatecodec"
+	"choir.example/internal/job/weight"
+)
+
+// share returns the node's largest possible share of its group's sum, and refuses one above the
+// owner's bound. The node must decide before it masks: once its update is uploaded, the others can
+// unmask the sum without it.
+func (w *Work) share(j groupState) (float64, error) {
+	sum := updatecodec.SumOf(j.node.Group(), j.sharers, w.Weight, w.Task.Job.WeightCap)
+	return sum.Share(), checkShare(sum, w.MaxShare)
+}
+
+func checkShare(sum weight.Sum, bound float64) error {
+	if bound == 0 || sum.Share() <= bound {
+		return nil
+	}
+	hint := fmt.Sprintf("weight_cap: %d", sum.CapFor(bound))
+	if sum.CapFor(bound) == 0 {
+		hint = fmt.Sprintf("hide_among: %.0f, and perhaps a weight_cap", math.Ceil(1/bound))
+	}
+	return &Refusal{fmt.Errorf("it could be %d %% of the sum, and its owner's policy has "+
+		"max_share: %v; the job needs %s", weight.Percent(sum.Share()), bound, hint)}
+}
+
+// sumInSet returns the sum of the node's set, which has all its members or does not open.
+func (w *Work) sumInSet(j groupState) weight.Sum {
+	g := j.node.Group()
+	sum := updatecodec.SumOf(g, j.set, w.Weight, w.Task.Job.WeightCap)
+	sum.Honest = j.set.Len() - 1 - max(w.Declared.Masks.Colluders, w.Owner.Colluders)
+	return sum
+}

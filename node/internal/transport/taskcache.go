@@ -1,0 +1,113 @@
+package transport
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"choir.example/internal/rpc"
+	choirv1 "choir.example/proto/choir/v1"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// taskCache is what the latest tasks have brought, so that the next need not bring it again. A restored
+// task is checked like any other. Both lists have the oldest first.
+type taskCache struct {
+	parts  []part
+	models []jobModel
+}
+
+// part is one of rpc.Parts.
+type part struct {
+	digest []byte
+	task   *choirv1.Task
+}
+
+// jobModel is the model of a job's last training task. If the node did not fetch it after all, one
+// enclosure is in vain.
+type jobModel struct {
+	job string
+	id  []byte
+}
+
+// addToPoll adds what is known to a poll.
+func (k *taskCache) addToPoll(req *choirv1.PollRequest) {
+	for _, p := range k.parts {
+		req.Parts = append(req.Parts, p.digest)
+	}
+	for _, m := range k.models {
+		req.Models = append(req.Models, m.id)
+	}
+}
+
+// complete restores what a reply's task leaves out, and remembers the rest.
+func (k *taskCache) complete(reply *choirv1.PollReply) error {
+	t := reply.Task
+	received := rpc.Parts(t)
+	for _, digest := range reply.Omitted {
+		i := slices.IndexFunc(k.parts, func(p part) bool { return bytes.Equal(p.digest, digest) })
+		if i < 0 || len(reply.Omitted) > len(received) {
+			return errors.New("the task leaves out a part that the node does not have")
+		}
+		proto.Merge(t, k.parts[i].task)
+		k.add(k.parts[i])
+	}
+	for _, p := range received {
+		if p.Job != nil || p.Keys != nil {
+			k.add(part{rpc.Digest(p), proto.CloneOf(p)})
+		}
+	}
+	if len(t.Model) == 32 {
+		job := t.Key.GetJob()
+		others := slices.DeleteFunc(k.models, func(m jobModel) bool { return m.job == job })
+		k.models = append(others[max(0, len(others)-rpc.MaxKnown+1):], jobModel{job, t.Model})
+	}
+	return nil
+}
+
+func (k *taskCache) add(p part) {
+	others := slices.DeleteFunc(k.parts, func(o part) bool { return bytes.Equal(o.digest, p.digest) })
+	k.parts = append(others[max(0, len(others)-rpc.MaxKnown+1):], p)
+}
+
+// inlineModel is the model that came with the last task, or its differences from base.
+type inlineModel struct{ id, base, data []byte }
+
+// completeTask completes the task of a reply, and keeps its enclosure for Fetch.
+func (c *Client) completeTask(reply *choirv1.PollReply) error {
+	c.supportsPipelining = reply.TakesOnward
+	if c.plainPolls {
+		return nil
+	}
+	c.inlined.Store(nil)
+	if e := reply.Enclosure; len(e.GetData()) > 0 {
+		c.inlined.Store(&inlineModel{reply.Task.Model, e.Base, e.Data})
+	}
+	return c.tasks.complete(reply)
+}
+
+// takeInlined returns what a download would bring if it came with the last task, otherwise nil.
+func (c *Client) takeInlined(d *Download) []byte {
+	e := c.inlined.Load()
+	if e == nil || !bytes.Equal(e.id, d.ID) || !bytes.Equal(e.base, d.Base) ||
+		!c.inlined.CompareAndSwap(e, nil) || d.Base == nil && !HasID(e.data, d.ID) {
+		return nil
+	}
+	return e.data
+}
+
+// signer is the chain of the last receipt from a coordinator.
+type signer struct {
+	digest []byte
+	chain  [][]byte
+}
+
+// complete restores a receipt's chain if it is left out, and returns the receipt's signer.
+func (s signer) complete(r *choirv1.Receipt) *signer {
+	if len(r.Chain) > 0 {
+		return &signer{rpc.ChainDigest(r.Chain), r.Chain}
+	}
+	r.Chain = s.chain
+	return &s
+}

@@ -1,0 +1,327 @@
+package audit
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"choir.example/privacy/seal"
+)
+
+// Verdicts of a Comparison.
+const (
+	VerdictExtends  = "extends"  // the log begins with the older head's records
+	VerdictRestored = "restored" // a restore that the root signed lost some of them
+	VerdictFork     = "fork"     // coordinators signed two histories
+	VerdictBehind   = "behind"   // the supposedly older head has the later history
+)
+
+// Comparison says how a log relates to a head that somebody kept earlier.
+type Comparison struct {
+	Verdict string `json:"verdict"`
+	Records uint64 `json:"records"`           // under the older head
+	Through string `json:"through,omitempty"` // last day in the records that the older head proves
+	// number of the first record that differs; a head alone does not show it
+	Differs *uint64 `json:"first_difference,omitempty"`
+	Restore uint64  `json:"restore,omitempty"`
+	Lost    uint64  `json:"lost,omitempty"` // records under the older head that the restore lost
+	Detail  string  `json:"detail"`
+}
+
+// OK reports whether the coordinators kept to one history, restores aside.
+func (c Comparison) OK() bool { return c.Verdict == VerdictExtends || c.Verdict == VerdictRestored }
+
+// Since compares a bundle, which Verify must have passed, with a file that was kept earlier: a
+// bundle, or a node's heads. It returns one comparison for each head in that file. It is an error
+// if the file is of another federation or not properly signed.
+func Since(bundle, older []byte) ([]Comparison, error) {
+	b, err := DecodeBundle(bundle)
+	if err != nil {
+		return nil, err
+	}
+	l, err := summarizeLog(b)
+	if err != nil {
+		return nil, err
+	}
+	if bytes.HasPrefix(older, []byte(bundleMagic)) {
+		c, err := l.compareBundle(older)
+		if err != nil {
+			return nil, err
+		}
+		return []Comparison{c}, nil
+	}
+	if !bytes.HasPrefix(older, []byte(keptMagic)) {
+		return nil, errors.New("it is neither a bundle nor a node's heads")
+	}
+	kept, err := DecodeKeptHeads(older)
+	if err != nil {
+		return nil, err
+	}
+	var all []Comparison
+	for _, k := range kept.all() {
+		c, err := l.compareHead(k)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c)
+	}
+	return all, nil
+}
+
+// logSummary is what a comparison needs to know of a verified log.
+type logSummary struct {
+	log             Log
+	cluster         string
+	roots           []*x509.Certificate
+	coordinatorSets []coordinatorSet // each set of coordinators that the log has had, oldest first
+	restores        []*Restored
+}
+
+// coordinatorSet is the coordinators from one record on.
+type coordinatorSet struct {
+	from uint64
+	keys map[string]string // by name
+}
+
+func summarizeLog(b *Bundle) (*logSummary, error) {
+	l := &logSummary{log: NewLog(b.Records), cluster: b.Head.Cluster}
+	for i, raw := range b.Records {
+		r, err := Decode(raw)
+		if err == nil {
+			err = l.read(uint64(i), r)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("record %d: %w", i, err)
+		}
+	}
+	if len(l.roots) == 0 {
+		return nil, errors.New("no genesis record")
+	}
+	return l, nil
+}
+
+func (l *logSummary) read(index uint64, r Record) error {
+	keys := map[string]string{}
+	var joining []Coordinator
+	switch r := r.(type) {
+	case *RootRotated:
+		return l.addRoot(r.Root)
+	case *Genesis:
+		if err := l.addRoot(r.Root); err != nil {
+			return err
+		}
+		joining = r.Coordinators
+	case *Restored:
+		l.restores, joining = append(l.restores, r), []Coordinator{r.Coordinator}
+	case *CoordinatorApproved:
+		maps.Copy(keys, l.currentKeys())
+		joining = []Coordinator{r.Coordinator}
+	case *CoordinatorRemoved:
+		maps.Copy(keys, l.currentKeys())
+		delete(keys, r.Name)
+	default:
+		return nil
+	}
+	for _, c := range joining {
+		issued, err := Issued(c.Chain, nil)
+		if err != nil {
+			return err
+		}
+		keys[c.Name] = string(issued.Key)
+	}
+	l.coordinatorSets = append(l.coordinatorSets, coordinatorSet{index, keys})
+	return nil
+}
+
+func (l *logSummary) addRoot(der []byte) error {
+	root, err := x509.ParseCertificate(der)
+	l.roots = append(l.roots, root)
+	return err
+}
+
+func (l *logSummary) currentKeys() map[string]string {
+	if len(l.coordinatorSets) == 0 {
+		return nil
+	}
+	return l.coordinatorSets[len(l.coordinatorSets)-1].keys
+}
+
+// signers counts the coordinators of a council that signed a head.
+func (c coordinatorSet) signers(h Head) (n int) {
+	for _, sig := range h.Signatures {
+		key, ok := c.keys[sig.Signer]
+		if ok && seal.Verify([]byte(key), DomainHead, h.Message(), sig.Signature) {
+			n++
+		}
+	}
+	return n
+}
+
+// compareBundle compares the log with an older bundle, record by record.
+func (l *logSummary) compareBundle(file []byte) (Comparison, error) {
+	old, err := DecodeBundle(file)
+	if err != nil {
+		return Comparison{}, err
+	}
+	if !bytes.Equal(old.Root, l.roots[0].Raw) {
+		return Comparison{}, fmt.Errorf("it is of another federation, with the root %s",
+			seal.Fingerprint(old.Root))
+	}
+	for _, c := range Verify(file, seal.Fingerprint(old.Root), time.Time{}).Checks {
+		if !c.OK {
+			return Comparison{}, fmt.Errorf("it does not verify: %s: %s", c.Name, c.Detail)
+		}
+	}
+	size, at := old.Head.Size, uint64(0)
+	for at < min(size, l.log.Size()) && bytes.Equal(old.Records[at], l.log.Record(at)) {
+		at++
+	}
+	if at == size {
+		return l.extends(size), nil
+	}
+	if at == l.log.Size() {
+		return behind(size, fmt.Sprintf("it has %d records after this bundle's end", size-at)), nil
+	}
+	theirs, err := summarizeLog(old)
+	if err != nil {
+		return Comparison{}, err
+	}
+	c := l.explainDifference(theirs, at)
+	c.Differs = &at
+	return c, nil
+}
+
+// explainDifference judges two logs whose first difference is at a record. Only a restore at that
+// very record explains it, and only if the other log was not restored later.
+func (l *logSummary) explainDifference(old *logSummary, at uint64) Comparison {
+	size := old.log.Size()
+	if r := l.restoreAt(at); r != nil && l.lastRestore() > old.lastRestore() {
+		c := restored(size, r)
+		c.Through = l.dayOf(at)
+		c.Detail += fmt.Sprintf("; the first %d, through %s, are unchanged", at, c.Through)
+		return c
+	}
+	if r := old.restoreAt(at); r != nil && old.lastRestore() > l.lastRestore() {
+		return behind(size, fmt.Sprintf("it has restore %d, which this bundle lacks", r.Number))
+	}
+	name := func(l *logSummary) Kind {
+		r, _ := Decode(l.log.Record(at)) // summarizeLog has decoded it
+		return r.Kind()
+	}
+	return fork(size, fmt.Sprintf("they first differ at record %d: %v there, %v here",
+		at, name(old), name(l)))
+}
+
+func (l *logSummary) restoreAt(index uint64) *Restored {
+	i := slices.IndexFunc(l.restores, func(r *Restored) bool { return r.Records == index })
+	if i < 0 {
+		return nil
+	}
+	return l.restores[i]
+}
+
+func (l *logSummary) lastRestore() uint64 {
+	if len(l.restores) == 0 {
+		return 0
+	}
+	return l.restores[len(l.restores)-1].Number
+}
+
+// compareHead compares the log with a head.
+func (l *logSummary) compareHead(k KeptHead) (Comparison, error) {
+	h := k.Head
+	if err := l.checkKept(k); err != nil {
+		return Comparison{}, err
+	}
+	root, err := l.log.RootAt(h.Size)
+	covered := err == nil
+	if r := l.restoreThatLost(k); r != nil && root != h.Root {
+		c := restored(h.Size, r)
+		c.Detail += "; a head alone does not show that the records before them are unchanged"
+		return c, nil
+	}
+	// The roster in the file is only its author's word: one coordinator could list itself alone.
+	majority := slices.ContainsFunc(l.coordinatorSets,
+		func(c coordinatorSet) bool { return c.signers(h) > len(c.keys)/2 })
+	switch {
+	case RestoreBefore(k.Roster.Version) > l.lastRestore():
+		return behind(h.Size, fmt.Sprintf("it follows restore %d, which this bundle lacks",
+			RestoreBefore(k.Roster.Version))), nil
+	case !majority:
+		return Comparison{}, fmt.Errorf("the signers of its head of %d records were never a majority "+
+			"of the coordinators in this bundle", h.Size)
+	case !covered:
+		return behind(h.Size, fmt.Sprintf("it covers %d records more than this bundle, so either it "+
+			"is the newer one, or records were dropped", h.Size-l.log.Size())), nil
+	case root != h.Root:
+		return fork(h.Size, "a head alone does not show the first record that differs"), nil
+	}
+	return l.extends(h.Size), nil
+}
+
+// checkKept checks a head's signatures with the roots of the log.
+func (l *logSummary) checkKept(k KeptHead) (err error) {
+	if k.Head.Cluster != l.cluster {
+		return fmt.Errorf("it is of another federation, %q", printable(k.Head.Cluster))
+	}
+	for _, root := range l.roots {
+		if err = k.Verify(root); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("it is not properly signed, or is of another federation: %s",
+		printable(err.Error()))
+}
+
+// restoreThatLost returns the first restore that went back behind a head, or nil. A restore
+// excuses nothing that was signed after it, so none of the later coordinators may have signed.
+func (l *logSummary) restoreThatLost(k KeptHead) *Restored {
+	for _, r := range l.restores {
+		later := func(c coordinatorSet) bool { return c.from >= r.Records && c.signers(k.Head) > 0 }
+		if r.Records < k.Head.Size && r.Number > RestoreBefore(k.Roster.Version) &&
+			!slices.ContainsFunc(l.coordinatorSets, later) {
+			return r
+		}
+	}
+	return nil
+}
+
+// dayOf returns the last date in the first records.
+func (l *logSummary) dayOf(size uint64) string {
+	var d dates
+	for i := range size {
+		r, _ := Decode(l.log.Record(i)) // summarizeLog has decoded it
+		d.read(int(i), r)
+	}
+	return d.latest.Format(time.DateOnly)
+}
+
+func (l *logSummary) extends(size uint64) Comparison {
+	day := l.dayOf(size)
+	return Comparison{Verdict: VerdictExtends, Records: size, Through: day, Detail: fmt.Sprintf(
+		"extends the older head: the first %d records, through %s, are unchanged since it was kept; "+
+			"the %d after them rest on the signers' word", size, day, l.log.Size()-size)}
+}
+
+func restored(size uint64, r *Restored) Comparison {
+	return Comparison{Verdict: VerdictRestored, Records: size, Restore: r.Number,
+		Lost: size - r.Records, Detail: fmt.Sprintf(
+			"explained by restore %d of %s, which the root signed: it lost %d of the older head's %d "+
+				"records", r.Number, time.UnixMilli(r.TimeMS).UTC().Format(time.DateOnly),
+			size-r.Records, size)}
+}
+
+func fork(size uint64, where string) Comparison {
+	return Comparison{Verdict: VerdictFork, Records: size, Detail: fmt.Sprintf(
+		"a fork: the older head of %d records is of another history, and no restore explains it; %s",
+		size, where)}
+}
+
+func behind(size uint64, why string) Comparison {
+	return Comparison{Verdict: VerdictBehind, Records: size,
+		Detail: "does not extend the other head: " + why}
+}

@@ -1,0 +1,95 @@
+package dp
+
+import (
+	"math/big"
+	"math/bits"
+)
+
+// A gaussianCurve is the curve exp(-x²/(2b²)) of the deviation b. Its methods use no floats.
+type gaussianCurve uint64
+
+// heightBits is the number of binary places of a height.
+const heightBits = 48
+
+// A height is the real number (digits+u) / (levels * 2^(heightBits+halvings)). The remainder u is
+// uniform in [0, 1), and its digits are drawn only if a comparison needs them.
+type height struct {
+	digits, levels uint64
+	halvings       uint
+}
+
+// height draws a uniform height from level/levels to (level+1)/levels, divided by 2^halvings.
+func (s *Source) height(level, levels uint64, halvings uint) height {
+	return height{level<<heightBits | s.word()>>(64-heightBits), levels, halvings}
+}
+
+// above reports exactly whether the curve at x is above y.
+func (b gaussianCurve) above(x uint64, y height, s *Source) bool {
+	low, high := b.bounds(x)
+	switch scaled := y.digits >> y.halvings; {
+	case scaled < low*y.levels:
+		return true
+	case scaled >= high*y.levels, b.farBelow(x, y):
+		return false
+	}
+	return b.aboveBySeries(x, y, s)
+}
+
+// bounds encloses the curve at x, in units of 2^-heightBits.
+//
+// It computes exp(-t)^256 for t = x²/(512b²) < 1/8 with 63 binary places. The Taylor polynomial
+// of degree 8 is off by less than 8^-9/9! < 2^-45, and truncation adds less than 2^-59. Each of
+// the eight squarings at most doubles the error and adds 2^-63, so it stays below 2^-36.
+func (b gaussianCurve) bounds(x uint64) (low, high uint64) {
+	const one, margin = 1 << 63, 1 << (heightBits - 35)
+	if x >= 8*uint64(b) {
+		return 0, margin // exp(-32) < 2^-46
+	}
+	ratio, _ := bits.Div64(x, 0, 8*uint64(b))
+	t, _ := bits.Mul64(ratio, ratio>>3)
+	y := uint64(one / 40320)
+	for _, c := range [...]uint64{one / 5040, one / 720, one / 120, one / 24, one / 6, one / 2,
+		one, one} {
+		product, _ := bits.Mul64(y, t)
+		y = c - product
+	}
+	for range 8 {
+		upper, lower := bits.Mul64(y, y)
+		y = upper<<1 | lower>>63
+	}
+	y >>= 63 - heightBits
+	return max(y, margin) - margin, y + margin
+}
+
+// farBelow reports whether binary exponents alone show that the curve at x is below y. It keeps
+// the far tail from the series, which would take minutes there. It uses exp(-z²/2) <= 2^(-.7z²).
+func (b gaussianCurve) farBelow(x uint64, y height) bool {
+	z := x / uint64(b)
+	return y.digits > 0 &&
+		z*z*7/10+uint64(bits.Len64(y.digits)) > cellBits+heightBits+uint64(y.halvings)
+}
+
+// aboveBySeries decides what bounds cannot, for about one draw in a billion. Two successive
+// Taylor polynomials of exp(-t) enclose it for every t >= 0. The loop narrows that interval and
+// the interval of y until they are disjoint.
+func (b gaussianCurve) aboveBySeries(x uint64, y height, s *Source) bool {
+	t := new(big.Rat).SetFrac64(int64(x), int64(b))
+	t.Mul(t, t).Mul(t, big.NewRat(1, 2))
+	scale := new(big.Int).Lsh(big.NewInt(int64(y.levels)), heightBits+y.halvings)
+	width := new(big.Rat).SetFrac(big.NewInt(1), scale)
+	bottom := new(big.Rat).SetFrac(new(big.Int).SetUint64(y.digits), scale)
+	term, sum := big.NewRat(1, 1), big.NewRat(1, 1)
+	for k := int64(1); ; k++ {
+		sum.Add(sum, term.Mul(term, t).Mul(term, big.NewRat(-1, k)))
+		if k%2 == 1 && new(big.Rat).Add(bottom, width).Cmp(sum) <= 0 {
+			return true
+		}
+		if k%2 == 0 && bottom.Cmp(sum) >= 0 {
+			return false
+		}
+		width.Mul(width, big.NewRat(1, 2))
+		if s.word()&1 == 1 {
+			bottom.Add(bottom, width)
+		}
+	}
+}
